@@ -5,7 +5,7 @@
 //!     |     \
 //!   term     view, events      snapshots and a log that readers keep places in
 //!     v     ^
-//!   driver (one task owns the core; it is the framework's scheduler) -- keeper (stores before it acts)
+//!   driver (one task owns the core; it is the framework's scheduler) -- store (writes before it acts)
 //!     |
 //!   probes, callbacks          tasks that ask instances and tell subscribers
 //! ```
@@ -28,7 +28,7 @@ mod secrets;
 pub use api::routes;
 pub use options::{EventSubscriber, Options};
 
-use crate::leader::{factory::MarathonOffice, term::Term};
+use crate::leader::{factory::MarathonLeaderFactory, term::Term};
 use api::Api;
 use console::Console;
 use framework_durable::{Instance, Service};
@@ -60,7 +60,7 @@ impl Error {
     }
 }
 
-/// Runs marathon-lite until it is asked to stop. `ready` hears the address once it leads, or at once if others may lead.
+/// Runs marathon-lite until it is asked to stop. `ready` gets the address once it leads, or at once if others may lead.
 ///
 /// # Errors
 /// If it cannot join or listen, its store cannot be used, or the framework cannot run.
@@ -76,7 +76,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         metrics: registry,
         counts: Arc::clone(&metrics),
         proxy: instance.proxy(),
-        rehearsals: api::Rehearsals::new(&options, secrets.clone()),
+        dry_runs: api::DryRunContext::new(&options, secrets.clone()),
     };
     let cluster = Cluster::new(instance.member.clone());
     let console = Console { leadership: Arc::clone(&api.leadership), proxy: Arc::clone(&api.proxy), cluster };
@@ -84,5 +84,5 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let guard = guard.with_error_pages(web_console::error_pages);
     let router = console::around(api::router(api), console).merge(instance.backup_router(&options.instance));
     let service = Service { listeners: vec![listener], guard, router };
-    Ok(instance.run(&MarathonOffice { options, secrets, metrics }, service, ready).await?)
+    Ok(instance.run(&MarathonLeaderFactory { options, secrets, metrics }, service, ready).await?)
 }

@@ -1,10 +1,10 @@
 //! What an operator may set.
 
-use crate::api::Shown;
+use crate::api::ServerSettings;
 use clap::{Args, ValueEnum, builder::NonEmptyStringValueParser};
 use framework_durable::Defaults;
 use marathon_lite_core::{
-    capabilities::Support,
+    capabilities::Capabilities,
     events::LogLimits,
     launch::Settings,
     scheduler::{Config, SecretStore, VERSIONS_KEPT},
@@ -93,7 +93,7 @@ pub enum EventSubscriber {
 impl Options {
     /// What the core is told. `secrets` is where apps may look them up.
     pub(crate) fn core(&self, secrets: SecretStore) -> Config {
-        let support = Support {
+        let capabilities = Capabilities {
             role: self.role.clone(),
             default_network_name: self.default_network_name.clone(),
             local_port_min: self.local_port_min,
@@ -101,7 +101,7 @@ impl Options {
             drain: self.drain,
             secrets: self.secrets_dir.is_some() || self.secrets_env.is_some(),
             persistent_volumes: self.role != "*",
-            ..Support::default()
+            ..Capabilities::default()
         };
         let launch = Settings {
             role: self.role.clone(),
@@ -109,7 +109,7 @@ impl Options {
             ..Settings::default()
         };
         let deployments_max = self.max_running_deployments as usize;
-        Config { support, launch, deployments_max, master: self.masters(), secrets, ..Config::default() }
+        Config { capabilities, launch, deployments_max, master: self.masters(), secrets, ..Config::default() }
     }
 
     /// Where the masters are, for people.
@@ -118,8 +118,8 @@ impl Options {
         masters.iter().map(ToString::to_string).collect::<Vec<_>>().join(",")
     }
 
-    pub(crate) fn shown(&self, bound: SocketAddr, address: &str) -> Shown {
-        Shown {
+    pub(crate) fn shown(&self, bound: SocketAddr, address: &str) -> ServerSettings {
+        ServerSettings {
             framework_name: self.instance.framework_name.clone(),
             role: self.role.clone(),
             http_port: bound.port(),

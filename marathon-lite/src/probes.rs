@@ -48,13 +48,13 @@ impl Probes {
 
     /// Asks an instance for its health again and again.
     pub(crate) fn start_health(&mut self, task: &TaskId, check: usize, probe: Probe) {
-        let asking = ask_health(self.asker(task), check, probe);
+        let asking = ask_health(self.prober(task), check, probe);
         self.put(task, Some(check), tokio::spawn(asking).abort_handle());
     }
 
     /// Asks an instance again and again whether it is ready.
     pub(crate) fn start_readiness(&mut self, task: &TaskId, probe: Probe) {
-        let asking = ask_readiness(self.asker(task), probe);
+        let asking = ask_readiness(self.prober(task), probe);
         self.put(task, None, tokio::spawn(asking).abort_handle());
     }
 
@@ -76,9 +76,9 @@ impl Probes {
         }
     }
 
-    fn asker(&self, task: &TaskId) -> Asker {
+    fn prober(&self, task: &TaskId) -> Prober {
         let (client, inbox, permits) = (self.client.clone(), self.inbox.clone(), Arc::clone(&self.permits));
-        Asker { client, inbox, permits, task: task.clone() }
+        Prober { client, inbox, permits, task: task.clone() }
     }
 
     fn put(&mut self, task: &TaskId, check: Check, asking: AbortHandle) {
@@ -95,42 +95,42 @@ impl Drop for Probes {
 }
 
 /// Who asks one instance.
-struct Asker {
+struct Prober {
     client: Client,
     inbox: Inbox<Message>,
     permits: Arc<Semaphore>,
     task: TaskId,
 }
 
-async fn ask_health(asker: Asker, check: usize, probe: Probe) {
+async fn ask_health(prober: Prober, check: usize, probe: Probe) {
     let mut due = Instant::now() + probe.first_after;
     loop {
         tokio::time::sleep_until(due).await;
-        let Ok(permit) = asker.permits.acquire().await else { return };
+        let Ok(permit) = prober.permits.acquire().await else { return };
         // The wait for a permit is not the instance's fault, and does not count.
         let begin = Instant::now();
-        let asked = health(&asker.client, &probe.target);
+        let asked = health(&prober.client, &probe.target);
         let result = tokio::time::timeout(probe.timeout, asked)
             .await
             .unwrap_or_else(|_| ProbeResult::Failed(format!("no answer within {} s", probe.timeout.as_secs_f64())));
         drop(permit);
-        if !asker.inbox.put(Input::Health { instance: asker.task.clone(), check, result }).await {
+        if !prober.inbox.put(Input::Health { instance: prober.task.clone(), check, result }).await {
             return;
         }
         due = (begin + probe.interval).max(Instant::now());
     }
 }
 
-async fn ask_readiness(asker: Asker, probe: Probe) {
+async fn ask_readiness(prober: Prober, probe: Probe) {
     let mut due = Instant::now() + probe.first_after;
     loop {
         tokio::time::sleep_until(due).await;
-        let Ok(permit) = asker.permits.acquire().await else { return };
+        let Ok(permit) = prober.permits.acquire().await else { return };
         let begin = Instant::now();
-        let asked = readiness(&asker.client, &probe.target);
+        let asked = readiness(&prober.client, &probe.target);
         let response = tokio::time::timeout(probe.timeout, asked).await.unwrap_or(Err(ReadinessError::Timeout));
         drop(permit);
-        if !asker.inbox.put(Input::Readiness { instance: asker.task.clone(), response }).await {
+        if !prober.inbox.put(Input::Readiness { instance: prober.task.clone(), response }).await {
             return;
         }
         due = (begin + probe.interval).max(Instant::now());

@@ -25,7 +25,7 @@ const FILES_MAX: usize = 10_000;
 const DEPTH_MAX: usize = 8;
 
 /// How often the files are read again.
-const LOOK: Duration = Duration::from_secs(1);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What apps may look up: `file:NAME`, `file:/DIRECTORY/NAME` or only the path; and `env:NAME`. Files are read in the
 /// background, as often as they may have changed.
@@ -59,7 +59,7 @@ fn watch(directory: &Path) -> io::Result<Arc<ArcSwap<Files>>> {
 fn keep_reading(directory: &Path, files: &Weak<ArcSwap<Files>>) {
     let mut has_warned = false;
     loop {
-        thread::sleep(LOOK);
+        thread::sleep(RELOAD_INTERVAL);
         let read = Files::read(directory);
         let Some(files) = files.upgrade() else { return };
         if let Some(error) = read.as_ref().err().filter(|_| !has_warned) {

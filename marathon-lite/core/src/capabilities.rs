@@ -6,7 +6,7 @@ use std::time::Duration;
 
 /// What this server can do for apps.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Support {
+pub struct Capabilities {
     /// The framework's role.
     pub role: String,
     /// The network of apps that name none (`--default_network_name`).
@@ -29,7 +29,7 @@ pub struct Support {
     pub user: Option<String>,
 }
 
-impl Support {
+impl Capabilities {
     /// The same for apps of this tree.
     #[must_use]
     pub fn within(&self, root: &Root) -> Self {
@@ -43,7 +43,7 @@ impl Support {
     }
 }
 
-impl Default for Support {
+impl Default for Capabilities {
     fn default() -> Self {
         Self {
             role: "*".into(),

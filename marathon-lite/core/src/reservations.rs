@@ -1,7 +1,7 @@
 //! The reservations of resident apps and pods: resources and persistent volumes that the master keeps for them on an
 //! agent.
 //!
-//! A home is stored before the master is asked for it, and stays when its instance ends: the next one moves in. It is
+//! A reservation is stored before the master is asked for it, and stays when its instance ends: the next one uses it. It is
 //! given back with its data only when the app is gone, or when somebody kills its instance and wants that.
 
 use crate::{
@@ -16,29 +16,29 @@ use proto_types::{
 };
 use std::sync::Arc;
 
-/// A home of instances of one app, of one at a time. Its ports on the agent are those of its place.
+/// A reservation that one instance of an app uses at a time. Its host ports are those of its placeholder.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Home {
+pub struct Reservation {
     /// The id of its reservation.
     pub id: ReservationId,
     /// The instance for which it was made, which never ran under this name: it says whose it is, and where.
-    pub place: Arc<Instance>,
+    pub placeholder: Arc<Instance>,
 }
 
-/// A home that the master is to make, or to change.
+/// A reservation that the master is to make, or to change.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Claim {
     /// Which.
-    pub home: Home,
+    pub reservation: Reservation,
     /// What is set aside.
-    pub reservation: ReservationInfo,
+    pub info: ReservationInfo,
 }
 
-/// All homes, by app. A clone costs nothing.
+/// All reservations, by app. A clone costs nothing.
 #[derive(Debug, Clone, Default)]
-pub struct Homes {
-    by_app: OrdMap<PathId, OrdMap<ReservationId, Home>>,
-    /// The app or pod of each home.
+pub struct Reservations {
+    by_app: OrdMap<PathId, OrdMap<ReservationId, Reservation>>,
+    /// The app or pod of each reservation.
     owners: OrdMap<ReservationId, PathId>,
     /// Offers that are kept from others until the master has answered.
     held: OrdMap<ReservationId, Vec<OfferId>>,
@@ -46,8 +46,8 @@ pub struct Homes {
 
 /// What came of asking the master.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Word {
-    /// The home is there, as it was asked for.
+pub enum ReservationOutcome {
+    /// The reservation is there, as it was asked for.
     Made,
     /// It is no more: it was given back, or its agent is gone.
     Gone,
@@ -55,23 +55,23 @@ pub enum Word {
     Refused(String),
 }
 
-impl Home {
-    /// The home that is made for this instance; none: its id names no reservation.
+impl Reservation {
+    /// The reservation that is made for this instance; none: its id names no reservation.
     #[must_use]
-    pub fn new(place: Instance) -> Option<Self> {
-        Some(Self { id: ReservationId::new(place.id.as_str()).ok()?, place: Arc::new(place) })
+    pub fn new(placeholder: Instance) -> Option<Self> {
+        Some(Self { id: ReservationId::new(placeholder.id.as_str()).ok()?, placeholder: Arc::new(placeholder) })
     }
 
     /// On which agent.
     #[must_use]
     pub fn agent(&self) -> &AgentId {
-        &self.place.agent
+        &self.placeholder.agent
     }
 
     /// Whether the master is known to have made it.
     #[must_use]
     pub fn is_made(&self) -> bool {
-        self.place.started_at.is_some()
+        self.placeholder.started_at.is_some()
     }
 
     /// The same from when the master has made it.
@@ -79,27 +79,33 @@ impl Home {
     pub fn made(&self, now: Timestamp) -> Self {
         Self {
             id: self.id.clone(),
-            place: Arc::new(Instance { started_at: Some(now), ..Instance::clone(&self.place) }),
+            placeholder: Arc::new(Instance { started_at: Some(now), ..Instance::clone(&self.placeholder) }),
         }
     }
 
-    /// The same once nobody is to move in any more.
+    /// The same once no instance may use it any more.
     #[must_use]
     pub fn given_up(&self) -> Self {
-        Self { id: self.id.clone(), place: Arc::new(Instance { goal_stopped: true, ..Instance::clone(&self.place) }) }
+        Self {
+            id: self.id.clone(),
+            placeholder: Arc::new(Instance { goal_stopped: true, ..Instance::clone(&self.placeholder) }),
+        }
     }
 
-    /// Whether it is to be given back as soon as nobody lives there.
+    /// Whether it is to be given back as soon as no instance uses it.
     #[must_use]
     pub fn is_given_up(&self) -> bool {
-        self.place.goal_stopped
+        self.placeholder.goal_stopped
     }
 
-    /// The same with these ports on the agent. They belong to it like its disk: each instance that lives there has them.
+    /// The same with these ports on the agent. They belong to it like its disk: each instance that uses it has them.
     #[must_use]
     pub fn with_ports(&self, ports: &[Option<u16>]) -> Self {
         let host_ports = ports.iter().copied().flatten().collect();
-        Self { id: self.id.clone(), place: Arc::new(Instance { host_ports, ..Instance::clone(&self.place) }) }
+        Self {
+            id: self.id.clone(),
+            placeholder: Arc::new(Instance { host_ports, ..Instance::clone(&self.placeholder) }),
+        }
     }
 
     /// What the master has to set aside for an instance of the app or pod.
@@ -116,39 +122,39 @@ impl Home {
             amounts.into_iter().map(|(name, amount)| Resource::scalar(name, amount)).collect();
         resources.add_resource(Resource {
             kind: Kind::plain(ResourceName::Ports),
-            value: Value::Ranges(port_ranges(&self.place.host_ports)),
+            value: Value::Ranges(port_ranges(&self.placeholder.host_ports)),
         });
         let volumes = spec.persistent_volumes().into_iter().enumerate();
         let volumes = volumes.filter_map(|(index, (_, size))| Some((volume_id(&self.id, index)?, size))).collect();
-        let reservation = ReservationInfo { id: self.id.clone(), role: role.clone(), resources, volumes };
-        Claim { home: self.clone(), reservation }
+        let info = ReservationInfo { id: self.id.clone(), role: role.clone(), resources, volumes };
+        Claim { reservation: self.clone(), info }
     }
 }
 
-impl Homes {
-    /// The homes of an app.
-    pub fn of_app(&self, app: &PathId) -> impl Iterator<Item = &Home> {
+impl Reservations {
+    /// The reservations of an app.
+    pub fn of_app(&self, app: &PathId) -> impl Iterator<Item = &Reservation> {
         self.by_app.get(app).into_iter().flat_map(OrdMap::values)
     }
 
     /// All of them.
-    pub fn iter(&self) -> impl Iterator<Item = &Home> {
+    pub fn iter(&self) -> impl Iterator<Item = &Reservation> {
         self.by_app.values().flat_map(OrdMap::values)
     }
 
-    /// The home of this id.
+    /// The reservation of this id.
     #[must_use]
-    pub fn get(&self, id: &ReservationId) -> Option<&Home> {
+    pub fn get(&self, id: &ReservationId) -> Option<&Reservation> {
         self.by_app.get(self.owners.get(id)?)?.get(id)
     }
 
     /// Takes one in, or changes it.
-    pub fn put(&mut self, home: Home) {
-        self.owners.insert(home.id.clone(), home.place.app.clone());
-        self.by_app.entry(home.place.app.clone()).or_default().insert(home.id.clone(), home);
+    pub fn put(&mut self, reservation: Reservation) {
+        self.owners.insert(reservation.id.clone(), reservation.placeholder.app.clone());
+        self.by_app.entry(reservation.placeholder.app.clone()).or_default().insert(reservation.id.clone(), reservation);
     }
 
-    /// Keeps the offers of which a home is to be made.
+    /// Keeps the offers of which a reservation is to be made.
     pub fn hold(&mut self, id: &ReservationId, offers: Vec<OfferId>) {
         self.held.entry(id.clone()).or_default().extend(offers);
     }
@@ -159,12 +165,12 @@ impl Homes {
     }
 
     /// It is no more.
-    pub fn remove(&mut self, home: &Home) {
-        self.owners.remove(&home.id);
-        if let Some(homes) = self.by_app.get_mut(&home.place.app) {
-            homes.remove(&home.id);
-            if homes.is_empty() {
-                self.by_app.remove(&home.place.app);
+    pub fn remove(&mut self, reservation: &Reservation) {
+        self.owners.remove(&reservation.id);
+        if let Some(reservations) = self.by_app.get_mut(&reservation.placeholder.app) {
+            reservations.remove(&reservation.id);
+            if reservations.is_empty() {
+                self.by_app.remove(&reservation.placeholder.app);
             }
         }
     }
@@ -184,8 +190,8 @@ pub fn persistent(app: &AppDefinition) -> impl Iterator<Item = (&str, Scalar)> {
     })
 }
 
-/// The volume of this number in a home.
+/// The volume of this number in a reservation.
 #[must_use]
-pub fn volume_id(home: &ReservationId, index: usize) -> Option<VolumeId> {
-    VolumeId::new(format!("{home}.{index}")).ok()
+pub fn volume_id(reservation: &ReservationId, index: usize) -> Option<VolumeId> {
+    VolumeId::new(format!("{reservation}.{index}")).ok()
 }

@@ -11,7 +11,7 @@ use crate::{Options, clock};
 use framework_durable::dry_run::{self, Permit};
 use marathon_lite_core::{
     deployment::Deployment,
-    scheduler::{Config, Placement, Rehearsal, SecretStore},
+    scheduler::{Config, DryRun, Placement, SecretStore},
 };
 use proffer_framework::{MasterAddress, operator::Operator};
 use serde_json::{Value, json};
@@ -19,12 +19,12 @@ use std::{collections::BTreeSet, sync::Arc};
 
 /// What dry runs need besides the view. Cheap to clone.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Rehearsals {
+pub(crate) struct DryRunContext {
     config: Arc<Config>,
     masters: Arc<[MasterAddress]>,
 }
 
-impl Rehearsals {
+impl DryRunContext {
     pub(crate) fn new(options: &Options, secrets: SecretStore) -> Self {
         // The framework says what is wrong with the address.
         let masters = MasterAddress::list(&options.instance.master).unwrap_or_default();
@@ -42,11 +42,11 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
         return Err(Failure::method("POST"));
     }
     let permit = Permit::acquire().await;
-    let scenario = dry_run::scenario(&mut api.rehearsals.operator(), &call.body).await;
+    let scenario = dry_run::scenario(&mut api.dry_runs.operator(), &call.body).await;
     let scenario = scenario.map_err(|why| Failure::new(why.status(), why.to_string()))?;
-    let (view, config) = (term.view(), Arc::clone(&api.rehearsals.config));
+    let (view, config) = (term.view(), Arc::clone(&api.dry_runs.config));
     api.write(move || {
-        let fates = permit.run(|| Rehearsal { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));
+        let fates = permit.run(|| DryRun { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));
         ok(&dry_run::answer(&fates))
     })
     .await
@@ -56,11 +56,11 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
 /// queue would. If the master cannot be asked, `placementsError` says why.
 pub(super) async fn with_placements(api: &Api, term: &Term, plan: Box<Deployment>, mut body: Value) -> Answered {
     let permit = Permit::acquire().await;
-    let (view, config, now) = (term.view(), Arc::clone(&api.rehearsals.config), clock::timestamp());
-    let roles = Rehearsal { view: &view, config: &config, now }.roles(&plan);
-    let scenario = dry_run::cluster_without(&mut api.rehearsals.operator(), BTreeSet::new(), &roles).await;
+    let (view, config, now) = (term.view(), Arc::clone(&api.dry_runs.config), clock::timestamp());
+    let roles = DryRun { view: &view, config: &config, now }.roles(&plan);
+    let scenario = dry_run::cluster_without(&mut api.dry_runs.operator(), BTreeSet::new(), &roles).await;
     api.write(move || {
-        let rehearsal = Rehearsal { view: &view, config: &config, now };
+        let rehearsal = DryRun { view: &view, config: &config, now };
         match scenario.map(|scenario| permit.run(|| rehearsal.deploy(&plan, scenario))) {
             Ok(placements) => body["placements"] = placements.iter().map(render).collect(),
             Err(why) => body["placementsError"] = why.to_string().into(),

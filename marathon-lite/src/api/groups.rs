@@ -6,7 +6,7 @@ use super::{
         embeds::{self, AppEmbed},
         info::AppInfo,
     },
-    permissions::visibility::Seen,
+    permissions::visibility::VisibleView,
     pods::status,
     request::{
         call::{Answered, Call, deployment_result, ok, timestamp, with_header},
@@ -44,7 +44,7 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
                 view.root_versions.get(&version).or_else(|| (view.root.version() == version).then_some(&view.root));
             let missing = || Failure::not_found(format!("Group '{id}' does not exist in version {version}"));
             let root = root.ok_or_else(missing)?;
-            let part = view.sight.shown.as_ref().map(|shown| root.within(shown));
+            let part = view.visibility.shown.as_ref().map(|shown| root.within(shown));
             shown(api, &view, part.as_ref().unwrap_or(root), call, &id).map_err(|_| missing())
         }
         ("GET", _) => {
@@ -72,7 +72,7 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
 
 /// What apps and pods of a group are shown with.
 struct Shown<'a> {
-    view: &'a Seen,
+    view: &'a VisibleView,
     embed: AppEmbed,
     role: &'a str,
 }
@@ -88,18 +88,18 @@ impl Extras for Shown<'_> {
     }
 }
 
-fn shown(api: &Api, view: &Seen, root: &Root, call: &Call, id: &PathId) -> Answered {
+fn shown(api: &Api, view: &VisibleView, root: &Root, call: &Call, id: &PathId) -> Answered {
     render(api, view, root, embeds::group(&call.query), id)
 }
 
-fn render(api: &Api, view: &Seen, root: &Root, embed: (group::Embed, AppEmbed), id: &PathId) -> Answered {
+fn render(api: &Api, view: &VisibleView, root: &Root, embed: (group::Embed, AppEmbed), id: &PathId) -> Answered {
     let (parts, apps) = embed;
     let mut extras = Shown { view, embed: apps, role: &api.shown.role };
     let group = root.render_group(id, parts, &mut extras).ok_or_else(|| Failure::no_group(id))?;
     ok(&group)
 }
 
-fn apps(api: &Api, view: &Seen, call: &Call, id: &PathId) -> Answered {
+fn apps(api: &Api, view: &VisibleView, call: &Call, id: &PathId) -> Answered {
     view.root.group(id).ok_or_else(|| Failure::no_group(id))?;
     let embed = AppEmbed::LIST.asked(&call.query);
     let mut extras = Shown { view, embed, role: &api.shown.role };

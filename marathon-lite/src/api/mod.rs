@@ -20,10 +20,10 @@ mod tasks;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use deployments::progress::Advance;
-pub(crate) use dry_run::Rehearsals;
+pub(crate) use deployments::progress::InstanceProgress;
+pub(crate) use dry_run::DryRunContext;
 pub use permissions::routes::routes;
-pub(crate) use permissions::visibility::Seen;
+pub(crate) use permissions::visibility::VisibleView;
 pub(crate) use request::call::Call;
 pub(crate) use request::errors::Failure;
 
@@ -55,7 +55,7 @@ pub(crate) const LEADER: HeaderName = HeaderName::from_static("x-marathon-leader
 
 /// What the server says of its own settings.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Shown {
+pub(crate) struct ServerSettings {
     /// The framework's name.
     pub(crate) framework_name: String,
     /// The framework's role.
@@ -80,7 +80,7 @@ pub(crate) struct Api {
     /// Who leads.
     pub(crate) leadership: Arc<Leadership<Term>>,
     /// The settings.
-    pub(crate) shown: Arc<Shown>,
+    pub(crate) shown: Arc<ServerSettings>,
     /// What is measured.
     pub(crate) metrics: Arc<Registry>,
     /// What is counted here.
@@ -88,7 +88,7 @@ pub(crate) struct Api {
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
     /// What dry runs need.
-    pub(crate) rehearsals: Rehearsals,
+    pub(crate) dry_runs: DryRunContext,
 }
 
 impl Api {

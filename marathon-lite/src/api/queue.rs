@@ -2,7 +2,7 @@
 
 use super::{
     Term,
-    permissions::visibility::Sight,
+    permissions::visibility::Visibility,
     request::{
         call::{Answered, Call, ok},
         errors::Failure,
@@ -29,7 +29,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
         ("GET", []) => {
             let offers = call.query.all("embed").any(|name| name == "lastUnusedOffers");
             let view = call.view(term);
-            let items: Vec<Value> = view.queue.values().map(|item| render(item, offers, &view.sight)).collect();
+            let items: Vec<Value> = view.queue.values().map(|item| render(item, offers, &view.visibility)).collect();
             ok(&json!({"queue": items}))
         }
         (_, []) => Err(Failure::method("GET, HEAD")),
@@ -46,7 +46,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     }
 }
 
-fn render(item: &QueueItem, offers: bool, sight: &Sight) -> Value {
+fn render(item: &QueueItem, offers: bool, visibility: &Visibility) -> Value {
     let mut summary = Map::new();
     summary.insert("processedOffersCount".into(), item.processed.into());
     summary.insert("unusedOffersCount".into(), item.unused.into());
@@ -59,8 +59,8 @@ fn render(item: &QueueItem, offers: bool, sight: &Sight) -> Value {
     summary.insert("rejectSummaryLaunchAttempt".into(), counts(&item.rejects_of_all_offers()));
     let mut out = Map::new();
     match &item.spec {
-        RunSpec::App(app) => out.insert("app".into(), sight.app(app).into()),
-        RunSpec::Pod(pod) => out.insert("pod".into(), sight.pod(pod).into()),
+        RunSpec::App(app) => out.insert("app".into(), visibility.app(app).into()),
+        RunSpec::Pod(pod) => out.insert("pod".into(), visibility.pod(pod).into()),
     };
     let delay = item.delay(clock::timestamp());
     let seconds = u64::try_from(delay.as_millis().div_ceil(1000)).unwrap_or(u64::MAX);

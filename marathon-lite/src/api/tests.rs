@@ -7,7 +7,7 @@ mod rules;
 mod standby;
 mod writes;
 
-use super::{Api, Shown, router};
+use super::{Api, ServerSettings, router};
 use crate::{
     events::{Events, callbacks::Callbacks},
     leader::{driver::Message, term::Term},
@@ -20,7 +20,7 @@ use axum::{
 use framework_durable::{Leadership, proxy::Proxy};
 use marathon_lite_core::{
     app::{AppDefinition, HealthCheck, HealthProtocol, PathId, PortDefinition, ReadinessCheck, Timestamp, VersionInfo},
-    capabilities::Support,
+    capabilities::Capabilities,
     deployment::{Action, ActionKind, Deployment, DeploymentId, Ended, Progress, Step, Successor},
     events::LogLimits,
     group::Root,
@@ -115,7 +115,7 @@ fn view() -> View {
     let mut root = Root::new(at(1));
     root.put_app(Arc::new(web.clone()), at(2000));
     root.put_app(Arc::new(job), at(2000));
-    root.put_pod(Arc::new(pods::define(&pod(), None, &Support::default()).unwrap()), at(2000));
+    root.put_pod(Arc::new(pods::define(&pod(), None, &Capabilities::default()).unwrap()), at(2000));
     let mut healthy = instance("/shop/web", 1, TaskState::Running);
     healthy.health = vec![CheckHealth { alive: Some(true), ..CheckHealth::default() }];
     healthy.config_version = at(1000);
@@ -185,7 +185,7 @@ fn view() -> View {
         restarts: imbl::OrdMap::new(),
         app_versions: imbl::OrdMap::unit(path("/shop/web"), versions),
         pod_versions: imbl::OrdMap::new(),
-        homes: Default::default(),
+        reservations: Default::default(),
         root_versions: [(at(1), Root::new(at(1))), (at(2000), root.clone())].into_iter().collect(),
         restore: marathon_lite_core::scheduler::Restore::default(),
         root,
@@ -227,19 +227,19 @@ impl World {
         let term = Arc::new(Term::new(common, events, callbacks));
         let leadership = Arc::new(Leadership::new("h0:8080".into(), None));
         leadership.begin(Arc::clone(&term));
-        let shown = Shown {
+        let shown = ServerSettings {
             framework_name: "marathon".into(),
             role: "*".into(),
             http_port: 8080,
             callbacks: true,
             body_bytes_max: 10_000,
             allowed_origins: vec!["http://ui".into()],
-            ..Shown::default()
+            ..ServerSettings::default()
         };
         let (counts, metrics) = Metrics::new(&leadership);
         let proxy = Arc::new(Proxy::new(proffer_client::credentials::Credential::of_keyring(Arc::default(), "")));
         Self {
-            api: Api { leadership, shown: Arc::new(shown), metrics, counts, proxy, rehearsals: Default::default() },
+            api: Api { leadership, shown: Arc::new(shown), metrics, counts, proxy, dry_runs: Default::default() },
             term,
             asked,
             caller: Caller::unchecked(),

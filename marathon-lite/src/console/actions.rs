@@ -3,7 +3,7 @@
 //! Each one becomes the command that the REST API would send, so the core checks the same permissions, and the audit log
 //! gets the same entry.
 
-use super::{Scene, page_path, path_id};
+use super::{PageContext, page_path, path_id};
 use crate::{
     api::{self, Call},
     leader::{driver::Notice, term::Term},
@@ -22,12 +22,12 @@ use serde_json::{Value, json};
 use web_console::{Action, Failure, Fields, clock, go_to};
 
 /// The buttons of an app or pod that the viewer may use.
-pub(super) fn of_spec(scene: &Scene<'_>, spec: &RunSpec, has_problem: bool) -> Vec<Action> {
+pub(super) fn of_spec(context: &PageContext<'_>, spec: &RunSpec, has_problem: bool) -> Vec<Action> {
     let (id, instances) = (spec.id(), spec.instances());
-    if deploys(&scene.visit.caller, id).is_err() {
+    if deploys(&context.page_request.caller, id).is_err() {
         return Vec::new();
     }
-    let in_the_way = scene.view.deployment_of(id);
+    let in_the_way = context.view.deployment_of(id);
     let (cancels, force) = match in_the_way {
         Some(deployment) => (format!(" This cancels deployment {}.", deployment.id.short()), " --force"),
         None => (String::new(), ""),
@@ -45,7 +45,7 @@ pub(super) fn of_spec(scene: &Scene<'_>, spec: &RunSpec, has_problem: bool) -> V
         button("Restart", "restart", explanation, "")
             .confirm(format!("Restart {}", count(instances.into(), "instance")))
     });
-    let rollback = scene.view.rollback_target(spec).map(|target| {
+    let rollback = context.view.rollback_target(spec).map(|target| {
         let (version, fields) = (target.version(), listed(&changed_fields(spec, &target)));
         let (time, instances) = (clock::second(version.millis()), count(target.instances().into(), "instance"));
         let explanation = format!("Returns {id} to its version from {time}, with {instances}. That changes {fields}.");
@@ -57,8 +57,8 @@ pub(super) fn of_spec(scene: &Scene<'_>, spec: &RunSpec, has_problem: bool) -> V
 }
 
 /// The button of a running deployment, if the viewer may use it. `deployment` must have all its actions.
-pub(super) fn of_deployment(scene: &Scene<'_>, deployment: &Deployment) -> Option<Action> {
-    deployment.actions().try_for_each(|action| deploys(&scene.visit.caller, &action.id)).ok()?;
+pub(super) fn of_deployment(context: &PageContext<'_>, deployment: &Deployment) -> Option<Action> {
+    deployment.actions().try_for_each(|action| deploys(&context.page_request.caller, &action.id)).ok()?;
     let explanation = "Stops this deployment and reverts all its changes. Apps that it created are removed.";
     let action =
         Action::post("Roll back", "/ui/actions/rollback-deployment", explanation).confirm("Revert its changes");

@@ -1,6 +1,6 @@
 //! The page of one app or pod.
 
-use super::{Scene, actions, definition, group_path, instances, output, page_path, state::Standing};
+use super::{PageContext, actions, definition, group_path, instances, output, page_path, state::AppState};
 use axum::response::Response;
 use marathon_lite_core::{app::PathId, run_spec::RunSpec};
 use proto_types::{problem::Problem, subject::SubjectKind};
@@ -10,31 +10,31 @@ use web_console::{Body, Cell, Failure, Page, Section, Tone};
 ///
 /// # Errors
 /// It does not exist, and the history knows nothing of it.
-pub(super) async fn page(scene: &Scene<'_>, id: &PathId) -> Result<Response, Failure> {
-    let Scene { view, cluster, now, .. } = scene;
-    let Some(spec) = RunSpec::find(&view.root, id) else { return removed(scene, id).await };
+pub(super) async fn page(context: &PageContext<'_>, id: &PathId) -> Result<Response, Failure> {
+    let PageContext { view, cluster, now, .. } = context;
+    let Some(spec) = RunSpec::find(&view.root, id) else { return removed(context, id).await };
     let subject = view.subject(SubjectKind::App, id);
     let (events, charts, usage) = tokio::join!(
-        scene.events(&subject),
+        context.events(&subject),
         cluster.charts(&subject),
-        cluster.usage(SubjectKind::Task, scene.framework(), Some(&subject)),
+        cluster.usage(SubjectKind::Task, context.framework(), Some(&subject)),
     );
-    let output = output::section(scene, id, events.as_deref().unwrap_or_default()).await;
-    let problems = problems(scene, &spec);
-    let traffic = scene.traffic(Some(id));
-    let standing = Standing::of(view, spec.clone(), problems.first(), *now).with_traffic(traffic.first());
+    let output = output::section(context, id, events.as_deref().unwrap_or_default()).await;
+    let problems = problems(context, &spec);
+    let traffic = context.traffic(Some(id));
+    let app_state = AppState::of(view, spec.clone(), problems.first(), *now).with_traffic(traffic.first());
     let page = heading(id)
-        .state(standing.tone, standing.state)
-        .summary(standing.summary())
-        .actions(actions::of_spec(scene, &spec, !problems.is_empty()))
-        .section(scene.problems(problems))
-        .section(scene.traffic_section(&traffic))
-        .section(why(scene, id))
-        .section(instances::section(scene, &spec, &usage))
+        .state(app_state.tone, app_state.state)
+        .summary(app_state.summary())
+        .actions(actions::of_spec(context, &spec, !problems.is_empty()))
+        .section(context.problems(problems))
+        .section(context.traffic_section(&traffic))
+        .section(why(context, id))
+        .section(instances::section(context, &spec, &usage))
         .section(output)
-        .pair(scene.timeline(&subject, &events), charts)
-        .pair(definition::versions(scene, &spec), definition::section(&spec));
-    Ok(scene.render(&page))
+        .pair(context.timeline(&subject, &events), charts)
+        .pair(definition::versions(context, &spec), definition::section(&spec));
+    Ok(context.render(&page))
 }
 
 /// The name of an app or pod below links to its groups.
@@ -47,21 +47,21 @@ fn heading(id: &PathId) -> Page {
 }
 
 /// Its own problem, and that of its deployment if the deployment waits for it.
-fn problems(scene: &Scene<'_>, spec: &RunSpec) -> Vec<Problem> {
-    let (view, id) = (&scene.view, spec.id());
-    let stuck = view.deployment_of(id).and_then(|deployment| view.stuck(deployment, scene.now));
+fn problems(context: &PageContext<'_>, spec: &RunSpec) -> Vec<Problem> {
+    let (view, id) = (&context.view, spec.id());
+    let stuck = view.deployment_of(id).and_then(|deployment| view.stuck(deployment, context.now));
     let names_it = |problem: &Problem| problem.subjects.iter().any(|subject| subject.id == id.as_str());
-    view.problem_of(spec, scene.now).into_iter().chain(stuck.filter(names_it)).collect()
+    view.problem_of(spec, context.now).into_iter().chain(stuck.filter(names_it)).collect()
 }
 
 /// What `proffer app why` says.
-fn why(scene: &Scene<'_>, id: &PathId) -> Section {
-    let sentences = scene.view.explain(id, scene.now).map_or_else(Vec::new, |explanation| {
+fn why(context: &PageContext<'_>, id: &PathId) -> Section {
+    let sentences = context.view.explain(id, context.now).map_or_else(Vec::new, |explanation| {
         let further = explanation.reasons.into_iter().filter(|reason| !explanation.summary.contains(reason));
         [explanation.summary.clone()].into_iter().chain(further).collect()
     });
     let section = Section::new("Why", Body::sentences(sentences));
-    match scene.view.deployment_of(id) {
+    match context.view.deployment_of(id) {
         Some(deployment) => {
             let (step, steps) = (deployment.current_step + 1, deployment.steps.len());
             let label = format!("Deployment {}, step {step} of {steps}", deployment.id.short());
@@ -72,13 +72,13 @@ fn why(scene: &Scene<'_>, id: &PathId) -> Section {
 }
 
 /// What is left of an app or pod that was removed. Old events still link to it.
-async fn removed(scene: &Scene<'_>, id: &PathId) -> Result<Response, Failure> {
-    let subject = scene.view.subject(SubjectKind::App, id);
-    let events = scene.events(&subject).await;
+async fn removed(context: &PageContext<'_>, id: &PathId) -> Result<Response, Failure> {
+    let subject = context.view.subject(SubjectKind::App, id);
+    let events = context.events(&subject).await;
     let Some(known) = events.as_deref().ok().filter(|events| !events.is_empty()) else {
         return Err(Failure::not_found(format!("there is no app or pod {id}")));
     };
-    let output = output::section(scene, id, known).await;
-    let page = heading(id).state(Tone::Off, "removed").section(scene.timeline(&subject, &events)).section(output);
-    Ok(scene.render(&page))
+    let output = output::section(context, id, known).await;
+    let page = heading(id).state(Tone::Off, "removed").section(context.timeline(&subject, &events)).section(output);
+    Ok(context.render(&page))
 }

@@ -1,6 +1,6 @@
 //! What an app or pod is, and what it was. The values of its environment never appear.
 
-use super::{Scene, state::bytes};
+use super::{PageContext, state::bytes};
 use marathon_lite_core::{
     deployment::{changed_fields, listed},
     run_spec::RunSpec,
@@ -54,12 +54,12 @@ fn codes(values: impl IntoIterator<Item = impl AsRef<str>>) -> Vec<Cell> {
 }
 
 /// The latest versions with their changes.
-pub(super) fn versions(scene: &Scene<'_>, current: &RunSpec) -> Section {
-    let kept: Vec<RunSpec> = scene.view.versions_of(current.id()).take(VERSIONS_MAX + 1).collect();
+pub(super) fn versions(context: &PageContext<'_>, current: &RunSpec) -> Section {
+    let kept: Vec<RunSpec> = context.view.versions_of(current.id()).take(VERSIONS_MAX + 1).collect();
     let row = |(index, spec): (usize, &RunSpec)| {
         let state = match spec.version() {
             version if version == current.version() => Cell::text("current"),
-            version if scene.view.has_failed(version) => Cell::state(Tone::Off, "not completed"),
+            version if context.view.has_failed(version) => Cell::state(Tone::Off, "not completed"),
             _ => Cell::none(),
         };
         let change = kept.get(index + 1).map_or_else(Cell::none, |before| change(before, spec));

@@ -1,10 +1,10 @@
 //! The page of one deployment: its steps, and how far they are.
 
 use super::{
-    Scene, TABS, actions, app_link,
+    PageContext, TABS, actions, app_link,
     deployments::{Entry, link},
 };
-use crate::api::Advance;
+use crate::api::InstanceProgress;
 use axum::response::Response;
 use marathon_lite_core::{
     deployment::{Action, ActionKind, Deployment, DeploymentId, Described, Ended},
@@ -19,37 +19,37 @@ use web_console::{Body, Cell, Failure, Filter, List, Page, Section, Tone, clock}
 ///
 /// # Errors
 /// The viewer sees no such deployment.
-pub(super) async fn page(scene: &Scene<'_>, whole: &View, id: &str) -> Result<Response, Failure> {
-    let (view, id) = (&scene.view, DeploymentId(id.to_owned()));
+pub(super) async fn page(context: &PageContext<'_>, whole: &View, id: &str) -> Result<Response, Failure> {
+    let (view, id) = (&context.view, DeploymentId(id.to_owned()));
     let subject = view.subject(SubjectKind::Deployment, &id);
-    let events = scene.events(&subject).await;
+    let events = context.events(&subject).await;
     let page = Page::new(format!("Deployment {}", id.short())).crumb(Cell::link(TABS[1].0, TABS[1].1));
     let page = match (view.deployments.get(&id), view.ended.get(&id)) {
         (Some(deployment), _) => {
-            let stuck = view.stuck(deployment, scene.now);
+            let stuck = view.stuck(deployment, context.now);
             let entry = Entry::Running { deployment, is_stuck: stuck.is_some() };
-            let rollback = whole.deployments.get(&id).and_then(|whole| actions::of_deployment(scene, whole));
-            let page = heading(scene, page, entry).actions(rollback).section(scene.problems(stuck));
-            page.section(running_steps(scene, deployment)).section(facts(entry))
+            let rollback = whole.deployments.get(&id).and_then(|whole| actions::of_deployment(context, whole));
+            let page = heading(context, page, entry).actions(rollback).section(context.problems(stuck));
+            page.section(running_steps(context, deployment)).section(facts(entry))
         }
         (None, Some(ended)) => {
             let entry = Entry::Ended(ended);
-            heading(scene, page, entry).section(facts(entry)).section(ended_steps(scene, ended))
+            heading(context, page, entry).section(facts(entry)).section(ended_steps(context, ended))
         }
         // Only the history still knows it. Events without an app do not prove that the viewer may see it.
         (None, None) if events.iter().flatten().any(names_an_app) => page.state(Tone::Off, "ended"),
         (None, None) => return Err(Failure::not_found(format!("there is no deployment {id}"))),
     };
-    Ok(scene.render(&page.section(scene.timeline(&subject, &events))))
+    Ok(context.render(&page.section(context.timeline(&subject, &events))))
 }
 
 fn names_an_app(event: &v1::HistoryEvent) -> bool {
     event.subjects.iter().any(|subject| subject.kind == SubjectKind::App.name())
 }
 
-fn heading(scene: &Scene<'_>, page: Page, entry: Entry<'_>) -> Page {
+fn heading(context: &PageContext<'_>, page: Page, entry: Entry<'_>) -> Page {
     let ((tone, state), (started, ended)) = (entry.state(), entry.times());
-    let took = span(ended.unwrap_or(scene.now).since(started));
+    let took = span(ended.unwrap_or(context.now).since(started));
     page.state(tone, state).summary(match entry {
         Entry::Running { deployment, .. } => {
             format!("step {} of {}, running for {took}", deployment.current_step + 1, deployment.steps.len())
@@ -74,7 +74,7 @@ fn facts(entry: Entry<'_>) -> Section {
     Section::new("Details", Body::facts(facts))
 }
 
-fn running_steps(scene: &Scene<'_>, deployment: &Deployment) -> Section {
+fn running_steps(context: &PageContext<'_>, deployment: &Deployment) -> Section {
     let numbered =
         deployment.steps.iter().enumerate().flat_map(|(step, all)| all.actions.iter().map(move |one| (step, one)));
     let state = |step: usize, action: &Action| match step.cmp(&deployment.current_step) {
@@ -87,16 +87,17 @@ fn running_steps(scene: &Scene<'_>, deployment: &Deployment) -> Section {
     };
     let row = |(step, action): (usize, &Action)| {
         let (tone, state) = state(step, action);
-        let progress = if tone == Tone::Busy { progress(scene, deployment, action) } else { Cell::none() };
+        let progress = if tone == Tone::Busy { progress(context, deployment, action) } else { Cell::none() };
         let what = Cell::sentence(deployment.describe(action));
         vec![Cell::number(step + 1), app_link(&action.id), what, Cell::state(tone, state), progress]
     };
-    let list = List::new(scene.visit, &["Step", "App", "Change", "State", "Progress"], "It has no steps.");
+    let list = List::new(context.page_request, &["Step", "App", "Change", "State", "Progress"], "It has no steps.");
     Section::new("Steps", list.of(numbered, passes, row))
 }
 
-fn progress(scene: &Scene<'_>, deployment: &Deployment, action: &Action) -> Cell {
-    let Advance { wanted, launched, serving, old, .. } = Advance::of(deployment, &action.id, &scene.view);
+fn progress(context: &PageContext<'_>, deployment: &Deployment, action: &Action) -> Cell {
+    let InstanceProgress { wanted, launched, serving, old, .. } =
+        InstanceProgress::of(deployment, &action.id, &context.view);
     if action.kind == ActionKind::StopApplication {
         return Cell::text(format!("{old} left"));
     }
@@ -108,7 +109,7 @@ fn progress(scene: &Scene<'_>, deployment: &Deployment, action: &Action) -> Cell
     )
 }
 
-fn ended_steps(scene: &Scene<'_>, ended: &Ended) -> Section {
+fn ended_steps(context: &PageContext<'_>, ended: &Ended) -> Section {
     let Some(outline) = &ended.outline else {
         return Section::new(
             "Steps",
@@ -130,7 +131,11 @@ fn ended_steps(scene: &Scene<'_>, ended: &Ended) -> Section {
             Cell::state(tone, state),
         ]
     };
-    let list = List::new(scene.visit, &["Step", "App", "Change", "State"], "You have no permission to see its steps.");
+    let list = List::new(
+        context.page_request,
+        &["Step", "App", "Change", "State"],
+        "You have no permission to see its steps.",
+    );
     let note = if outline.left_out > 0 {
         format!("further changes that were not recorded: {}", outline.left_out)
     } else {

@@ -1,6 +1,6 @@
 //! The list of deployments: the running ones, then those that ended.
 
-use super::{Scene, TABS, page_path};
+use super::{PageContext, TABS, page_path};
 use axum::response::Response;
 use marathon_lite_core::{
     app::Timestamp,
@@ -82,29 +82,32 @@ pub(super) fn link(id: &DeploymentId) -> Cell {
     Cell::code(id.short()).to(Some(page_path(SubjectKind::Deployment, &id.0)))
 }
 
-pub(super) fn page(scene: &Scene<'_>) -> Response {
-    let view = &scene.view;
+pub(super) fn page(context: &PageContext<'_>) -> Response {
+    let view = &context.view;
     let (mut entries, mut problems) = (Vec::new(), Vec::<Problem>::new());
     for deployment in view.deployments.values() {
-        let stuck = view.stuck(deployment, scene.now);
+        let stuck = view.stuck(deployment, context.now);
         entries.push(Entry::Running { deployment, is_stuck: stuck.is_some() });
         problems.extend(stuck);
     }
     // One that reached beyond the viewer's groups may be somebody else's.
-    entries.extend(view.ended.values().filter(|ended| view.sight.shows(&ended.group)).map(|ended| Entry::Ended(ended)));
+    entries.extend(
+        view.ended.values().filter(|ended| view.visibility.shows(&ended.group)).map(|ended| Entry::Ended(ended)),
+    );
     entries.sort_by_key(|entry| (entry.times().1.is_some(), Reverse(entry.times().0)));
     let passes = |filter: &Filter, entry: &Entry<'_>| filter.admits(&entry.texts());
-    let list = List::new(scene.visit, &COLUMNS, "Nothing has been deployed yet.")
-        .of(entries, passes, |entry| row(scene, entry));
+    let list =
+        List::new(context.page_request, &COLUMNS, "Nothing has been deployed yet.")
+            .of(entries, passes, |entry| row(context, entry));
     let summary = match view.deployments.len() {
         0 => "none is running".to_owned(),
         running => format!("{} running", count(running as u64, "deployment")),
     };
     let page = Page::new("Deployments").summary(summary).tabs(&TABS, TABS[1].0);
-    scene.render(&page.section(scene.problems(problems)).section(Section::new("", list)))
+    context.render(&page.section(context.problems(problems)).section(Section::new("", list)))
 }
 
-fn row(scene: &Scene<'_>, entry: Entry<'_>) -> Vec<Cell> {
+fn row(context: &PageContext<'_>, entry: Entry<'_>) -> Vec<Cell> {
     let ((tone, state), (started, ended), outline) = (entry.state(), entry.times(), entry.outline());
     let step = match entry {
         Entry::Running { deployment, .. } => {
@@ -117,7 +120,7 @@ fn row(scene: &Scene<'_>, entry: Entry<'_>) -> Vec<Cell> {
         Cell::state(tone, state).note(step),
         outline.as_ref().map_or_else(Cell::none, |outline| Cell::sentence(outline.summary())),
         Cell::time(started.millis()),
-        Cell::number(span(ended.unwrap_or(scene.now).since(started))),
+        Cell::number(span(ended.unwrap_or(context.now).since(started))),
         Cell::text(outline.and_then(|outline| outline.principal).unwrap_or_default()),
     ]
 }

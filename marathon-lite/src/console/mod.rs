@@ -14,7 +14,7 @@ mod output;
 mod state;
 
 use crate::{
-    api::{Call, Seen},
+    api::{Call, VisibleView},
     clock,
     leader::term::Term,
 };
@@ -59,10 +59,10 @@ pub(crate) struct Console {
     pub(crate) cluster: Cluster,
 }
 
-/// One visit, with everything that its page needs.
-struct Scene<'a> {
-    visit: &'a PageRequest,
-    view: Seen,
+/// One request, with everything that its page needs.
+struct PageContext<'a> {
+    page_request: &'a PageRequest,
+    view: VisibleView,
     now: Timestamp,
     frame: Frame,
     cluster: &'a Cluster,
@@ -110,44 +110,44 @@ impl Console {
         &self,
         term: &Term,
         call: &Call,
-        visit: &PageRequest,
+        page_request: &PageRequest,
         body: axum::body::Body,
     ) -> Result<Response, Failure> {
         let parts = call.parts();
-        let scene = || self.scene(term, call, visit);
+        let context = || self.context(term, call, page_request);
         match (call.method.as_str(), parts.get(1..).unwrap_or_default()) {
-            ("GET", []) => Ok(apps::page(&scene().await).await),
+            ("GET", []) => Ok(apps::page(&context().await).await),
             ("GET", ["apps", path @ ..]) => {
                 let id = call.readable_group(term, path_id(&path.join("/"))?)?;
                 if id.is_root() || term.view().root.group(&id).is_some() {
                     return Ok(web_console::go_to(&group_path(&id)));
                 }
-                app::page(&scene().await, &call.readable(term, id)?).await
+                app::page(&context().await, &call.readable(term, id)?).await
             }
-            ("GET", ["deployments"]) => Ok(deployments::page(&scene().await)),
-            ("GET", ["deployments", id]) => deployment::page(&scene().await, &term.view(), id).await,
+            ("GET", ["deployments"]) => Ok(deployments::page(&context().await)),
+            ("GET", ["deployments", id]) => deployment::page(&context().await, &term.view(), id).await,
             ("GET", ["changes"]) => {
                 let ticks = web_console::ticks(self.leadership.changes()).take_until(term.over().cancelled_owned());
                 Ok(web_console::changes([ticks.boxed()]))
             }
-            ("GET", ["output"]) => output::follow(&self.cluster, &call.view(term), visit).await,
+            ("GET", ["output"]) => output::follow(&self.cluster, &call.view(term), page_request).await,
             ("POST", ["actions", name]) => actions::carry_out(term, call, name, &Fields::posted(body).await?).await,
             _ => Err(Failure::not_found("there is no such page")),
         }
     }
 
-    async fn scene<'a>(&'a self, term: &Term, call: &Call, visit: &'a PageRequest) -> Scene<'a> {
-        let mut frame = self.cluster.frame("marathon-lite", visit).await;
+    async fn context<'a>(&'a self, term: &Term, call: &Call, page_request: &'a PageRequest) -> PageContext<'a> {
+        let mut frame = self.cluster.frame("marathon-lite", page_request).await;
         let view = call.view(term);
         frame.places = frame.places.seen_from(MARATHON, view.framework.as_ref().map_or("", |id| id.as_str()));
         let traffic = self.cluster.traffic_problems().await;
-        Scene { visit, view, now: clock::timestamp(), frame, cluster: &self.cluster, traffic }
+        PageContext { page_request, view, now: clock::timestamp(), frame, cluster: &self.cluster, traffic }
     }
 }
 
-impl Scene<'_> {
+impl PageContext<'_> {
     fn render(&self, page: &Page) -> Response {
-        page.render(&self.frame, Area::Services, self.visit)
+        page.render(&self.frame, Area::Services, self.page_request)
     }
 
     /// The framework's id. Empty: it has never subscribed.
@@ -179,7 +179,8 @@ impl Scene<'_> {
     }
 
     fn shows(&self, subject: &v1::Subject) -> bool {
-        subject.kind != SubjectKind::App.name() || PathId::parse(&subject.id).is_ok_and(|id| self.view.sight.shows(&id))
+        subject.kind != SubjectKind::App.name()
+            || PathId::parse(&subject.id).is_ok_and(|id| self.view.visibility.shows(&id))
     }
 
     /// The latest events of an object, without those that also name an app that the viewer may not see.

@@ -9,14 +9,14 @@ use proto_types::{
 use web_console::Tone;
 
 /// How an app or pod does.
-pub(super) struct Standing {
+pub(super) struct AppState {
     pub(super) spec: RunSpec,
     pub(super) counts: Counts,
     pub(super) tone: Tone,
     pub(super) state: &'static str,
 }
 
-impl Standing {
+impl AppState {
     /// `problem` is the worst one that names the app or pod.
     pub(super) fn of(view: &View, spec: RunSpec, problem: Option<&Problem>, now: Timestamp) -> Self {
         let (id, wanted) = (spec.id(), spec.instances());

@@ -112,11 +112,11 @@ impl Drop for Callbacks {
 async fn post_all(client: Client, mut events: Reader, url: String) {
     let mut failures = 0;
     loop {
-        let Ok(told) = events.next().await else {
+        let Ok(logged) = events.next().await else {
             tracing::warn!(url, "a subscriber is too slow and misses events");
             continue;
         };
-        for event in told {
+        for event in logged {
             post(&client, &url, event.frame.json(), &mut failures).await;
         }
     }

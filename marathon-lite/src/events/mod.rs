@@ -5,7 +5,7 @@
 pub(crate) mod callbacks;
 pub(crate) mod history;
 
-use marathon_lite_core::events::{Event, EventId, EventLog, LogLimits, Lost, Told};
+use marathon_lite_core::events::{Event, EventId, EventLog, LogLimits, LoggedEvent, Lost};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::watch;
 
@@ -70,10 +70,10 @@ impl Reader {
     ///
     /// # Errors
     /// It was read too slowly, and events are lost; the next time it goes on with those that are new.
-    pub(crate) async fn next(&mut self) -> Result<Vec<Arc<Told>>, Lost> {
+    pub(crate) async fn next(&mut self) -> Result<Vec<Arc<LoggedEvent>>, Lost> {
         loop {
-            let told = self.events.lock().after(self.seen, BATCH_MAX);
-            match told.as_ref().map(|told| told.last()) {
+            let logged = self.events.lock().after(self.seen, BATCH_MAX);
+            match logged.as_ref().map(|logged| logged.last()) {
                 Ok(Some(last)) => self.seen = last.id,
                 Ok(None) => {
                     // The sender lives as long as the events do.
@@ -82,7 +82,7 @@ impl Reader {
                 }
                 Err(_) => self.seen = self.events.lock().last(),
             }
-            return told;
+            return logged;
         }
     }
 }
@@ -100,7 +100,7 @@ mod tests {
     }
 
     async fn numbers(reader: &mut Reader) -> Result<Vec<u64>, Lost> {
-        reader.next().await.map(|told| told.iter().map(|told| told.id.number).collect())
+        reader.next().await.map(|logged| logged.iter().map(|logged| logged.id.number).collect())
     }
 
     #[tokio::test]

@@ -12,14 +12,14 @@ use std::{
 };
 
 /// The key under which a leader leaves the next one what it was asked for.
-pub(crate) const ORDERS_KEY: &str = "shell/backup";
+pub(crate) const REQUEST_KEY: &str = "shell/backup";
 
 /// The first line of a backup.
 const MARK: &[u8] = b"marathon-lite backup 1\n";
 
-/// Orders for the next leader.
+/// The backup and restore that the next leader must carry out.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Orders {
+pub(crate) struct BackupRequest {
     /// Where it writes a backup.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) backup: Option<PathBuf>,
@@ -48,8 +48,8 @@ pub(crate) fn path_of(address: &str) -> Result<PathBuf, NotAFile> {
 /// `check` says why a leader could not start with a backup: such a backup would stop every leader.
 pub(crate) fn carry_out(objects: &Objects, check: impl Fn(&Stored) -> io::Result<()>) -> Stored {
     let mut stored: Stored = objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
-    let orders = stored.remove(ORDERS_KEY).and_then(|orders| serde_json::from_slice::<Orders>(&orders).ok());
-    let Orders { backup, restore } = orders.unwrap_or_default();
+    let orders = stored.remove(REQUEST_KEY).and_then(|orders| serde_json::from_slice::<BackupRequest>(&orders).ok());
+    let BackupRequest { backup, restore } = orders.unwrap_or_default();
     if let Some(path) = backup {
         match write(&path, &stored) {
             Ok(()) => tracing::info!(path = %path.display(), objects = stored.len(), "wrote a backup"),

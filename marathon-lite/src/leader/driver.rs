@@ -149,13 +149,13 @@ impl MarathonShell {
     fn reply(&mut self, request: RequestId, result: Result<Answer, Refused>) {
         let Some(Waiting { notice, answer }) = self.requests.take(request.0) else { return };
         if let (Some(notice), Ok(Answer::Deployed { created, .. })) = (notice, &result) {
-            self.tell(notice, created.as_deref());
+            self.publish_notice(notice, created.as_deref());
         }
         // Whoever asked may have gone.
         let _ = answer.send(result);
     }
 
-    fn tell(&self, notice: Notice, created: Option<&AppDefinition>) {
+    fn publish_notice(&self, notice: Notice, created: Option<&AppDefinition>) {
         let Notice { subject, client, uri } = notice;
         let (events, now) = (self.term.events(), clock::timestamp());
         match subject {
@@ -226,10 +226,12 @@ impl Shell for MarathonShell {
     fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, body: Body) {
         match body {
             Body::Accept(acceptance) => context.accept(acceptance),
-            Body::Claim(agent, reservation) => {
+            Body::Reserve(agent, reservation) => {
                 reservations::claim(context.handle(), self.term.inbox(), agent, *reservation)
             }
-            Body::GiveBack(agent, home) => reservations::give_back(context.handle(), self.term.inbox(), agent, home),
+            Body::Unreserve(agent, reservation) => {
+                reservations::unreserve(context.handle(), self.term.inbox(), agent, reservation)
+            }
             Body::Decline(offers, refuse) => context.decline_for(offers, refuse),
             Body::Kill(task, policy) => context.kill_all([task], policy),
             Body::Acknowledge(status) => context.acknowledge(&status),
@@ -237,7 +239,7 @@ impl Shell for MarathonShell {
             Body::Revive => context.revive(),
             Body::SetRoles(roles) => context.set_roles(roles),
             Body::Reconcile(queries) => context.reconcile(queries),
-            Body::ListVacancies { asked, roles } => {
+            Body::ListFreeResources { asked, roles } => {
                 free_resources::list(&self.masters, self.term.inbox(), asked, roles)
             }
             Body::StartHealthProbe(task, check, probe) => self.probes.start_health(&task, check, probe),

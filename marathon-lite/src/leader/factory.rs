@@ -23,7 +23,7 @@ use proffer_framework::{Framework, Role};
 use std::sync::Arc;
 
 /// All that terms have in common.
-pub(crate) struct MarathonOffice {
+pub(crate) struct MarathonLeaderFactory {
     /// The settings.
     pub(crate) options: Options,
     /// What apps may look up.
@@ -32,7 +32,7 @@ pub(crate) struct MarathonOffice {
     pub(crate) metrics: Arc<Metrics>,
 }
 
-impl LeaderFactory for MarathonOffice {
+impl LeaderFactory for MarathonLeaderFactory {
     type Shell = MarathonShell;
 
     fn begin_term(

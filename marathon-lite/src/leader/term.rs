@@ -1,7 +1,7 @@
 //! The state that handlers share during one term of leadership.
 
 use super::{
-    backup::{ORDERS_KEY, Orders},
+    backup::{BackupRequest, REQUEST_KEY},
     driver::{CALLBACKS_KEY, Message, Notice},
 };
 use crate::{
@@ -115,8 +115,8 @@ impl Term {
     ///
     /// # Errors
     /// This could not be stored.
-    pub(crate) async fn leave_orders(&self, orders: &Orders) -> Result<(), Failure> {
-        let kept = self.keep(ORDERS_KEY, serde_json::json!(orders)).await;
+    pub(crate) async fn request_backup(&self, orders: &BackupRequest) -> Result<(), Failure> {
+        let kept = self.keep(REQUEST_KEY, serde_json::json!(orders)).await;
         kept.then_some(()).ok_or_else(|| Failure::unavailable("cannot store the request for the next leader"))
     }
 

@@ -12,7 +12,7 @@ pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, asked: Tim
     tokio::spawn(async move {
         match dry_run::cluster_without(&mut operator, BTreeSet::new(), &roles).await {
             Ok(scenario) => {
-                inbox.put(Input::Vacancies { asked, scenario: Box::new(scenario) }).await;
+                inbox.put(Input::FreeResources { asked, scenario: Box::new(scenario) }).await;
             }
             // The core asks again.
             Err(error) => tracing::warn!(%error, "cannot find out whether there is room"),

@@ -2,42 +2,47 @@
 
 use crate::leader::driver::Message;
 use framework_durable::Inbox;
-use marathon_lite_core::{reservations::Word, scheduler::Input};
+use marathon_lite_core::{reservations::ReservationOutcome, scheduler::Input};
 use proffer_framework::{AgentId, Handle, Refusal, Unanswered};
 use proto_types::{ReservationId, ReservationInfo};
 use tracing::{debug, warn};
 
 /// Has the master make or change one.
-pub(crate) fn claim(framework: Handle, inbox: &Inbox<Message>, agent: AgentId, reservation: ReservationInfo) {
-    let (inbox, home) = (inbox.clone(), reservation.id.clone());
+pub(crate) fn claim(framework: Handle, inbox: &Inbox<Message>, agent: AgentId, info: ReservationInfo) {
+    let (inbox, reservation) = (inbox.clone(), info.id.clone());
     tokio::spawn(async move {
-        let answer = framework.reserve(agent.clone(), reservation).await;
-        tell(&inbox, agent, home, answer.map(|()| Word::Made)).await;
+        let answer = framework.reserve(agent.clone(), info).await;
+        report(&inbox, agent, reservation, answer.map(|()| ReservationOutcome::Made)).await;
     });
 }
 
 /// Gives one back, with its data.
-pub(crate) fn give_back(framework: Handle, inbox: &Inbox<Message>, agent: AgentId, home: ReservationId) {
+pub(crate) fn unreserve(framework: Handle, inbox: &Inbox<Message>, agent: AgentId, reservation: ReservationId) {
     let inbox = inbox.clone();
     tokio::spawn(async move {
-        let answer = framework.unreserve(agent.clone(), home.clone()).await;
-        tell(&inbox, agent, home, answer.map(|()| Word::Gone)).await;
+        let answer = framework.unreserve(agent.clone(), reservation.clone()).await;
+        report(&inbox, agent, reservation, answer.map(|()| ReservationOutcome::Gone)).await;
     });
 }
 
-async fn tell(inbox: &Inbox<Message>, agent: AgentId, home: ReservationId, answer: Result<Word, Unanswered>) {
-    let word = match answer {
-        Ok(word) => word,
+async fn report(
+    inbox: &Inbox<Message>,
+    agent: AgentId,
+    reservation: ReservationId,
+    answer: Result<ReservationOutcome, Unanswered>,
+) {
+    let outcome = match answer {
+        Ok(outcome) => outcome,
         Err(Unanswered::Refused(Refusal::NotFound(why))) => {
-            warn!(%home, why, "an app's data was lost with its agent");
-            Word::Gone
+            warn!(%reservation, why, "an app's data was lost with its agent");
+            ReservationOutcome::Gone
         }
         Err(Unanswered::Refused(refusal)) => {
-            debug!(%home, %refusal, "cannot reserve or release an app's persistent volume now");
-            Word::Refused(refusal.to_string())
+            debug!(%reservation, %refusal, "cannot reserve or release an app's persistent volume now");
+            ReservationOutcome::Refused(refusal.to_string())
         }
         // The term ends; the next one asks again.
         Err(Unanswered::Lost(_) | Unanswered::Stopped) => return,
     };
-    inbox.put(Input::Home { agent, home, word }).await;
+    inbox.put(Input::Reservation { agent, reservation, outcome }).await;
 }

@@ -71,8 +71,9 @@ impl Collector for AppMetrics {
 /// The apps and pods that get metrics, and the number of the others.
 fn measure(view: &View) -> (Vec<Measured>, usize) {
     let subjects = view.problems(clock::timestamp()).into_iter().flat_map(|problem| problem.subjects);
-    let troubled: BTreeSet<String> = subjects.filter(|one| one.kind == SubjectKind::App).map(|one| one.id).collect();
-    let has_problem = |spec: &RunSpec| troubled.contains(spec.id().as_str());
+    let with_problems: BTreeSet<String> =
+        subjects.filter(|one| one.kind == SubjectKind::App).map(|one| one.id).collect();
+    let has_problem = |spec: &RunSpec| with_problems.contains(spec.id().as_str());
     let (first, others): (Vec<RunSpec>, Vec<RunSpec>) = view.specs().partition(has_problem);
     let omitted = (first.len() + others.len()).saturating_sub(APPS_MAX);
     let measured = |spec: RunSpec| Measured {

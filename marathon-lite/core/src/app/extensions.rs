@@ -63,9 +63,9 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
         canary_steps(&Item { value: &value, ..item })
     });
     update.run_once.get_or_insert(run_once);
-    update.caution.progress_deadline.get_or_insert(progress_deadline);
-    update.caution.rollback_on_failure.get_or_insert(rollback_on_failure);
-    update.caution.canary_steps.get_or_insert(steps.unwrap_or_default());
+    update.extensions.progress_deadline.get_or_insert(progress_deadline);
+    update.extensions.rollback_on_failure.get_or_insert(rollback_on_failure);
+    update.extensions.canary_steps.get_or_insert(steps.unwrap_or_default());
 }
 
 fn refuse<T>(item: &Item<'_>, expected: &str, text: &str) -> Option<T> {

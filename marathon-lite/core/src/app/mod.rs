@@ -11,7 +11,7 @@
 //! | `upgradeStrategy.rollbackOnFailure: true` | `PROFFER_ROLLBACK_ON_FAILURE`: `true` | what a failed deployment changed is set back |
 //! | `upgradeStrategy.canarySteps` | `PROFFER_CANARY_STEPS` | `[{"instances": 1, "pauseSeconds": 60}, {"share": 0.25, "pauseSeconds": 300}]`: how many new instances there are, and for how long, before the rest follows |
 //! | | `PROFFER_DRAIN_SECONDS` | load balancers have so long to take an instance out of use before it is asked to end |
-//! | `constraints`: `["prefer:rack", "UNIQUE"]` | | a wish: agents that do not match are the second choice |
+//! | `constraints`: `["prefer:rack", "UNIQUE"]` | | a preference: agents that do not match are the second choice |
 
 mod checks;
 mod container;
@@ -49,7 +49,7 @@ pub use policy::unreachable::UnreachableStrategy;
 pub use policy::upgrade::{CanarySize, CanaryStep, UpgradeStrategy};
 pub use read::{Purpose, read};
 pub use request::{Change, change, changes, define, restore};
-pub use task::environment::Place;
+pub use task::environment::TaskLocation;
 pub(crate) use task::environment::about;
 pub use task::environment_value::EnvironmentValue;
 pub use task::fetch::Artifact;

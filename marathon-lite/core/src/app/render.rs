@@ -205,7 +205,7 @@ fn constraint(constraint: &Constraint) -> Value {
     json!(parts)
 }
 
-/// The field as it is written, with the prefix of wishes.
+/// The field as it is written, with the prefix of preferences.
 pub(crate) fn field_text(constraint: &Constraint) -> String {
     let prefix = if constraint.preferred { PREFERRED_PREFIX } else { "" };
     format!("{prefix}{}", constraint.field)

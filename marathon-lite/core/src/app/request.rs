@@ -2,7 +2,7 @@
 
 use super::{AppDefinition, AppUpdate, PathId, Purpose, Timestamp, read::read};
 use crate::{
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Fields, Item, Refusal, Report},
     validate,
 };
@@ -22,12 +22,12 @@ pub enum Change {
 ///
 /// # Errors
 /// Everything that is wrong with the body.
-pub fn define(body: &Value, support: &Support) -> Result<AppDefinition, Refusal> {
+pub fn define(body: &Value, capabilities: &Capabilities) -> Result<AppDefinition, Refusal> {
     let report = Report::default();
-    let update = read(&Item::body(body, &report), &PathId::root(), None, Purpose::Definition, support);
+    let update = read(&Item::body(body, &report), &PathId::root(), None, Purpose::Definition, capabilities);
     let Some(id) = update.id().cloned() else { return Err(refusal(&report)) };
-    let app = update.apply(&id, None, support);
-    validate::app(&app, None, "", support, &report);
+    let app = update.apply(&id, None, capabilities);
+    validate::app(&app, None, "", capabilities, &report);
     report.finish().map(|()| app)
 }
 
@@ -41,12 +41,12 @@ pub fn change(
     id: &PathId,
     existing: Option<&AppDefinition>,
     partial: bool,
-    support: &Support,
+    capabilities: &Capabilities,
 ) -> Result<Change, Refusal> {
     let report = Report::default();
     let purpose = if partial { Purpose::Change } else { Purpose::Definition };
-    let update = read(&Item::body(body, &report), &PathId::root(), Some(id), purpose, support);
-    let change = change_of(update, id, existing, partial, "", support, &report);
+    let update = read(&Item::body(body, &report), &PathId::root(), Some(id), purpose, capabilities);
+    let change = change_of(update, id, existing, partial, "", capabilities, &report);
     report.finish().map(|()| change)
 }
 
@@ -58,7 +58,7 @@ pub fn changes<'a>(
     body: &Value,
     existing: impl Fn(&PathId) -> Option<&'a AppDefinition>,
     partial: bool,
-    support: &Support,
+    capabilities: &Capabilities,
 ) -> Result<Vec<(PathId, Change)>, Refusal> {
     let report = Report::default();
     let body = Item::body(body, &report);
@@ -66,12 +66,12 @@ pub fn changes<'a>(
     let purpose = if partial { Purpose::Change } else { Purpose::Definition };
     let (mut changes, mut seen) = (Vec::with_capacity(elements.len()), BTreeSet::new());
     for element in &elements {
-        let update = read(element, &PathId::root(), None, purpose, support);
+        let update = read(element, &PathId::root(), None, purpose, capabilities);
         let Some(id) = update.id().cloned() else { continue };
         if !seen.insert(id.clone()) {
             report.refuse(&format!("{}/id", element.path), format!("{id} appears twice in this list"));
         }
-        let change = change_of(update, &id, existing(&id), partial, &element.path, support, &report);
+        let change = change_of(update, &id, existing(&id), partial, &element.path, capabilities, &report);
         changes.push((id, change));
     }
     report.finish().map(|()| changes)
@@ -81,12 +81,12 @@ pub fn changes<'a>(
 ///
 /// # Errors
 /// What cannot be read.
-pub fn restore(body: &Value, support: &Support) -> Result<AppDefinition, Refusal> {
+pub fn restore(body: &Value, capabilities: &Capabilities) -> Result<AppDefinition, Refusal> {
     let report = Report::default();
     let item = Item::body(body, &report);
-    let update = read(&item, &PathId::root(), None, Purpose::Definition, support);
+    let update = read(&item, &PathId::root(), None, Purpose::Definition, capabilities);
     let Some(id) = update.id().cloned() else { return Err(refusal(&report)) };
-    let mut app = update.apply(&id, None, support);
+    let mut app = update.apply(&id, None, capabilities);
     if let Some(fields) = item.object() {
         let at = |fields: &Fields<'_>, key| fields.read(key, Item::timestamp).unwrap_or_default();
         app.version = at(&fields, "version");
@@ -104,15 +104,15 @@ fn change_of(
     existing: Option<&AppDefinition>,
     partial: bool,
     at: &str,
-    support: &Support,
+    capabilities: &Capabilities,
     report: &Report,
 ) -> Change {
     if partial && let Some(version) = update.version() {
         return Change::Back(version);
     }
-    let app = update.apply(id, existing.filter(|_| partial), support);
-    let role = existing.map(|existing| existing.role.as_deref().unwrap_or(&support.role));
-    validate::app(&app, role, at, support, report);
+    let app = update.apply(id, existing.filter(|_| partial), capabilities);
+    let role = existing.map(|existing| existing.role.as_deref().unwrap_or(&capabilities.role));
+    validate::app(&app, role, at, capabilities, report);
     Change::To(Box::new(app))
 }
 

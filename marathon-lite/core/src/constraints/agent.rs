@@ -6,7 +6,7 @@ use std::borrow::Cow;
 
 /// An agent, as far as constraints look at it.
 #[derive(Debug, Clone, Copy)]
-pub struct Place<'a> {
+pub struct AgentView<'a> {
     /// `hostname` and `@hostname`.
     pub host: &'a str,
     /// Every other field.
@@ -17,7 +17,7 @@ pub struct Place<'a> {
     pub zone: Option<&'a str>,
 }
 
-impl<'a> Place<'a> {
+impl<'a> AgentView<'a> {
     /// The text of a field; none: the agent has no such thing.
     #[must_use]
     pub fn text(&self, field: &str) -> Option<Cow<'a, str>> {
@@ -36,7 +36,7 @@ impl<'a> Place<'a> {
     }
 }
 
-impl<'a> From<&'a AgentInfo> for Place<'a> {
+impl<'a> From<&'a AgentInfo> for AgentView<'a> {
     fn from(agent: &'a AgentInfo) -> Self {
         Self {
             host: &agent.hostname,
@@ -47,7 +47,7 @@ impl<'a> From<&'a AgentInfo> for Place<'a> {
     }
 }
 
-impl<'a> From<&'a Instance> for Place<'a> {
+impl<'a> From<&'a Instance> for AgentView<'a> {
     fn from(instance: &'a Instance) -> Self {
         Self {
             host: &instance.host,
@@ -66,7 +66,7 @@ mod tests {
     #[test]
     fn fields_are_read_as_text() {
         let attributes = parse_attributes("rack:r1;cores:8.50;ids:[3-4,1-1];rack:r2").unwrap();
-        let place = Place { host: "h1", attributes: &attributes, region: Some("eu"), zone: None };
+        let place = AgentView { host: "h1", attributes: &attributes, region: Some("eu"), zone: None };
         for (field, expected) in [
             ("hostname", Some("h1")),
             ("@hostname", Some("h1")),

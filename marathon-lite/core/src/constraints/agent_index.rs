@@ -1,6 +1,6 @@
 //! Applies constraints to many agents at once, through an index of their attributes.
 
-use super::{Place, Placed, Rules, placed::Tally, rules::Test};
+use super::{AgentView, Placed, Rules, placed::ValueCounts, rules::Test};
 use fixedbitset::FixedBitSet;
 use proto_types::AgentInfo;
 use regex::Regex;
@@ -11,7 +11,7 @@ use std::{
 
 /// A list of agents. Sets contain positions in this list. Each field is indexed when a constraint first names it.
 #[derive(Debug)]
-pub(crate) struct Places {
+pub(crate) struct AgentIndex {
     agents: Vec<Arc<AgentInfo>>,
     fields: BTreeMap<String, Field>,
 }
@@ -25,12 +25,12 @@ struct Field {
     by_pattern: BTreeMap<String, FixedBitSet>,
 }
 
-impl Places {
+impl AgentIndex {
     pub(crate) const fn new(agents: Vec<Arc<AgentInfo>>) -> Self {
         Self { agents, fields: BTreeMap::new() }
     }
 
-    /// The agents on which [`Rules::judge`] finds no broken rule.
+    /// The agents on which [`Rules::evaluate`] finds no broken rule.
     pub(crate) fn allowed(&mut self, rules: &Rules, placed: &Placed) -> FixedBitSet {
         let mut allowed = self.all();
         for (rule, tally) in rules.0.iter().zip(&placed.tallies).filter(|(rule, _)| !rule.constraint.preferred) {
@@ -40,7 +40,7 @@ impl Places {
     }
 
     /// The agents that always get the same penalty as `place`, wherever instances are put.
-    pub(crate) fn alike(&mut self, rules: &Rules, place: &Place<'_>) -> FixedBitSet {
+    pub(crate) fn alike(&mut self, rules: &Rules, place: &AgentView<'_>) -> FixedBitSet {
         let mut alike = self.all();
         for rule in rules.0.iter().filter(|rule| rule.has_degrees()) {
             let field = self.field(&rule.constraint.field);
@@ -66,7 +66,7 @@ impl Field {
         let mut present = FixedBitSet::with_capacity(agents.len());
         let mut by_text: BTreeMap<String, Vec<usize>> = BTreeMap::new();
         for (index, agent) in agents.iter().enumerate() {
-            if let Some(text) = Place::from(&**agent).text(name) {
+            if let Some(text) = AgentView::from(&**agent).text(name) {
                 present.insert(index);
                 by_text.entry(text.into_owned()).or_default().push(index);
             }
@@ -74,7 +74,7 @@ impl Field {
         Self { present, by_text, by_pattern: BTreeMap::new() }
     }
 
-    fn passing(&mut self, test: &Test, tally: &Tally) -> FixedBitSet {
+    fn passing(&mut self, test: &Test, tally: &ValueCounts) -> FixedBitSet {
         match test {
             Test::Equals(text, number) => self.having(number.iter().chain([text]).map(String::as_str)),
             Test::Matches(pattern) => self.matching(pattern),
@@ -84,7 +84,7 @@ impl Field {
     }
 
     /// For tests that count instances. They treat all values without instances alike, so one of these values is tested.
-    fn passing_by_count(&self, test: &Test, tally: &Tally) -> FixedBitSet {
+    fn passing_by_count(&self, test: &Test, tally: &ValueCounts) -> FixedBitSet {
         let holds = |text: &&str| test.holds(Some(text), tally);
         let mut texts = self.by_text.keys().map(String::as_str);
         if self.by_text.len() <= tally.own.len() + tally.others.len() {

@@ -2,7 +2,7 @@
 //! first when there are too many.
 //!
 //! A rule that must hold takes an agent out ([`Verdict::broken`]). Everything else makes one agent better than another
-//! ([`Verdict::penalty`]): wishes (`prefer:field`), and the even spread of `GROUP_BY`, which orders agents and never
+//! ([`Verdict::penalty`]): preferences (`prefer:field`), and the even spread of `GROUP_BY`, which orders agents and never
 //! refuses one for being in a full group.
 //!
 //! | operator | must hold |
@@ -23,8 +23,8 @@ mod placed;
 mod rules;
 mod surplus;
 
-pub use agent::Place;
-pub(crate) use agent_index::Places;
+pub use agent::AgentView;
+pub(crate) use agent_index::AgentIndex;
 pub use pattern::{InvalidPattern, check};
 pub use placed::Placed;
 pub use rules::{Broken, Penalty, Rules, Verdict};

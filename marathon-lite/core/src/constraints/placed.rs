@@ -1,18 +1,18 @@
 //! How many instances are where, as constraints count them.
 
-use super::{Place, Rules};
+use super::{AgentView, Rules};
 use std::collections::BTreeMap;
 
 /// The instances of one app, counted by the values of its constraints' fields.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Placed {
     /// One for each constraint.
-    pub(super) tallies: Vec<Tally>,
+    pub(super) tallies: Vec<ValueCounts>,
 }
 
 /// Instances by value of one field.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(super) struct Tally {
+pub(super) struct ValueCounts {
     /// Those of the version that is being placed which are to stay.
     pub(super) own: BTreeMap<String, u32>,
     /// The others that run or may run.
@@ -23,11 +23,11 @@ impl Placed {
     /// None yet.
     #[must_use]
     pub fn new(rules: &Rules) -> Self {
-        Self { tallies: vec![Tally::default(); rules.len()] }
+        Self { tallies: vec![ValueCounts::default(); rules.len()] }
     }
 
     /// Counts an instance that runs or may run; `own`: it is of the version that is being placed, and to stay.
-    pub fn add(&mut self, rules: &Rules, place: &Place<'_>, own: bool) {
+    pub fn add(&mut self, rules: &Rules, place: &AgentView<'_>, own: bool) {
         for (tally, field) in self.tallies.iter_mut().zip(rules.fields()) {
             let Some(text) = place.text(field) else { continue };
             let counts = tally.counts(own);
@@ -40,7 +40,7 @@ impl Placed {
     }
 
     /// Counts an instance no more that was added with the same arguments.
-    pub fn remove(&mut self, rules: &Rules, place: &Place<'_>, own: bool) {
+    pub fn remove(&mut self, rules: &Rules, place: &AgentView<'_>, own: bool) {
         for (tally, field) in self.tallies.iter_mut().zip(rules.fields()) {
             let Some(text) = place.text(field) else { continue };
             let counts = tally.counts(own);
@@ -52,7 +52,7 @@ impl Placed {
     }
 }
 
-impl Tally {
+impl ValueCounts {
     fn counts(&mut self, own: bool) -> &mut BTreeMap<String, u32> {
         if own { &mut self.own } else { &mut self.others }
     }

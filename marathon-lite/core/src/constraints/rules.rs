@@ -1,6 +1,6 @@
 //! What the constraints of one app say of an agent.
 
-use super::{Place, Placed, pattern, placed::Tally};
+use super::{AgentView, Placed, pattern, placed::ValueCounts};
 use crate::app::{Constraint, Operator};
 use regex::Regex;
 
@@ -56,7 +56,7 @@ pub struct Broken {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Penalty {
     /// Wishes that it does not fulfil.
-    pub wishes: u32,
+    pub preferences: u32,
     /// Instances that are in its groups already.
     pub group: u32,
 }
@@ -95,14 +95,14 @@ impl Rules {
 
     /// What these say of an agent, with the instances that are placed.
     #[must_use]
-    pub fn judge(&self, place: &Place<'_>, placed: &Placed) -> Verdict {
+    pub fn evaluate(&self, place: &AgentView<'_>, placed: &Placed) -> Verdict {
         let mut verdict = Verdict::default();
         for (index, (rule, tally)) in self.0.iter().zip(&placed.tallies).enumerate() {
             let text = place.text(&rule.constraint.field);
             let text = text.as_deref();
             if !rule.test.holds(text, tally) {
                 if rule.constraint.preferred {
-                    verdict.penalty.wishes += 1;
+                    verdict.penalty.preferences += 1;
                 } else if verdict.broken.is_none() {
                     verdict.broken = Some(Broken { index, found: text.map(str::to_owned) });
                 }
@@ -117,7 +117,7 @@ impl Rules {
     }
 
     /// The values of an agent that these look at: agents with the same are the same to them.
-    pub(crate) fn signature(&self, place: &Place<'_>) -> Vec<Option<String>> {
+    pub(crate) fn signature(&self, place: &AgentView<'_>) -> Vec<Option<String>> {
         self.fields().map(|field| place.text(field).map(|text| text.into_owned())).collect()
     }
 }
@@ -145,7 +145,7 @@ fn test(constraint: &Constraint) -> Test {
 }
 
 impl Test {
-    pub(super) fn holds(&self, text: Option<&str>, tally: &Tally) -> bool {
+    pub(super) fn holds(&self, text: Option<&str>, tally: &ValueCounts) -> bool {
         let Some(text) = text else { return matches!(self, Self::Differs(_)) };
         match self {
             Self::AtMost(most) => tally.all(text) < *most,

@@ -1,6 +1,6 @@
 //! Which instances go when there are too many.
 
-use super::Place;
+use super::AgentView;
 use crate::{
     app::{Constraint, Operator},
     instances::Instance,
@@ -34,7 +34,7 @@ pub fn surplus(constraints: &[Constraint], instances: &[&Instance], count: usize
     let mut kinds: BTreeMap<Groups<'_>, Vec<usize>> = BTreeMap::new();
     let mut sizes: BTreeMap<Group<'_>, usize> = BTreeMap::new();
     for (index, instance) in instances.iter().enumerate().rev() {
-        let groups: Groups<'_> = fields.iter().map(|field| (*field, Place::from(*instance).text(field))).collect();
+        let groups: Groups<'_> = fields.iter().map(|field| (*field, AgentView::from(*instance).text(field))).collect();
         for group in &groups {
             *sizes.entry(group.clone()).or_default() += 1;
         }

@@ -3,7 +3,7 @@
 use super::{Deployment, DeploymentId, plan};
 use crate::{
     app::{AppDefinition, PathId, Timestamp, VersionInfo},
-    capabilities::Support,
+    capabilities::Capabilities,
     group::{Group, Root},
     instances::{Condition, Instance},
     pods::PodDefinition,
@@ -69,7 +69,7 @@ fn pod(what: &str) -> Arc<PodDefinition> {
         }],
         "networks": [{"mode": "host"}],
     });
-    let pod = crate::pods::define(&body, None, &Support::default()).unwrap();
+    let pod = crate::pods::define(&body, None, &Capabilities::default()).unwrap();
     Arc::new(PodDefinition { instances, version, version_info, ..pod })
 }
 

@@ -3,9 +3,9 @@
 use super::{Event, EventId, Frame};
 use std::{collections::VecDeque, sync::Arc};
 
-/// An event that was told. Made once, however many subscribers there are.
+/// An event in the log. Made once, however many subscribers there are.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Told {
+pub struct LoggedEvent {
     /// Its id.
     pub id: EventId,
     /// Its type.
@@ -39,7 +39,7 @@ pub struct EventLog {
     limits: LogLimits,
     last: u64,
     bytes: usize,
-    kept: VecDeque<Arc<Told>>,
+    kept: VecDeque<Arc<LoggedEvent>>,
 }
 
 impl EventLog {
@@ -59,9 +59,9 @@ impl EventLog {
     pub fn push(&mut self, event: &Event) -> EventId {
         self.last += 1;
         let id = self.last();
-        let told = Told { id, kind: event.kind, frame: Frame::new(Some(id), event) };
-        self.bytes += size(&told);
-        self.kept.push_back(Arc::new(told));
+        let logged = LoggedEvent { id, kind: event.kind, frame: Frame::new(Some(id), event) };
+        self.bytes += size(&logged);
+        self.kept.push_back(Arc::new(logged));
         while self.kept.len() > self.limits.events as usize || self.bytes > self.limits.bytes {
             let Some(oldest) = self.kept.pop_front() else { break };
             self.bytes -= size(&oldest);
@@ -73,12 +73,12 @@ impl EventLog {
     ///
     /// # Errors
     /// It cannot be had: whoever asks has to begin anew.
-    pub fn after(&self, seen: EventId, max: usize) -> Result<Vec<Arc<Told>>, Lost> {
+    pub fn after(&self, seen: EventId, max: usize) -> Result<Vec<Arc<LoggedEvent>>, Lost> {
         // The numbers of another leader, or numbers that were never given out: nobody knows what is missing.
         if seen.term != self.term || seen.number > self.last {
             return Err(Lost(None));
         }
-        let oldest = self.kept.front().map_or(self.last + 1, |told| told.id.number);
+        let oldest = self.kept.front().map_or(self.last + 1, |logged| logged.id.number);
         if seen.number + 1 < oldest {
             return Err(Lost(Some(oldest - 1 - seen.number)));
         }
@@ -96,8 +96,8 @@ impl EventLog {
     }
 }
 
-fn size(told: &Told) -> usize {
-    told.frame.as_str().len()
+fn size(logged: &LoggedEvent) -> usize {
+    logged.frame.as_str().len()
 }
 
 #[cfg(test)]
@@ -168,8 +168,8 @@ mod tests {
         ) {
             let log = log_of(count, LogLimits { events, bytes: usize::MAX });
             match log.after(id(seen), max) {
-                Ok(told) => {
-                    let numbers: Vec<u64> = told.iter().map(|told| told.id.number).collect();
+                Ok(logged) => {
+                    let numbers: Vec<u64> = logged.iter().map(|logged| logged.id.number).collect();
                     prop_assert_eq!(numbers, (seen + 1..=count).take(max).collect::<Vec<_>>());
                 }
                 Err(Lost(Some(missed))) => prop_assert_eq!(missed, count - u64::from(events) - seen),

@@ -31,7 +31,7 @@ pub use health::{
 };
 pub use id::{EventId, InvalidEventId};
 pub use instances::{instance_changed, status_update, unknown_instance_terminated};
-pub use log::{EventLog, LogLimits, Lost, Told};
+pub use log::{EventLog, LogLimits, LoggedEvent, Lost};
 pub use record::Record;
 pub use system::{
     event_stream_attached, event_stream_detached, events_lost, framework_message, scheduler_disconnected,

@@ -3,17 +3,17 @@
 use super::Root;
 use crate::app::PathId;
 
-/// A moment in a deployment that others wait for. Groups have two, so that a group of a thousand apps that depends on
+/// A point in a deployment that others wait for. Groups have two, so that a group of a thousand apps that depends on
 /// another such costs two thousand steps and not a million.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Moment {
+pub(crate) enum Milestone {
     /// An app is deployed, or everything in a group is.
     Done(PathId),
     /// What is in a group may start, since what the group depends on is done.
     MayStart(PathId),
 }
 
-impl Moment {
+impl Milestone {
     /// The moments that have to come before. What is not there is not waited for.
     pub(crate) fn waits_for(&self, root: &Root) -> Vec<Self> {
         match self {
@@ -32,7 +32,7 @@ impl Moment {
 }
 
 /// What is in a group waits for the group, and everything for what it depends on.
-fn before<'a>(id: &PathId, dependencies: impl Iterator<Item = &'a PathId>, root: &Root) -> Vec<Moment> {
-    let above = id.parent().map(Moment::MayStart);
-    above.into_iter().chain(dependencies.filter(|id| root.has(id)).cloned().map(Moment::Done)).collect()
+fn before<'a>(id: &PathId, dependencies: impl Iterator<Item = &'a PathId>, root: &Root) -> Vec<Milestone> {
+    let above = id.parent().map(Milestone::MayStart);
+    above.into_iter().chain(dependencies.filter(|id| root.has(id)).cloned().map(Milestone::Done)).collect()
 }

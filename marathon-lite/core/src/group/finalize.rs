@@ -3,7 +3,7 @@
 use super::{Root, service_ports, users, versions};
 use crate::{
     app::Timestamp,
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Refusal, Report},
     pods,
     run_spec::RunSpec,
@@ -14,9 +14,14 @@ use crate::{
 ///
 /// # Errors
 /// What is against the rules.
-pub fn settle(before: &Root, mut after: Root, version: Timestamp, support: &Support) -> Result<Root, Refusal> {
-    service_ports::assign(before, &mut after, version, support)?;
-    if let Some(user) = &support.user {
+pub fn finalize(
+    before: &Root,
+    mut after: Root,
+    version: Timestamp,
+    capabilities: &Capabilities,
+) -> Result<Root, Refusal> {
+    service_ports::assign(before, &mut after, version, capabilities)?;
+    if let Some(user) = &capabilities.user {
         users::assign(before, &mut after, version, user);
     }
     versions::bump(before, &mut after, version);
@@ -65,7 +70,8 @@ mod tests {
     fn put(before: &Root, app: AppDefinition, version: u64) -> Root {
         let mut after = before.clone();
         after.put_app(Arc::new(app), at(version));
-        settle(before, after, at(version), &Support { local_port_max: 10_003, ..Support::default() }).unwrap()
+        finalize(before, after, at(version), &Capabilities { local_port_max: 10_003, ..Capabilities::default() })
+            .unwrap()
     }
 
     fn get<'a>(root: &'a Root, id: &str) -> &'a AppDefinition {
@@ -91,7 +97,7 @@ mod tests {
         for id in ["/new", "/old"] {
             after.put_app(Arc::new(app(id, &[0])), at(2));
         }
-        let root = settle(&root, after, at(2), &Support::default()).unwrap();
+        let root = finalize(&root, after, at(2), &Capabilities::default()).unwrap();
         assert_eq!(["/old", "/new"].map(|id| get(&root, id).service_ports()), [[10_000], [10_001]]);
         assert_eq!(get(&root, "/old").version_info.last_config_change_at, at(1));
     }
@@ -102,7 +108,7 @@ mod tests {
         for app in apps {
             after.put_app(Arc::new(app), at(9));
         }
-        settle(before, after, at(9), &Support::default()).err().map(|why| why.to_string()).unwrap_or_default()
+        finalize(before, after, at(9), &Capabilities::default()).err().map(|why| why.to_string()).unwrap_or_default()
     }
 
     #[test]
@@ -138,8 +144,13 @@ mod tests {
     fn an_app_may_have_all_ports_that_there_are() {
         let mut after = Root::new(at(0));
         after.put_app(Arc::new(app("/a", &[0; 2_001])), at(1));
-        let root =
-            settle(&Root::new(at(0)), after, at(1), &Support { local_port_max: 12_000, ..Support::default() }).unwrap();
+        let root = finalize(
+            &Root::new(at(0)),
+            after,
+            at(1),
+            &Capabilities { local_port_max: 12_000, ..Capabilities::default() },
+        )
+        .unwrap();
         assert_eq!(get(&root, "/a").service_ports(), (10_000..=12_000).collect::<Vec<u16>>());
     }
 
@@ -148,8 +159,8 @@ mod tests {
         let root = put(&Root::new(at(0)), app("/a", &[0, 0, 0]), 1);
         let mut after = root.clone();
         after.put_app(Arc::new(app("/b", &[0, 0])), at(2));
-        let support = Support { local_port_max: 10_003, ..Support::default() };
-        let refusal = settle(&root, after, at(2), &support).unwrap_err();
+        let capabilities = Capabilities { local_port_max: 10_003, ..Capabilities::default() };
+        let refusal = finalize(&root, after, at(2), &capabilities).unwrap_err();
         assert!(refusal.to_string().starts_with("/portDefinitions: no service port from 10000 to 10003"), "{refusal}");
     }
 

@@ -15,8 +15,8 @@ mod users;
 mod versions;
 
 pub use changed::Changed;
-pub(crate) use dependency_order::Moment;
-pub use finalize::settle;
+pub(crate) use dependency_order::Milestone;
+pub use finalize::finalize;
 pub use node::Group;
 pub use render::{Embed, Extras};
 pub use request::{GroupChange, change};

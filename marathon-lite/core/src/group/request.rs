@@ -1,9 +1,9 @@
 //! The bodies of requests about groups, from JSON to the tree that they want.
 
-use super::{Root, read, settle};
+use super::{Root, finalize, read};
 use crate::{
     app::{PathId, Timestamp},
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Item, Refusal, Report},
 };
 use serde_json::Value;
@@ -36,10 +36,10 @@ pub fn change(
     base: &PathId,
     before: &Root,
     version: Timestamp,
-    support: &Support,
+    capabilities: &Capabilities,
 ) -> Result<GroupChange, Refusal> {
     let report = Report::default();
-    let Some(update) = read(&Item::body(body, &report), base, Some(base), support) else {
+    let Some(update) = read(&Item::body(body, &report), base, Some(base), capabilities) else {
         report.finish()?;
         return Err(Refusal::invalid("/id", "not defined"));
     };
@@ -49,9 +49,9 @@ pub fn change(
         return Ok(GroupChange::Back { id, version });
     }
     let mut after = before.clone();
-    update.apply(&mut after, version, support, &report);
+    update.apply(&mut after, version, capabilities, &report);
     report.finish()?;
-    let root = settle(before, after, version, support)?;
+    let root = finalize(before, after, version, capabilities)?;
     Ok(GroupChange::To { id, root })
 }
 

@@ -3,7 +3,7 @@
 use super::Root;
 use crate::{
     app::{AppDefinition, PathId, Protocol, Timestamp},
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Refusal, Report},
 };
 use std::{
@@ -12,12 +12,17 @@ use std::{
 };
 
 /// Gives every port 0 of changed apps a number: one that the app had, or else the lowest that is free.
-pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, support: &Support) -> Result<(), Refusal> {
+pub(super) fn assign(
+    before: &Root,
+    after: &mut Root,
+    version: Timestamp,
+    capabilities: &Capabilities,
+) -> Result<(), Refusal> {
     // All apps get their own ports back first. Otherwise a new app could take the port of one that comes later.
     let mut incomplete = Vec::new();
     for change in after.changed_apps(before) {
         let Some(mut app) = change.after.filter(|app| lacks_ports(app)) else { continue };
-        let had = ports_to_keep(&app, change.before.as_deref(), support);
+        let had = ports_to_keep(&app, change.before.as_deref(), capabilities);
         if !had.is_empty() {
             app = Arc::new(numbered(&app, had.into_iter()));
             after.put_app(Arc::clone(&app), version);
@@ -25,9 +30,9 @@ pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, suppor
         incomplete.extend(lacks_ports(&app).then_some(app));
     }
     for app in incomplete {
-        let app = numbered(&app, after.free_service_ports(support.local_port_min, support.local_port_max));
+        let app = numbered(&app, after.free_service_ports(capabilities.local_port_min, capabilities.local_port_max));
         if lacks_ports(&app) {
-            return Err(exhausted(&app, support));
+            return Err(exhausted(&app, capabilities));
         }
         after.put_app(Arc::new(app), version);
     }
@@ -95,8 +100,8 @@ fn numbered(app: &AppDefinition, numbers: impl Iterator<Item = u16>) -> AppDefin
 }
 
 /// The numbers that the app had from the server. It keeps them also if another app names them now.
-fn ports_to_keep(app: &AppDefinition, before: Option<&AppDefinition>, support: &Support) -> Vec<u16> {
-    let range = support.local_port_min..=support.local_port_max;
+fn ports_to_keep(app: &AppDefinition, before: Option<&AppDefinition>, capabilities: &Capabilities) -> Vec<u16> {
+    let range = capabilities.local_port_min..=capabilities.local_port_max;
     let named: BTreeSet<u16> = app.service_ports().into_iter().collect();
     let had = before.map(AppDefinition::service_ports).unwrap_or_default().into_iter();
     had.filter(|port| range.contains(port) && !named.contains(port)).collect()
@@ -110,8 +115,8 @@ fn service_ports_mut(app: &mut AppDefinition) -> Vec<&mut u16> {
     mappings.map(|mapping| &mut mapping.service_port).collect()
 }
 
-fn exhausted(app: &AppDefinition, support: &Support) -> Refusal {
-    let (min, max) = (support.local_port_min, support.local_port_max);
+fn exhausted(app: &AppDefinition, capabilities: &Capabilities) -> Refusal {
+    let (min, max) = (capabilities.local_port_min, capabilities.local_port_max);
     let why = format!(
         "no service port from {min} to {max} is free; set one, or widen the range with --local-port-min and \
          --local-port-max"

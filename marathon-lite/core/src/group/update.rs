@@ -3,7 +3,7 @@
 use super::{Group, Root};
 use crate::{
     app::{self, AppUpdate, PathId, Purpose, Timestamp, scaled_by},
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Fields, Item, Report},
     validate,
 };
@@ -35,7 +35,12 @@ pub struct GroupUpdate {
 /// Reads a group from a body or a part of it. A relative id belongs to the group `base`. `unnamed` is the group to use
 /// if the body has no id. Mistakes go to the item's report.
 #[must_use]
-pub fn read(item: &Item<'_>, base: &PathId, unnamed: Option<&PathId>, support: &Support) -> Option<GroupUpdate> {
+pub fn read(
+    item: &Item<'_>,
+    base: &PathId,
+    unnamed: Option<&PathId>,
+    capabilities: &Capabilities,
+) -> Option<GroupUpdate> {
     let fields = item.object()?;
     let id = match fields.get("id") {
         Some(id) => id.path_id(base),
@@ -48,9 +53,9 @@ pub fn read(item: &Item<'_>, base: &PathId, unnamed: Option<&PathId>, support: &
     // What is below is looked at even if the id is missing, so that a client hears of everything at once.
     let seen_from = id.clone().unwrap_or_else(|| base.clone());
     let apps = fields.read("apps", |item| {
-        item.each(|one| Some((app::read(one, &seen_from, None, Purpose::Definition, support), one.path.clone())))
+        item.each(|one| Some((app::read(one, &seen_from, None, Purpose::Definition, capabilities), one.path.clone())))
     });
-    let groups = fields.read("groups", |item| item.each(|one| read(one, &seen_from, None, support)));
+    let groups = fields.read("groups", |item| item.each(|one| read(one, &seen_from, None, capabilities)));
     let pod = |item: &Item<'_>| Some((item.object()?.required("id")?.path_id(&seen_from)?, item.path.clone()));
     let pods = fields.read("pods", |item| item.each(pod)).unwrap_or_default();
     let dependencies = fields.read("dependencies", |item| item.each(|one| one.path_id(&seen_from)));
@@ -81,7 +86,7 @@ fn alone(fields: &Fields<'_>) -> Option<Timestamp> {
 impl GroupUpdate {
     /// Puts the group, with all that is in it, into the tree. Rules that single apps break go to `report`; those of the
     /// tree are looked at when it is settled.
-    pub fn apply(self, root: &mut Root, version: Timestamp, support: &Support, report: &Report) {
+    pub fn apply(self, root: &mut Root, version: Timestamp, capabilities: &Capabilities, report: &Report) {
         if let Some(factor) = self.scale_by {
             return scale(&self.id, factor, root, version, &format!("{}/scaleBy", self.at), report);
         }
@@ -89,7 +94,7 @@ impl GroupUpdate {
         if self.changes_apps() {
             self.refuse_other_enforcement(&before, report);
         }
-        self.put(&before, root, version, support, report);
+        self.put(&before, root, version, capabilities, report);
     }
 
     /// Whether it says which apps there are.
@@ -108,7 +113,7 @@ impl GroupUpdate {
         self.groups.iter().flatten().for_each(|group| group.refuse_other_enforcement(before, report));
     }
 
-    fn put(self, before: &Root, root: &mut Root, version: Timestamp, support: &Support, report: &Report) {
+    fn put(self, before: &Root, root: &mut Root, version: Timestamp, capabilities: &Capabilities, report: &Report) {
         let mut group =
             root.group(&self.id).map_or_else(|| Group::new(self.id.clone(), version), |old| Group::clone(old));
         group.version = version;
@@ -117,7 +122,7 @@ impl GroupUpdate {
         }
         group.enforces_role = self.enforce_role.unwrap_or(group.enforces_role);
         root.put_group(group);
-        let support = &support.within(root);
+        let capabilities = &capabilities.within(root);
         for (pod, at) in self.pods.iter().filter(|(pod, _)| before.pod(pod).is_none()) {
             report.refuse(at, format!("there is no pod {pod}, and a group cannot create one; create it with /v2/pods"));
         }
@@ -127,9 +132,9 @@ impl GroupUpdate {
             }
             for (update, at) in apps {
                 let existing = update.id().and_then(|id| before.app(id));
-                let role = existing.map(|app| app.role.clone().unwrap_or_else(|| support.role.clone()));
-                let place = Place { at: &at, group: &self.id, role: role.as_deref() };
-                put_app(update, &place, root, version, support, report);
+                let role = existing.map(|app| app.role.clone().unwrap_or_else(|| capabilities.role.clone()));
+                let place = AppPosition { at: &at, group: &self.id, role: role.as_deref() };
+                put_app(update, &place, root, version, capabilities, report);
             }
         }
         if let Some(groups) = self.groups {
@@ -141,7 +146,7 @@ impl GroupUpdate {
             }
             for group in groups {
                 if group.id.parent().as_ref() == Some(&self.id) {
-                    group.put(before, root, version, support, report);
+                    group.put(before, root, version, capabilities, report);
                 } else {
                     not_a_child(&group.id, &self.id, &group.at, report);
                 }
@@ -151,7 +156,7 @@ impl GroupUpdate {
 }
 
 /// Where an app of a group stands.
-struct Place<'a> {
+struct AppPosition<'a> {
     /// Where in the body.
     at: &'a str,
     /// Its group.
@@ -162,23 +167,23 @@ struct Place<'a> {
 
 fn put_app(
     update: AppUpdate,
-    place: &Place<'_>,
+    place: &AppPosition<'_>,
     root: &mut Root,
     version: Timestamp,
-    support: &Support,
+    capabilities: &Capabilities,
     report: &Report,
 ) {
     // An app without an id was reported when it was read.
     let Some(id) = update.id().cloned() else { return };
-    let Place { at, group, role } = *place;
+    let AppPosition { at, group, role } = *place;
     if id.parent().as_ref() != Some(group) {
         return not_a_child(&id, group, at, report);
     }
     if root.app(&id).is_some() {
         return report.refuse(&format!("{at}/id"), format!("{id} appears twice in this group"));
     }
-    let app = update.apply(&id, None, support);
-    validate::app(&app, role, at, support, report);
+    let app = update.apply(&id, None, capabilities);
+    validate::app(&app, role, at, capabilities, report);
     root.put_app(Arc::new(app), version);
 }
 

@@ -31,7 +31,7 @@ pub enum Outcome {
 
 /// A judgement.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Judged {
+pub struct Evaluation {
     /// What is known now.
     pub health: CheckHealth,
     /// What follows, in this order.
@@ -46,23 +46,23 @@ pub struct Judged {
 /// As in Marathon, the failure *after* `maxConsecutiveFailures` asks for the kill, and so does each one after that; 0 means
 /// never. An unreachable instance is not killed for its health: the loss of its agent is dealt with elsewhere.
 #[must_use]
-pub fn judge(
+pub fn evaluate(
     check: &HealthCheck,
     before: &CheckHealth,
     subject: Subject,
     now: Timestamp,
     result: &ProbeResult,
-) -> Judged {
+) -> Evaluation {
     match result {
-        ProbeResult::Ignored => Judged { health: before.clone(), outcomes: Vec::new() },
+        ProbeResult::Ignored => Evaluation { health: before.clone(), outcomes: Vec::new() },
         ProbeResult::Passed if subject.condition.is_active() => passed(before, now),
         ProbeResult::Failed(cause) if counts(check, before, subject, now) => {
-            let mut judged = failed(before, now, cause);
+            let mut evaluation = failed(before, now, cause);
             let max = check.max_consecutive_failures;
             if max > 0 && before.consecutive_failures >= max {
-                judged.outcomes.push(Outcome::Kill(cause.clone()));
+                evaluation.outcomes.push(Outcome::Kill(cause.clone()));
             }
-            judged
+            evaluation
         }
         ProbeResult::Failed(cause) if runs(subject) => {
             let health = CheckHealth {
@@ -71,24 +71,24 @@ pub fn judge(
                 last_failure_cause: Some(cause.clone()),
                 ..before.clone()
             };
-            Judged { health, outcomes: Vec::new() }
+            Evaluation { health, outcomes: Vec::new() }
         }
-        ProbeResult::Passed | ProbeResult::Failed(_) => Judged { health: before.clone(), outcomes: Vec::new() },
+        ProbeResult::Passed | ProbeResult::Failed(_) => Evaluation { health: before.clone(), outcomes: Vec::new() },
     }
 }
 
 /// Judges what an executor says of a check that it makes beside the task. It minds the grace period and kills by itself,
 /// so that here is only written down what it says. The same report twice changes nothing.
 #[must_use]
-pub fn judge_reported(before: &CheckHealth, healthy: bool, at: Timestamp, cause: &str) -> Judged {
+pub fn evaluate_reported(before: &CheckHealth, healthy: bool, at: Timestamp, cause: &str) -> Evaluation {
     let known = if healthy { before.last_success } else { before.last_failure };
     if before.alive == Some(healthy) && known.is_some_and(|known| at <= known) {
-        return Judged { health: before.clone(), outcomes: Vec::new() };
+        return Evaluation { health: before.clone(), outcomes: Vec::new() };
     }
     if healthy { passed(before, at) } else { failed(before, at, cause) }
 }
 
-fn passed(before: &CheckHealth, now: Timestamp) -> Judged {
+fn passed(before: &CheckHealth, now: Timestamp) -> Evaluation {
     let health = CheckHealth {
         alive: Some(true),
         consecutive_failures: 0,
@@ -97,10 +97,10 @@ fn passed(before: &CheckHealth, now: Timestamp) -> Judged {
         ..before.clone()
     };
     let outcomes = if before.alive == Some(true) { Vec::new() } else { vec![Outcome::Alive] };
-    Judged { health, outcomes }
+    Evaluation { health, outcomes }
 }
 
-fn failed(before: &CheckHealth, now: Timestamp, cause: &str) -> Judged {
+fn failed(before: &CheckHealth, now: Timestamp, cause: &str) -> Evaluation {
     let health = CheckHealth {
         alive: Some(false),
         consecutive_failures: before.consecutive_failures.saturating_add(1),
@@ -112,7 +112,7 @@ fn failed(before: &CheckHealth, now: Timestamp, cause: &str) -> Judged {
     if before.alive != Some(false) {
         outcomes.push(Outcome::Dead);
     }
-    Judged { health, outcomes }
+    Evaluation { health, outcomes }
 }
 
 /// Whether a failure counts.
@@ -156,9 +156,9 @@ mod tests {
         let mut health = CheckHealth::default();
         let mut outcomes = Vec::new();
         for second in 0..count {
-            let judged = judge(check, &health, running(0), at(second), &refused());
-            health = judged.health;
-            outcomes.push(judged.outcomes);
+            let evaluation = evaluate(check, &health, running(0), at(second), &refused());
+            health = evaluation.health;
+            outcomes.push(evaluation.outcomes);
         }
         outcomes
     }
@@ -184,14 +184,14 @@ mod tests {
     #[test]
     fn a_success_begins_the_count_anew() {
         let check = check(0, 1);
-        let once = judge(&check, &CheckHealth::default(), running(0), at(1), &refused()).health;
-        let healed = judge(&check, &once, running(0), at(2), &ProbeResult::Passed);
+        let once = evaluate(&check, &CheckHealth::default(), running(0), at(1), &refused()).health;
+        let healed = evaluate(&check, &once, running(0), at(2), &ProbeResult::Passed);
         assert_eq!(healed.outcomes, [Outcome::Alive]);
         assert_eq!(healed.health.consecutive_failures, 0);
         assert_eq!(healed.health.last_failure_cause.as_deref(), Some("refused"));
-        let again = judge(&check, &healed.health, running(0), at(3), &refused());
+        let again = evaluate(&check, &healed.health, running(0), at(3), &refused());
         assert_eq!(again.outcomes, [Outcome::Failed, Outcome::Dead]);
-        let steady = judge(&check, &healed.health, running(0), at(9), &ProbeResult::Passed);
+        let steady = evaluate(&check, &healed.health, running(0), at(9), &ProbeResult::Passed);
         assert_eq!(steady.outcomes, []);
         assert_eq!((steady.health.first_success, steady.health.last_success), (Some(at(2)), Some(at(9))));
     }
@@ -200,14 +200,14 @@ mod tests {
     fn failures_in_the_grace_period_count_only_after_a_success() {
         let check = check(60, 3);
         let fresh = CheckHealth::default();
-        let early = judge(&check, &fresh, running(100), at(159), &refused());
+        let early = evaluate(&check, &fresh, running(100), at(159), &refused());
         assert_eq!((early.health.alive, early.health.consecutive_failures), (Some(false), 0));
         assert_eq!(early.health.last_failure_cause.as_deref(), Some("refused"));
         assert_eq!(early.outcomes, []);
-        let late = judge(&check, &early.health, running(100), at(160), &refused());
+        let late = evaluate(&check, &early.health, running(100), at(160), &refused());
         assert_eq!((late.outcomes, late.health.consecutive_failures), (vec![Outcome::Failed], 1));
-        let healthy = judge(&check, &fresh, running(100), at(101), &ProbeResult::Passed).health;
-        let fallen = judge(&check, &healthy, running(100), at(102), &refused());
+        let healthy = evaluate(&check, &fresh, running(100), at(101), &ProbeResult::Passed).health;
+        let fallen = evaluate(&check, &healthy, running(100), at(102), &refused());
         assert_eq!(fallen.outcomes, [Outcome::Failed, Outcome::Dead]);
     }
 
@@ -217,31 +217,31 @@ mod tests {
         let others = TaskState::ALL.into_iter().filter(|state| *state != TaskState::Running).map(Condition::Task);
         for condition in others.chain([Condition::Created, Condition::UnreachableInactive]) {
             let subject = Subject { condition, started_at: Some(at(0)) };
-            let judged = judge(&check(0, 3), &tired, subject, at(1000), &refused());
-            assert_eq!(judged, Judged { health: tired.clone(), outcomes: Vec::new() }, "{condition}");
+            let evaluation = evaluate(&check(0, 3), &tired, subject, at(1000), &refused());
+            assert_eq!(evaluation, Evaluation { health: tired.clone(), outcomes: Vec::new() }, "{condition}");
         }
     }
 
     #[test]
     fn answers_that_say_nothing_change_nothing() {
-        let healthy = judge(&check(0, 3), &CheckHealth::default(), running(0), at(1), &ProbeResult::Passed).health;
-        let judged = judge(&check(0, 3), &healthy, running(0), at(2), &ProbeResult::Ignored);
-        assert_eq!(judged, Judged { health: healthy, outcomes: Vec::new() });
+        let healthy = evaluate(&check(0, 3), &CheckHealth::default(), running(0), at(1), &ProbeResult::Passed).health;
+        let evaluation = evaluate(&check(0, 3), &healthy, running(0), at(2), &ProbeResult::Ignored);
+        assert_eq!(evaluation, Evaluation { health: healthy, outcomes: Vec::new() });
     }
 
     #[test]
     fn reports_of_executors_count_once_and_kill_never() {
-        let dead = judge_reported(&CheckHealth::default(), false, at(5), "exit 1");
+        let dead = evaluate_reported(&CheckHealth::default(), false, at(5), "exit 1");
         assert_eq!(dead.outcomes, [Outcome::Failed, Outcome::Dead]);
         let mut health = dead.health;
-        let twice = judge_reported(&health, false, at(5), "exit 1");
-        assert_eq!(twice, Judged { health: health.clone(), outcomes: Vec::new() });
+        let twice = evaluate_reported(&health, false, at(5), "exit 1");
+        assert_eq!(twice, Evaluation { health: health.clone(), outcomes: Vec::new() });
         for second in 6..20 {
-            let judged = judge_reported(&health, false, at(second), "exit 1");
-            assert_eq!(judged.outcomes, [Outcome::Failed]);
-            health = judged.health;
+            let evaluation = evaluate_reported(&health, false, at(second), "exit 1");
+            assert_eq!(evaluation.outcomes, [Outcome::Failed]);
+            health = evaluation.health;
         }
         assert_eq!(health.consecutive_failures, 15);
-        assert_eq!(judge_reported(&health, true, at(21), "").outcomes, [Outcome::Alive]);
+        assert_eq!(evaluate_reported(&health, true, at(21), "").outcomes, [Outcome::Alive]);
     }
 }

@@ -9,6 +9,6 @@ mod probe;
 mod readiness;
 
 pub use address::{NoAddress, host_ports};
-pub use evaluate::{Judged, Outcome, Subject, judge, judge_reported};
+pub use evaluate::{Evaluation, Outcome, Subject, evaluate, evaluate_reported};
 pub use probe::{Probe, ProbeResult, ProbeTarget, first_after, probe};
-pub use readiness::{ReadinessError, ReadinessResponse, judge_readiness, readiness_probe, readiness_result};
+pub use readiness::{ReadinessError, ReadinessResponse, evaluate_readiness, readiness_probe, readiness_result};

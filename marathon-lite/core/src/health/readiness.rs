@@ -50,7 +50,7 @@ pub fn readiness_probe(app: &AppDefinition, check: &ReadinessCheck, instance: &I
 /// What is known of an instance's readiness after an answer: status, content type and body; or why there is none. Once it
 /// is ready it stays so.
 #[must_use]
-pub fn judge_readiness(check: &ReadinessCheck, before: &Readiness, response: ReadinessResponse) -> Readiness {
+pub fn evaluate_readiness(check: &ReadinessCheck, before: &Readiness, response: ReadinessResponse) -> Readiness {
     if before.ready {
         return before.clone();
     }
@@ -98,14 +98,14 @@ mod tests {
     fn what_is_ready_stays_so() {
         let answer = |status| Ok((status, "text/plain".to_owned(), "no".to_owned()));
         let check = ReadinessCheck { preserve_last_response: true, ..ReadinessCheck::default() };
-        let waiting = judge_readiness(&check, &Readiness::default(), answer(503));
+        let waiting = evaluate_readiness(&check, &Readiness::default(), answer(503));
         assert_eq!(waiting.last_response.as_ref().map(|response| response.0), Some(503));
-        let kept = judge_readiness(&check, &waiting, Err(ReadinessError::Request("refused".into())));
+        let kept = evaluate_readiness(&check, &waiting, Err(ReadinessError::Request("refused".into())));
         assert_eq!(kept, waiting);
-        let ready = judge_readiness(&check, &kept, answer(200));
+        let ready = evaluate_readiness(&check, &kept, answer(200));
         assert!(ready.ready);
-        assert_eq!(judge_readiness(&check, &ready, answer(503)), ready);
-        let forgetful = judge_readiness(&ReadinessCheck::default(), &Readiness::default(), answer(503));
+        assert_eq!(evaluate_readiness(&check, &ready, answer(503)), ready);
+        let forgetful = evaluate_readiness(&ReadinessCheck::default(), &Readiness::default(), answer(503));
         assert_eq!(forgetful, Readiness::default());
     }
 

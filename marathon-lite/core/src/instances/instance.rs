@@ -48,7 +48,7 @@ pub struct Instance {
     /// Whether a drain of its agent asks it to go. It is not stored, because the master tells every new leader.
     pub on_draining_agent: bool,
     /// The reservation that it lives on, if it has data.
-    pub home: Option<ReservationId>,
+    pub reservation: Option<ReservationId>,
     /// Where it finds its volumes, in the order of the app's.
     pub volumes: Vec<String>,
     /// The tasks of a pod's instance, one for each container; empty for an app's, whose only task has the instance's id.
@@ -141,7 +141,7 @@ impl Instance {
             readiness: Readiness::default(),
             goal_stopped: false,
             on_draining_agent: false,
-            home: None,
+            reservation: None,
             volumes: Vec::new(),
             containers: Vec::new(),
         }

@@ -45,7 +45,7 @@ impl PendingKills {
         let pending = instance.tasks().find_map(|task| self.pending.get(task));
         let policy = pending.map(|pending| pending.policy).unwrap_or_default();
         for task in instance.tasks() {
-            self.told(task);
+            self.forget(task);
         }
         self.begin(instance, policy, now)
     }
@@ -77,7 +77,7 @@ impl PendingKills {
     }
 
     /// The end of a task was told, or nobody can hold it any more.
-    pub(crate) fn told(&mut self, task: &TaskId) {
+    pub(crate) fn forget(&mut self, task: &TaskId) {
         self.pending.remove(task);
         self.deadlines.clear(task);
     }
@@ -142,7 +142,7 @@ mod tests {
         let policy = KillPolicy { drain: None, grace: Some(Duration::from_secs(5)) };
         kills.kill(task(), policy, u32::MAX, at(0));
         assert_eq!(sent(&mut kills)[..7], [15, 40, 85, 170, 335, 640, 945]);
-        kills.told(&task());
+        kills.forget(&task());
         assert_eq!((kills.due(at(100_000)), kills.deadlines.len()), (Vec::new(), 0));
     }
 

@@ -1,7 +1,7 @@
 //! Launches in a dry run: a separate launch queue uses simulated offers, on copies of the instances and reservations.
 
 use super::{
-    LaunchQueue, NewInstance, QueueItem, Secrets, Settings, Situation, UNUSED_OFFERS_MAX,
+    LaunchQueue, MatchInput, NewInstance, QueueItem, Secrets, Settings, UNUSED_OFFERS_MAX,
     explain::{self, shortage::in_words},
     matching::needs::{Accepted, amounts_of},
     offers::take,
@@ -9,7 +9,7 @@ use super::{
 use crate::{
     app::{PathId, Timestamp},
     instances::Instance,
-    reservations::{Claim, Homes},
+    reservations::{Claim, Reservations},
     run_spec::RunSpec,
 };
 use durable_core::dry_run::Scenario;
@@ -17,17 +17,17 @@ use imbl::OrdMap;
 use proto_types::{AgentId, FrameworkId, Resource, Resources, Role, TaskId};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-/// The most rounds of offers for one role. Each looks at all agents, and makes at most one home on each.
+/// The most rounds of offers for one role. Each looks at all agents, and makes at most one reservation on each.
 const ROUNDS_MAX: usize = 200;
 
 /// The copies that a dry run changes.
-pub(crate) struct Stage<'a> {
+pub(crate) struct Simulation<'a> {
     pub(crate) settings: &'a Settings,
     pub(crate) secrets: Secrets<'a>,
     pub(crate) now: Timestamp,
     pub(crate) scenario: Scenario,
     pub(crate) instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
-    pub(crate) homes: Homes,
+    pub(crate) reservations: Reservations,
 }
 
 /// What became of the instances that an app or pod wanted.
@@ -49,7 +49,7 @@ struct OverQuota {
 
 type Outcomes = BTreeMap<PathId, Outcome>;
 
-impl Stage<'_> {
+impl Simulation<'_> {
     /// Launches a number of instances of each app or pod, as far as there is room.
     pub(crate) fn launch(&mut self, wanted: &[(RunSpec, u32)], next_id: &mut dyn FnMut(&PathId) -> TaskId) -> Outcomes {
         let mut queues: BTreeMap<Role, LaunchQueue> = BTreeMap::new();
@@ -87,12 +87,12 @@ impl Stage<'_> {
         }
     }
 
-    /// Ends an instance that was launched from `spec`, and frees its resources or its home.
+    /// Ends an instance that was launched from `spec`, and frees its resources or its reservation.
     pub(crate) fn end(&mut self, instance: &Instance, spec: &RunSpec) {
         self.remove(instance);
         let role = self.settings.role_of(spec);
-        let held = match instance.home.as_ref().and_then(|home| self.homes.get(home)) {
-            Some(home) => home.claim(spec, &role).reservation.makes(),
+        let held = match instance.reservation.as_ref().and_then(|reservation| self.reservations.get(reservation)) {
+            Some(reservation) => reservation.claim(spec, &role).info.makes(),
             None => self.held(instance, spec, &role),
         };
         self.give_back(&role, &instance.agent, &held);
@@ -111,14 +111,14 @@ impl Stage<'_> {
     fn empty_queue(&self) -> LaunchQueue {
         // All agents are offered at once, so waiting brings no better one.
         let mut queue =
-            LaunchQueue::new(Settings { patience: Duration::ZERO, ..self.settings.clone() }, BTreeMap::new());
+            LaunchQueue::new(Settings { preference_timeout: Duration::ZERO, ..self.settings.clone() }, BTreeMap::new());
         for (agent, vacancy) in &self.scenario.agents {
             queue.ports.see(agent, &vacancy.info.resources.ports());
         }
         queue
     }
 
-    /// Offers everything once. Returns whether anything was launched or a home was made.
+    /// Offers everything once. Returns whether anything was launched or a reservation was made.
     fn round(
         &mut self,
         queue: &mut LaunchQueue,
@@ -127,15 +127,19 @@ impl Stage<'_> {
         outcomes: &mut Outcomes,
     ) -> bool {
         let Ok(framework) = FrameworkId::new("dry-run") else { return false };
-        let situation =
-            Situation { now: self.now, instances: &self.instances, homes: &self.homes, secrets: self.secrets };
-        let uses = queue.use_offers(self.scenario.offers(&framework, role), &situation, next_id);
+        let input = MatchInput {
+            now: self.now,
+            instances: &self.instances,
+            reservations: &self.reservations,
+            secrets: self.secrets,
+        };
+        let uses = queue.use_offers(self.scenario.offers(&framework, role), &input, next_id);
         let mut has_changed = false;
         for one in uses {
             if let Some(claim) = one.claim {
-                let outcome = outcomes.entry(claim.home.place.app.clone()).or_default();
+                let outcome = outcomes.entry(claim.reservation.placeholder.app.clone()).or_default();
                 has_changed |=
-                    self.make_home(role, claim).map_err(|reason| outcome.reason = reason.to_string()).is_ok();
+                    self.make_reservation(role, claim).map_err(|reason| outcome.reason = reason.to_string()).is_ok();
             }
             for new in one.launched {
                 let outcome = outcomes.entry(new.instance.app.clone()).or_default();
@@ -157,19 +161,19 @@ impl Stage<'_> {
         Ok(place)
     }
 
-    /// Makes or changes a home, as the master would.
-    fn make_home(&mut self, role: &Role, Claim { home, reservation }: Claim) -> Result<(), OverQuota> {
-        let is_of_home = |resource: &&Resource| {
-            resource.kind.reservation.as_ref().is_some_and(|reserved| reserved.id.as_ref() == Some(&home.id))
+    /// Makes or changes a reservation, as the master would.
+    fn make_reservation(&mut self, role: &Role, Claim { reservation, info }: Claim) -> Result<(), OverQuota> {
+        let is_of_reservation = |resource: &&Resource| {
+            resource.kind.reservation.as_ref().is_some_and(|reserved| reserved.id.as_ref() == Some(&reservation.id))
         };
-        let free = self.scenario.agents.get(home.agent()).into_iter().flat_map(|vacancy| vacancy.free.iter());
-        let before: Resources = free.filter(is_of_home).cloned().collect();
-        let (had, needs) = (before.as_registered(), reservation.needs());
-        self.take(role, home.agent(), &needs.minus(&had))?;
-        self.give_back(role, home.agent(), &had.minus(&needs));
-        self.scenario.take(home.agent(), &before);
-        self.scenario.release(home.agent(), &reservation.makes());
-        self.homes.put(home);
+        let free = self.scenario.agents.get(reservation.agent()).into_iter().flat_map(|vacancy| vacancy.free.iter());
+        let before: Resources = free.filter(is_of_reservation).cloned().collect();
+        let (had, needs) = (before.as_registered(), info.needs());
+        self.take(role, reservation.agent(), &needs.minus(&had))?;
+        self.give_back(role, reservation.agent(), &had.minus(&needs));
+        self.scenario.take(reservation.agent(), &before);
+        self.scenario.release(reservation.agent(), &info.makes());
+        self.reservations.put(reservation);
         Ok(())
     }
 

@@ -11,12 +11,12 @@ use super::{
         ports,
     },
     offers::{known_agents::KnownAgents, offered_resources::is_usable},
-    queue::{demand::Inquiry, instance_counts::Tally},
+    queue::{demand::QueryState, instance_counts::InstanceCounts},
     tasks,
 };
 use crate::{
     app::{PathId, Timestamp},
-    constraints::Place,
+    constraints::AgentView,
     instances::Instance,
     reservations::port_ranges,
     run_spec::RunSpec,
@@ -45,7 +45,7 @@ const WAIT_MAX: Duration = Duration::from_secs(35);
 
 /// The old instances of an app or pod that is being updated.
 #[derive(Debug, Clone, Copy)]
-pub struct Old<'a> {
+pub struct OldInstances<'a> {
     /// Those that may end, in the order in which they go.
     pub order: &'a [TaskId],
     /// All instances, old and new.
@@ -71,11 +71,11 @@ impl LaunchQueue {
     /// Whether the master's accounts have no room for another instance. None: the master has to be asked.
     pub fn is_full(&mut self, id: &PathId, now: Timestamp) -> Option<bool> {
         let Some(demand) = self.demands.get_mut(id) else { return Some(false) };
-        match demand.inquiry {
-            Inquiry::Answered { at, is_full } if now.since(at) < ANSWER_VALID_FOR => Some(is_full),
-            Inquiry::Unanswered { since } => (now.since(since) >= WAIT_MAX).then_some(true),
-            Inquiry::Answered { .. } | Inquiry::NotAsked => {
-                demand.inquiry = Inquiry::Unanswered { since: now };
+        match demand.query {
+            QueryState::Answered { at, is_full } if now.since(at) < ANSWER_VALID_FOR => Some(is_full),
+            QueryState::Unanswered { since } => (now.since(since) >= WAIT_MAX).then_some(true),
+            QueryState::Answered { .. } | QueryState::NotAsked => {
+                demand.query = QueryState::Unanswered { since: now };
                 None
             }
         }
@@ -84,8 +84,8 @@ impl LaunchQueue {
     /// Whether an app or pod waits for the answer to a question that was sent at this time.
     #[must_use]
     pub fn awaits_answer(&self, id: &PathId, asked: Timestamp) -> bool {
-        let inquiry = self.demands.get(id).map(|demand| demand.inquiry);
-        matches!(inquiry, Some(Inquiry::Unanswered { since }) if since <= asked)
+        let query = self.demands.get(id).map(|demand| demand.query);
+        matches!(query, Some(QueryState::Unanswered { since }) if since <= asked)
     }
 
     /// Whether an agent that was offered lately is not among these.
@@ -98,7 +98,7 @@ impl LaunchQueue {
     pub fn note_room(&mut self, id: &PathId, has_room: bool, misses_agent: bool, now: Timestamp) {
         let waits = misses_agent && self.searched_for(id, now) < WAIT_MAX;
         if let Some(demand) = self.demands.get_mut(id) {
-            demand.inquiry = Inquiry::Answered { at: now, is_full: !has_room && !waits };
+            demand.query = QueryState::Answered { at: now, is_full: !has_room && !waits };
         }
     }
 
@@ -106,13 +106,19 @@ impl LaunchQueue {
     fn searched_for(&self, id: &PathId, now: Timestamp) -> Duration {
         let Some(demand) = self.demands.get(id) else { return Duration::ZERO };
         // Until then it refuses what it could have.
-        let settles_at = demand.settles_at(self.settings.patience).unwrap_or_default();
-        now.since(demand.searching_since.max(settles_at).max(self.offered_since))
+        let accepts_worse_at = demand.accepts_worse_at(self.settings.preference_timeout).unwrap_or_default();
+        now.since(demand.searching_since.max(accepts_worse_at).max(self.offered_since))
     }
 
     /// The fewest old instances that have to end before a new one finds room. Empty if there may be room without that, if
     /// their end would not help, or if offers are still expected.
-    pub fn in_the_way(&mut self, id: &PathId, old: Old<'_>, secrets: Secrets<'_>, now: Timestamp) -> Vec<TaskId> {
+    pub fn in_the_way(
+        &mut self,
+        id: &PathId,
+        old: OldInstances<'_>,
+        secrets: Secrets<'_>,
+        now: Timestamp,
+    ) -> Vec<TaskId> {
         if !self.is_stuck(id, now) {
             return Vec::new();
         }
@@ -145,7 +151,7 @@ struct Search<'a> {
     needs: &'a Needs,
     /// Resources of older offers may be gone.
     valid_from: Timestamp,
-    tally: Tally,
+    tally: InstanceCounts,
     /// Those that may end, in their order.
     old: Vec<&'a Instance>,
     /// Resources that the instances of each version hold.
@@ -160,9 +166,9 @@ struct Free {
 }
 
 impl<'a> Search<'a> {
-    fn new(item: &'a QueueItem, needs: &'a Needs, now: Timestamp, old: Old<'a>) -> Self {
-        let mut tally = Tally::new(&item.spec);
-        tally.follow(old.instances);
+    fn new(item: &'a QueueItem, needs: &'a Needs, now: Timestamp, old: OldInstances<'a>) -> Self {
+        let mut tally = InstanceCounts::new(&item.spec);
+        tally.update(old.instances);
         let may_end = old.order.iter().filter_map(|id| old.instances.get(id)).map(|one| &**one);
         Self {
             item,
@@ -198,7 +204,7 @@ impl<'a> Search<'a> {
     fn enough(&mut self, group: &[&Instance]) -> Option<usize> {
         let agent = &group.first()?.agent;
         let mut free = self.free(agent)?;
-        let place = Place::from(*group.first()?);
+        let place = AgentView::from(*group.first()?);
         let mut count = 0;
         let found = group.iter().any(|one| {
             count += 1;
@@ -217,16 +223,17 @@ impl<'a> Search<'a> {
         let mut holders: BTreeMap<(usize, String), &Instance> = BTreeMap::new();
         for one in &self.old {
             for (index, constraint) in constraints.iter().enumerate() {
-                if let Some(text) = Place::from(*one).text(&constraint.field) {
+                if let Some(text) = AgentView::from(*one).text(&constraint.field) {
                     holders.entry((index, text.into_owned())).or_insert(one);
                 }
             }
         }
         let item = self.item;
         item.last_unused_offers.values().find_map(|unused| {
-            let agent = Place::from(&*unused.offer.agent_info);
+            let agent = AgentView::from(&*unused.offer.agent_info);
             let free = self.free(&unused.offer.agent)?;
-            let broken = self.tally.rules.judge(&agent, &self.tally.placed).broken.filter(|_| self.has_room(&free))?;
+            let broken =
+                self.tally.rules.evaluate(&agent, &self.tally.placed).broken.filter(|_| self.has_room(&free))?;
             // Where there is only one, a constraint may bind the new one to it.
             let only = <[&Instance; 1]>::try_from(self.old.as_slice()).ok().map(|[only]| only);
             let holder = holders.get(&(broken.index, broken.found?)).copied().or(only)?;
@@ -242,13 +249,14 @@ impl<'a> Search<'a> {
         let ports: BTreeSet<(&AgentId, u16)> =
             self.old.iter().flat_map(|one| one.host_ports.iter().map(move |port| (&one.agent, *port))).collect();
         let is_full = |id: &AgentId, agent: &proto_types::AgentInfo| {
-            self.needs.fixed_ports.iter().any(|port| ports.contains(&(id, *port))) || !self.admits(&Place::from(agent))
+            self.needs.fixed_ports.iter().any(|port| ports.contains(&(id, *port)))
+                || !self.admits(&AgentView::from(agent))
         };
         agents.iter().next().is_some() && agents.iter().all(|(id, agent)| is_full(id, agent))
     }
 
-    fn admits(&self, place: &Place<'_>) -> bool {
-        self.tally.rules.judge(place, &self.tally.placed).broken.is_none()
+    fn admits(&self, place: &AgentView<'_>) -> bool {
+        self.tally.rules.evaluate(place, &self.tally.placed).broken.is_none()
     }
 
     /// Free resources of an agent, by its last offer that was refused. None if the agent can take no instance, whatever
@@ -265,8 +273,8 @@ impl<'a> Search<'a> {
         let accepted = self.needs.accepted;
         let usable = unused.offer.resources.iter().filter(|resource| {
             let reservation = resource.kind.reservation.as_ref();
-            let is_home = reservation.is_some_and(|reservation| reservation.id.is_some());
-            is_usable(resource) && !is_home && accepted.admits(reservation.is_some())
+            let is_reservation = reservation.is_some_and(|reservation| reservation.id.is_some());
+            is_usable(resource) && !is_reservation && accepted.admits(reservation.is_some())
         });
         let usable: Resources = usable.cloned().collect();
         let amounts = self.needs.amounts.iter().map(|(name, _)| usable.scalar(name)).collect();

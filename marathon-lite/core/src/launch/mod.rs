@@ -7,8 +7,9 @@
 //!                              └──► interest(): whether offers are wanted at all
 //! ```
 //!
-//! **Architecture invariant:** no two instances are given the same part of an offer, and none more than is offered; what
-//! is launched satisfies every constraint that is no wish, together with all that runs and all that is launched with it.
+//! **Architecture invariant:** no two instances are given the same part of an offer, and none more than is offered;
+//! what is launched satisfies every constraint that is no preference, together with all that runs and all that is
+//! launched with it.
 
 mod dry_run;
 mod explain;
@@ -19,11 +20,11 @@ mod queue;
 mod settings;
 mod tasks;
 
-pub(crate) use dry_run::{Outcome, Stage};
+pub(crate) use dry_run::{Outcome, Simulation};
 pub use explain::explain;
 pub use explain::shortage::Shortage;
-pub use make_room::Old;
-pub use matching::Situation;
+pub use make_room::OldInstances;
+pub use matching::MatchInput;
 pub use offers::offer_use::{NewInstance, OfferUse};
 pub use queue::backoff::Delay;
 pub use queue::item::{QueueItem, RejectCount, RejectReason, UNUSED_OFFERS_MAX, UnusedOffer};

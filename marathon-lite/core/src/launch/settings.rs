@@ -18,8 +18,8 @@ pub struct Settings {
     pub refuse_unused: Duration,
     /// How long an offer is refused while nothing is wanted at all: it comes back when something is.
     pub refuse_unwanted: Duration,
-    /// How long an app waits for an agent that fits its wishes or its spread better than those that are offered.
-    pub patience: Duration,
+    /// How long an app waits for an agent that fits its preferences or its spread better than those that are offered.
+    pub preference_timeout: Duration,
     /// So long before its maintenance an agent is used no more (`--draining_seconds`).
     pub draining: Duration,
     /// Whether agents with graphics processors are kept for apps that use them (`--gpu_scheduling_behavior restricted`);
@@ -35,7 +35,7 @@ impl Default for Settings {
             environment_prefix: String::new(),
             refuse_unused: Duration::from_secs(120),
             refuse_unwanted: Duration::from_secs(3600),
-            patience: Duration::from_secs(10),
+            preference_timeout: Duration::from_secs(10),
             draining: Duration::ZERO,
             restrict_gpus: false,
         }

@@ -112,7 +112,7 @@ impl PodDefinition {
         }
     }
 
-    /// How long an instance gets to end: as long as its most patient container.
+    /// How long an instance gets to end: as long as the container with the longest grace period.
     #[must_use]
     pub fn kill_policy(&self) -> KillPolicy {
         let grace = self.containers.iter().filter_map(|container| container.kill_grace).max();

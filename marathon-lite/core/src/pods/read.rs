@@ -6,7 +6,7 @@ use crate::{
         Backoff, Constraint, KillSelection, LinuxInfo, Network, PathId, Timestamp, UnreachableStrategy,
         UpgradeStrategy, VersionInfo, read as parts,
     },
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Fields, Item, Refusal, Report},
 };
 use serde_json::Value;
@@ -16,34 +16,38 @@ use std::{collections::BTreeSet, time::Duration};
 ///
 /// # Errors
 /// Everything that is wrong with the body.
-pub fn define(body: &Value, before: Option<&PodDefinition>, support: &Support) -> Result<PodDefinition, Refusal> {
-    define_with(&Report::default(), body, before, support)
+pub fn define(
+    body: &Value,
+    before: Option<&PodDefinition>,
+    capabilities: &Capabilities,
+) -> Result<PodDefinition, Refusal> {
+    define_with(&Report::default(), body, before, capabilities)
 }
 
 /// A pod from a document; fields that mean nothing here are refused too.
 ///
 /// # Errors
 /// Everything that is wrong with the body.
-pub fn define_strictly(body: &Value, support: &Support) -> Result<PodDefinition, Refusal> {
-    define_with(&Report::strict(), body, None, support)
+pub fn define_strictly(body: &Value, capabilities: &Capabilities) -> Result<PodDefinition, Refusal> {
+    define_with(&Report::strict(), body, None, capabilities)
 }
 
 fn define_with(
     report: &Report,
     body: &Value,
     before: Option<&PodDefinition>,
-    support: &Support,
+    capabilities: &Capabilities,
 ) -> Result<PodDefinition, Refusal> {
-    let mut pod = read(&Item::body(body, report), before.map(|before| &before.id), support);
+    let mut pod = read(&Item::body(body, report), before.map(|before| &before.id), capabilities);
     if let (Some(pod), Some(before)) = (&pod, before)
         && pod.id != before.id
     {
         report.refuse("/id", format!("must be {}, as in the URL, or left out", before.id));
     }
     if let Some(pod) = &mut pod {
-        pod.role = pod.role.take().or_else(|| support.enforced_role(&pod.id).map(str::to_owned));
-        let role = before.map(|before| before.role.as_deref().unwrap_or(&support.role));
-        validate::pod(pod, role, support, report);
+        pod.role = pod.role.take().or_else(|| capabilities.enforced_role(&pod.id).map(str::to_owned));
+        let role = before.map(|before| before.role.as_deref().unwrap_or(&capabilities.role));
+        validate::pod(pod, role, capabilities, report);
     }
     finish(pod, report)
 }
@@ -52,10 +56,10 @@ fn define_with(
 ///
 /// # Errors
 /// What cannot be read.
-pub fn restore(body: &Value, support: &Support) -> Result<PodDefinition, Refusal> {
+pub fn restore(body: &Value, capabilities: &Capabilities) -> Result<PodDefinition, Refusal> {
     let report = Report::default();
     let item = Item::body(body, &report);
-    let mut pod = read(&item, None, support);
+    let mut pod = read(&item, None, capabilities);
     if let (Some(pod), Some(fields)) = (&mut pod, item.object()) {
         pod.version = fields.read("version", Item::timestamp).unwrap_or_default();
     }
@@ -67,7 +71,7 @@ fn finish(pod: Option<PodDefinition>, report: &Report) -> Result<PodDefinition, 
     pod.ok_or_else(|| Refusal::invalid("/id", "not defined"))
 }
 
-fn read(item: &Item<'_>, known: Option<&PathId>, support: &Support) -> Option<PodDefinition> {
+fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities) -> Option<PodDefinition> {
     let fields = item.object()?;
     let id = if known.is_some() { fields.get("id") } else { fields.required("id") };
     let id = match id {
@@ -75,11 +79,11 @@ fn read(item: &Item<'_>, known: Option<&PathId>, support: &Support) -> Option<Po
         None => known.cloned(),
     };
     let containers = fields.required("containers").and_then(|item| item.each(read_container::container));
-    let (networks, volumes) = (networks(&fields, support), fields.read("volumes", |item| item.each(volume)));
+    let (networks, volumes) = (networks(&fields, capabilities), fields.read("volumes", |item| item.each(volume)));
     let scheduling = fields.read("scheduling", scheduling).unwrap_or_default();
     let _ = fields.read("version", Item::timestamp);
     parts::executor_resources(&fields);
-    what_is_not_offered(&fields);
+    refuse_unsupported(&fields);
     let instances = fields.read("scaling", scaling).unwrap_or(1);
     let (upgrade, unreachable) = if volumes.iter().flatten().any(PodVolume::is_persistent) {
         (UpgradeStrategy::of_residents(), UnreachableStrategy::Disabled)
@@ -110,8 +114,8 @@ fn read(item: &Item<'_>, known: Option<&PathId>, support: &Support) -> Option<Po
     Some(pod)
 }
 
-fn networks(fields: &Fields<'_>, support: &Support) -> Vec<Network> {
-    let networks = fields.read("networks", |item| item.each(|one| parts::network(one, support)));
+fn networks(fields: &Fields<'_>, capabilities: &Capabilities) -> Vec<Network> {
+    let networks = fields.read("networks", |item| item.each(|one| parts::network(one, capabilities)));
     networks.filter(|networks| !networks.is_empty()).unwrap_or_else(|| vec![Network::Host])
 }
 
@@ -195,7 +199,7 @@ fn constraint(item: &Item<'_>) -> Option<Constraint> {
     parts::constraint_of(item, &field?, &operator?, value)
 }
 
-fn what_is_not_offered(fields: &Fields<'_>) {
+fn refuse_unsupported(fields: &Fields<'_>) {
     if fields.read("legacySharedCgroups", Item::flag) == Some(true) {
         let path = fields.path_of("legacySharedCgroups");
         fields.report().refuse(&path, "containers of a pod always have limits of their own; leave it out");

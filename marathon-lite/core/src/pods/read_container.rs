@@ -13,7 +13,7 @@ pub(super) fn container(item: &Item<'_>) -> Option<PodContainer> {
     let name = fields.required("name").as_ref().and_then(name);
     let resources = fields.required("resources").as_ref().and_then(resources);
     let exec = fields.read("exec", exec);
-    what_is_not_offered(&fields);
+    refuse_unsupported(&fields);
     let lifecycle = fields.read("lifecycle", Item::object);
     let (command, override_entrypoint) = exec.unwrap_or_default();
     Some(PodContainer {
@@ -170,7 +170,7 @@ fn volume_mount(item: &Item<'_>) -> Option<VolumeMount> {
     Some(VolumeMount { name: name?, mount_path: mount_path?, read_only })
 }
 
-fn what_is_not_offered(fields: &Fields<'_>) {
+fn refuse_unsupported(fields: &Fields<'_>) {
     parts::refuse_generic_check(fields, "check");
     parts::refuse_resource_limits(fields);
     if fields.read("tty", Item::flag) == Some(true) {

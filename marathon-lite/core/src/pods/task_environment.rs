@@ -45,7 +45,7 @@ impl PodDefinition {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{capabilities::Support, pods::define};
+    use crate::{capabilities::Capabilities, pods::define};
     use serde_json::json;
 
     #[test]
@@ -55,7 +55,7 @@ mod tests {
              "endpoints": [{"name": "web-ui", "hostPort": 0}], "environment": {"X": "one"}},
             {"name": "two", "exec": {"command": {"argv": ["x"]}}, "resources": {"cpus": 0.1, "mem": 32}},
         ]});
-        let pod = define(&body, None, &Support::default()).unwrap();
+        let pod = define(&body, None, &Capabilities::default()).unwrap();
         let ports = BTreeMap::from([("web-ui".to_owned(), 31_000)]);
         let plain = |container: usize, name: &str| {
             let all = pod.task_environment(&pod.containers[container], "t", "h", &ports);

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     app::{Network, UnreachableStrategy},
-    capabilities::Support,
+    capabilities::Capabilities,
     json::Report,
     validate::{
         accepted_roles, disk, drain, host_path, identifier, mount_path, named_networks, patterns, repeated,
@@ -16,15 +16,15 @@ use crate::{
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Checks one pod. `previous` is the role that it has already.
-pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, support: &Support, report: &Report) {
+pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, capabilities: &Capabilities, report: &Report) {
     identifier(&pod.id, "", report);
-    let own = pod.role.as_deref().unwrap_or(&support.role);
-    role(&pod.id, own, previous, "/role", support, report);
+    let own = pod.role.as_deref().unwrap_or(&capabilities.role);
+    role(&pod.id, own, previous, "/role", capabilities, report);
     accepted_roles(&pod.accepted_resource_roles, own, "/scheduling/placement/acceptedResourceRoles", report);
     patterns(&pod.constraints, "/scheduling/placement/constraints", report);
     unreachable(&pod.unreachable_strategy, "/scheduling/unreachableStrategy", report);
     drain(&pod.labels, "", report);
-    secret_references(&pod.environment, &pod.secrets, "/environment", support, report);
+    secret_references(&pod.environment, &pod.secrets, "/environment", capabilities, report);
     if pod.containers.is_empty() {
         report.refuse("/containers", "must not be empty");
     }
@@ -55,18 +55,18 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, support: &Support
         }
     }
     for (index, one) in pod.containers.iter().enumerate() {
-        container(pod, one, &format!("/containers({index})"), support, report);
+        container(pod, one, &format!("/containers({index})"), capabilities, report);
     }
     endpoint_numbers(pod, report);
     mounts(pod, report);
     for (index, volume) in pod.volumes.iter().enumerate() {
         if let PodVolumeSource::Secret(secret) = &volume.source {
-            secret_reference(secret, &pod.secrets, &format!("/volumes({index})/secret"), support, report);
+            secret_reference(secret, &pod.secrets, &format!("/volumes({index})/secret"), capabilities, report);
         }
     }
     if pod.is_resident() {
-        resident_role(own, "/role", support, report);
-        resident(pod, support, report);
+        resident_role(own, "/role", capabilities, report);
+        resident(pod, capabilities, report);
     }
 }
 
@@ -81,11 +81,11 @@ pub(crate) fn check_change(before: &PodDefinition, after: &PodDefinition, report
     }
 }
 
-fn resident(pod: &PodDefinition, support: &Support, report: &Report) {
+fn resident(pod: &PodDefinition, capabilities: &Capabilities, report: &Report) {
     for (index, volume) in pod.volumes.iter().enumerate() {
         if let PodVolumeSource::Persistent(persistent) = &volume.source {
             let path = format!("/volumes({index})/persistent");
-            volumes_available(&path, support, report);
+            volumes_available(&path, capabilities, report);
             disk(persistent, &path, report);
         }
     }
@@ -115,10 +115,10 @@ fn networks(pod: &PodDefinition, report: &Report) {
     }
 }
 
-fn container(pod: &PodDefinition, container: &PodContainer, at: &str, support: &Support, report: &Report) {
-    secret_references(&container.environment, &pod.secrets, &format!("{at}/environment"), support, report);
+fn container(pod: &PodDefinition, container: &PodContainer, at: &str, capabilities: &Capabilities, report: &Report) {
+    secret_references(&container.environment, &pod.secrets, &format!("{at}/environment"), capabilities, report);
     if let Some(secret) = container.image.as_ref().and_then(|image| image.pull_secret.as_ref()) {
-        secret_reference(secret, &pod.secrets, &format!("{at}/image/pullConfig/secret"), support, report);
+        secret_reference(secret, &pod.secrets, &format!("{at}/image/pullConfig/secret"), capabilities, report);
     }
     if let Some(linux) = &container.linux_info {
         linux.check(container.image.is_some(), at, report);
@@ -126,7 +126,7 @@ fn container(pod: &PodDefinition, container: &PodContainer, at: &str, support: &
     if container.command.is_none() && container.image.is_none() {
         report.refuse(&format!("{at}/exec"), "not defined; a container needs a command or an image");
     }
-    if container.resources.gpus > 0 && !support.gpus {
+    if container.resources.gpus > 0 && !capabilities.gpus {
         let why = "must be 0, because this cluster offers no GPUs";
         report.refuse(&format!("{at}/resources/gpus"), why);
     }

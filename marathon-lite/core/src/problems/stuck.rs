@@ -57,10 +57,10 @@ impl View {
 
     fn is_stalled(&self, deployment: &Deployment, id: &PathId, open: &OpenAction, now: Timestamp) -> bool {
         let drains = [&deployment.original, &deployment.target].map(|root| RunSpec::find(root, id)?.drain());
-        let patience = if self.without_place(id, now).is_some() { UNPLACED_AFTER } else { STUCK_AFTER };
-        let patience = patience.saturating_add(drains.into_iter().flatten().max().unwrap_or_default());
+        let timeout = if self.without_place(id, now).is_some() { UNPLACED_AFTER } else { STUCK_AFTER };
+        let timeout = timeout.saturating_add(drains.into_iter().flatten().max().unwrap_or_default());
         // The pause of a canary step is planned.
-        open.canary.good_since.is_none() && now.since(open.progressed_at) >= patience
+        open.canary.good_since.is_none() && now.since(open.progressed_at) >= timeout
     }
 
     /// Why a deployment waits for an app or pod, as a sentence.

@@ -10,7 +10,7 @@ use proto_types::{
 use std::time::Duration;
 
 /// A load balancer finds a new leader, or reads a new app, within this time.
-const PATIENCE: Duration = Duration::from_secs(30);
+const GRACE_PERIOD: Duration = Duration::from_secs(30);
 
 /// The most apps among the subjects of the problem.
 const NAMED_MAX: usize = 20;
@@ -23,7 +23,7 @@ impl View {
         let waiting_since = |spec: RunSpec| {
             let started =
                 self.instances_of(spec.id()).filter(|one| one.serves()).filter_map(|one| one.started_at).min();
-            Some((started?.max(unread_since), spec.id().clone())).filter(|(since, _)| now.since(*since) >= PATIENCE)
+            Some((started?.max(unread_since), spec.id().clone())).filter(|(since, _)| now.since(*since) >= GRACE_PERIOD)
         };
         let apps: Vec<_> =
             self.specs().filter(|spec| !spec.is_pod() && has_labels(spec)).filter_map(waiting_since).collect();

@@ -46,15 +46,16 @@ impl View {
     }
 
     pub(super) fn unhealthy(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
-        let sick: Vec<_> = self.instances_of(spec.id()).filter_map(|one| Some((one, sickness(one, now)?))).collect();
-        let &(first, (check, since)) = sick.iter().min_by_key(|(_, (_, since))| *since)?;
+        let failing: Vec<_> =
+            self.instances_of(spec.id()).filter_map(|one| Some((one, health_failure(one, now)?))).collect();
+        let &(first, (check, since)) = failing.iter().min_by_key(|(_, (_, since))| *since)?;
         let cause = check.last_failure_cause.as_deref().filter(|cause| !cause.is_empty());
         let cause = cause.map(|cause| format!(": “{}”", excerpt(cause))).unwrap_or_default();
         let failures = count(check.consecutive_failures.into(), "health check");
-        let title = format!("{} has {}", spec.id(), count(sick.len() as u64, "unhealthy instance"));
+        let title = format!("{} has {}", spec.id(), count(failing.len() as u64, "unhealthy instance"));
         let mut problem =
             self.lacking(spec, since, title, &format!("On {}, {failures} failed in a row{cause}.", first.host));
-        let tasks = sick.iter().flat_map(|(one, _)| one.tasks()).take(NAMED_MAX);
+        let tasks = failing.iter().flat_map(|(one, _)| one.tasks()).take(NAMED_MAX);
         problem.subjects.extend(tasks.map(|task| self.subject(SubjectKind::Task, task)));
         Some(problem)
     }
@@ -83,7 +84,7 @@ pub(super) fn obstacle(item: &QueueItem, now: Timestamp) -> String {
 }
 
 /// The check that has failed for too long, and the time when the instance was last known to be well.
-fn sickness(instance: &Instance, now: Timestamp) -> Option<(&CheckHealth, Timestamp)> {
+fn health_failure(instance: &Instance, now: Timestamp) -> Option<(&CheckHealth, Timestamp)> {
     let fails = |check: &&CheckHealth| check.alive == Some(false) && check.consecutive_failures > 0;
     let check = instance.health.iter().find(fails).filter(|_| instance.runs() && !instance.goal_stopped)?;
     let since = check.last_success.or(instance.started_at)?;

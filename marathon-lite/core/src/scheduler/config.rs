@@ -1,7 +1,7 @@
 //! What an operator can set.
 
 use crate::{
-    capabilities::Support,
+    capabilities::Capabilities,
     launch::{Settings, Unavailable},
 };
 use std::{fmt, sync::Arc, time::Duration};
@@ -13,7 +13,7 @@ pub const VERSIONS_KEPT: usize = 50;
 #[derive(Debug, Clone)]
 pub struct Config {
     /// What it can do for apps.
-    pub support: Support,
+    pub capabilities: Capabilities,
     /// How launches are made.
     pub launch: Settings,
     /// So many deployments at once (`--max_running_deployments`).
@@ -67,7 +67,7 @@ impl Default for SecretStore {
 impl Default for Config {
     fn default() -> Self {
         Self {
-            support: Support::default(),
+            capabilities: Capabilities::default(),
             launch: Settings::default(),
             deployments_max: 100,
             versions_kept: VERSIONS_KEPT,

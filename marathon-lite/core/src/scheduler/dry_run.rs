@@ -5,7 +5,7 @@ use crate::{
     app::{PathId, Timestamp},
     deployment::Deployment,
     instances::Instance,
-    launch::{Outcome, Secrets, Stage},
+    launch::{Outcome, Secrets, Simulation},
     run_spec::RunSpec,
 };
 use durable_core::dry_run::{Scenario, TaskOutcome, TaskOutcomes};
@@ -20,7 +20,7 @@ const INSTANCES_MAX: u32 = 20_000;
 
 /// Answers dry runs with the code that matches real offers.
 #[derive(Debug, Clone, Copy)]
-pub struct Rehearsal<'a> {
+pub struct DryRun<'a> {
     /// The state, with all apps and pods.
     pub view: &'a View,
     /// The settings.
@@ -42,7 +42,7 @@ pub struct Placement {
     pub reason: String,
 }
 
-impl Rehearsal<'_> {
+impl DryRun<'_> {
     /// What would become of the tasks on the agents that the scenario takes away. As in a real drain, replacements first
     /// look for room beside the old instances.
     #[must_use]
@@ -50,20 +50,20 @@ impl Rehearsal<'_> {
         let all = self.view.instances.values().flat_map(|all| all.values());
         let leaving: Vec<&Arc<Instance>> = all.filter(|one| scenario.without.contains(&one.agent)).collect();
         let secrets = |source: &str| self.config.secrets.get(source);
-        let mut stage = self.stage(scenario, &secrets);
+        let mut simulation = self.simulation(scenario, &secrets);
         let mut fates = TaskOutcomes::new();
         let mut replaced: BTreeMap<&PathId, (RunSpec, Vec<&Instance>)> = BTreeMap::new();
         for instance in leaving {
             // One that a drain is ending already still needs a place.
             let is_needed = instance.condition.is_active() && !instance.goal_stopped;
-            let finishes = |spec: &RunSpec| stage.scenario.let_jobs_finish && spec.run_once().is_some();
+            let finishes = |spec: &RunSpec| simulation.scenario.let_jobs_finish && spec.run_once().is_some();
             match RunSpec::find(&self.view.root, &instance.app).filter(|spec| is_needed && !finishes(spec)) {
                 Some(spec) => {
-                    stage.mark_leaving(instance);
+                    simulation.mark_leaving(instance);
                     replaced.entry(&instance.app).or_insert((spec, Vec::new())).1.push(instance);
                 }
                 None => {
-                    stage.remove(instance);
+                    simulation.remove(instance);
                     fates.extend(instance.tasks().map(|task| (task.clone(), TaskOutcome::Unneeded)));
                 }
             }
@@ -72,9 +72,9 @@ impl Rehearsal<'_> {
             let is_due = |spec: &RunSpec| is_stopped || spec.drain_bounds(spec.instances()).1 > spec.instances();
             let due = replaced.values().filter(|(spec, all)| is_due(spec) && !all.is_empty());
             let wanted: Vec<_> = due.map(|(spec, all)| (spec.clone(), count(all.len()))).collect();
-            let mut outcomes = launch(&mut stage, &wanted);
+            let mut outcomes = launch(&mut simulation, &wanted);
             for (id, (_, instances)) in &mut replaced {
-                instances.iter().for_each(|instance| stage.remove(instance));
+                instances.iter().for_each(|instance| simulation.remove(instance));
                 let outcome = outcomes.remove(*id).unwrap_or_default();
                 let decided = if is_stopped { instances.len() } else { outcome.placed.len().min(instances.len()) };
                 for (index, instance) in instances.drain(..decided).enumerate() {
@@ -97,11 +97,11 @@ impl Rehearsal<'_> {
     #[must_use]
     pub fn deploy(&self, plan: &Deployment, scenario: Scenario) -> Vec<Placement> {
         let secrets = |source: &str| self.config.secrets.get(source);
-        let mut stage = self.stage(scenario, &secrets);
+        let mut simulation = self.simulation(scenario, &secrets);
         let (mut wanted, mut missing_of_each, mut budget) = (Vec::new(), Vec::new(), INSTANCES_MAX);
         for id in changed(plan) {
             let spec = RunSpec::find(&plan.target, &id);
-            let missing = self.end_unwanted(&mut stage, &id, spec.as_ref());
+            let missing = self.end_unwanted(&mut simulation, &id, spec.as_ref());
             if let Some(spec) = spec.filter(|_| missing > 0) {
                 let tried = missing.min(budget);
                 budget -= tried;
@@ -109,10 +109,10 @@ impl Rehearsal<'_> {
                 missing_of_each.push((id, missing));
             }
         }
-        let mut outcomes = launch(&mut stage, &wanted);
+        let mut outcomes = launch(&mut simulation, &wanted);
         let placement = |(id, missing)| {
             let outcome = outcomes.remove(&id).unwrap_or_default();
-            placement(id, missing, outcome, &stage.scenario)
+            placement(id, missing, outcome, &simulation.scenario)
         };
         missing_of_each.into_iter().map(placement).collect()
     }
@@ -121,12 +121,12 @@ impl Rehearsal<'_> {
     pub(super) fn with_room(&self, specs: &[RunSpec], scenario: Scenario) -> BTreeSet<PathId> {
         let secrets = |source: &str| self.config.secrets.get(source);
         let wanted: Vec<(RunSpec, u32)> = specs.iter().map(|spec| (spec.clone(), 1)).collect();
-        let outcomes = launch(&mut self.stage(scenario, &secrets), &wanted);
+        let outcomes = launch(&mut self.simulation(scenario, &secrets), &wanted);
         outcomes.into_iter().filter(|(_, outcome)| !outcome.placed.is_empty()).map(|(id, _)| id).collect()
     }
 
     /// Ends the instances that the new definition replaces or doesn't need. Returns how many new ones it needs.
-    fn end_unwanted(&self, stage: &mut Stage<'_>, id: &PathId, spec: Option<&RunSpec>) -> u32 {
+    fn end_unwanted(&self, simulation: &mut Simulation<'_>, id: &PathId, spec: Option<&RunSpec>) -> u32 {
         let active = || {
             let all = self.view.instances.get(id).into_iter().flat_map(|all| all.values());
             all.filter(|instance| instance.condition.is_active())
@@ -143,22 +143,22 @@ impl Rehearsal<'_> {
         }
         for instance in active().filter(|instance| !staying.contains(&instance.id)) {
             if let Some(old) = self.view.spec_of(instance) {
-                stage.end(instance, &old);
+                simulation.end(instance, &old);
             }
         }
         wanted.saturating_sub(count(staying.len()))
     }
 
-    fn stage<'a>(&'a self, scenario: Scenario, secrets: Secrets<'a>) -> Stage<'a> {
-        let (instances, homes) = (self.view.instances.clone(), self.view.homes.clone());
-        Stage { settings: &self.config.launch, secrets, now: self.now, scenario, instances, homes }
+    fn simulation<'a>(&'a self, scenario: Scenario, secrets: Secrets<'a>) -> Simulation<'a> {
+        let (instances, reservations) = (self.view.instances.clone(), self.view.reservations.clone());
+        Simulation { settings: &self.config.launch, secrets, now: self.now, scenario, instances, reservations }
     }
 }
 
-fn launch(stage: &mut Stage<'_>, wanted: &[(RunSpec, u32)]) -> BTreeMap<PathId, Outcome> {
+fn launch(simulation: &mut Simulation<'_>, wanted: &[(RunSpec, u32)]) -> BTreeMap<PathId, Outcome> {
     // Ports follow from ids, so a fixed seed makes the same state give the same answer.
     let mut ids = Ids::new(0);
-    stage.launch(wanted, &mut |app| ids.instance(app))
+    simulation.launch(wanted, &mut |app| ids.instance(app))
 }
 
 /// The fate of one task of the instance that takes the place with this index.
@@ -166,7 +166,7 @@ fn fate(instance: &Instance, outcome: &Outcome, (index, container): (usize, usiz
     let moves = if is_stopped { TaskOutcome::Restarts } else { TaskOutcome::Moves };
     match outcome.placed.get(index) {
         Some((agent, tasks)) => moves(agent.clone(), tasks.get(container).cloned().unwrap_or_default()),
-        None if instance.home.is_some() => {
+        None if instance.reservation.is_some() => {
             TaskOutcome::Unplaceable(format!("its persistent volume is on {}", instance.host))
         }
         None => TaskOutcome::Unplaceable(outcome.reason.clone()),

@@ -22,10 +22,10 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 pub enum Body {
     /// Use offers.
     Accept(Acceptance),
-    /// Have the master make or change a home; it is answered with [`super::Input::Home`].
-    Claim(AgentId, Box<ReservationInfo>),
-    /// Give a home back, with its data; it is answered with [`super::Input::Home`].
-    GiveBack(AgentId, ReservationId),
+    /// Have the master make or change a reservation; it is answered with [`super::Input::Reservation`].
+    Reserve(AgentId, Box<ReservationInfo>),
+    /// Give a reservation back, with its data; it is answered with [`super::Input::Reservation`].
+    Unreserve(AgentId, ReservationId),
     /// Refuse offers for so long.
     Decline(Vec<OfferId>, Duration),
     /// Kill a task, so.
@@ -40,8 +40,8 @@ pub enum Body {
     SetRoles(Vec<Role>),
     /// Ask what became of tasks; of none: of all.
     Reconcile(Vec<Query>),
-    /// Ask the master for the free resources of all agents. It answers with [`super::Input::Vacancies`], or not at all.
-    ListVacancies {
+    /// Ask the master for the free resources of all agents. It answers with [`super::Input::FreeResources`], or not at all.
+    ListFreeResources {
         /// The current time.
         asked: Timestamp,
         /// The roles whose limits matter.
@@ -110,8 +110,8 @@ impl Action for Body {
     fn waits(&self) -> bool {
         match self {
             Self::Accept(_)
-            | Self::Claim(..)
-            | Self::GiveBack(..)
+            | Self::Reserve(..)
+            | Self::Unreserve(..)
             | Self::Kill(..)
             | Self::Acknowledge(_)
             // Asked before its launch left, an instance would be said not to exist.
@@ -123,7 +123,7 @@ impl Action for Body {
             | Self::Suppress
             | Self::Revive
             | Self::SetRoles(_)
-            | Self::ListVacancies { .. }
+            | Self::ListFreeResources { .. }
             | Self::StartHealthProbe(..)
             | Self::StartReadinessProbe(..)
             | Self::StopProbes(_) => false,

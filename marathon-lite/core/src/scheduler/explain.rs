@@ -120,13 +120,13 @@ impl View {
 }
 
 /// Whether a health check of an instance failed when it counted: not only since it was started.
-fn is_sick(one: &Instance) -> bool {
+fn is_failing(one: &Instance) -> bool {
     one.health.iter().any(|check| check.alive == Some(false) && check.consecutive_failures > 0)
 }
 
-/// Those whose health checks say that they are sick.
+/// Those whose health checks say that they are unhealthy.
 fn unhealthy(all: &[&Instance]) -> Vec<String> {
-    let sick: Vec<&&Instance> = all.iter().filter(|one| one.runs() && is_sick(one)).collect();
+    let failing: Vec<&&Instance> = all.iter().filter(|one| one.runs() && is_failing(one)).collect();
     let line = |one: &&&Instance| {
         let check = one.health.iter().max_by_key(|check| check.consecutive_failures);
         let (failures, why) = check.map_or((0, None), |check| {
@@ -135,16 +135,16 @@ fn unhealthy(all: &[&Instance]) -> Vec<String> {
         let why = why.map(|why| format!(", last failure: {why}")).unwrap_or_default();
         format!("{} on {} is unhealthy: {} failed in a row{why}", one.id, one.host, count(failures.into(), "check"))
     };
-    let mut lines: Vec<String> = sick.iter().take(NAMED_MAX).map(line).collect();
-    if sick.len() > NAMED_MAX {
-        lines.push(format!("and {}", count((sick.len() - NAMED_MAX) as u64, "more unhealthy instance")));
+    let mut lines: Vec<String> = failing.iter().take(NAMED_MAX).map(line).collect();
+    if failing.len() > NAMED_MAX {
+        lines.push(format!("and {}", count((failing.len() - NAMED_MAX) as u64, "more unhealthy instance")));
     }
     lines
 }
 
 /// Those that run, and have yet to show that they are healthy and ready.
 fn unproven(all: &[&Instance]) -> Vec<String> {
-    let unproven = |one: &&&Instance| one.runs() && !one.goal_stopped && !is_sick(one) && !one.serves();
+    let unproven = |one: &&&Instance| one.runs() && !one.goal_stopped && !is_failing(one) && !one.serves();
     let (unready, unknown): (Vec<&&Instance>, Vec<&&Instance>) =
         all.iter().filter(unproven).partition(|one| one.is_healthy(one.health.len()));
     let mut lines = Vec::new();

@@ -4,7 +4,7 @@ use crate::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
     health::{ProbeResult, ReadinessResponse},
-    reservations::Word,
+    reservations::ReservationOutcome,
 };
 use access::Identity;
 use durable_core::dry_run::Scenario;
@@ -39,14 +39,14 @@ pub enum Input {
     Scheduler(SchedulerEvent),
     /// An operator has seen the report about a restore.
     ConfirmRestore,
-    /// The master answered about the home of instances with data.
-    Home {
+    /// The master answered about the reservation of instances with data.
+    Reservation {
         /// On which agent.
         agent: AgentId,
         /// Which.
-        home: ReservationId,
+        reservation: ReservationId,
         /// What.
-        word: Word,
+        outcome: ReservationOutcome,
     },
     /// A health check of an instance was answered.
     Health {
@@ -64,8 +64,8 @@ pub enum Input {
         /// The answer.
         response: ReadinessResponse,
     },
-    /// The master has answered [`super::Body::ListVacancies`].
-    Vacancies {
+    /// The master has answered [`super::Body::ListFreeResources`].
+    FreeResources {
         /// When it was asked.
         asked: Timestamp,
         /// The free resources, including those in offers.

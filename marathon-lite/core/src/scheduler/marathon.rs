@@ -3,12 +3,12 @@
 use super::{
     Body, Config, Input, View,
     failover::{
-        restore::Handover,
-        unconfirmed::{Unheard, Word},
+        restore::RestoreGrace,
+        unconfirmed::{Confirmation, Unconfirmed},
     },
     ids::Ids,
     instances::agent_drain::Drains,
-    master::free_resources::Question,
+    master::free_resources::FreeResourcesQuery,
 };
 use crate::{
     app::{PathId, Timestamp},
@@ -16,7 +16,7 @@ use crate::{
     events::Event,
     instances::{Instance, Instances},
     launch::LaunchQueue,
-    reservations::Homes,
+    reservations::Reservations,
 };
 use durable_core::{Effect, Machine, Outbox};
 use proto_types::{Now, SchedulerEvent, time::Monotonic};
@@ -28,7 +28,7 @@ const LARGE_APP: u32 = 100;
 
 /// A master that is just back itself may not know for long how some instances do. After this time a new leader takes them
 /// as they were stored.
-const HEARD_WITHIN: Duration = Duration::from_secs(60);
+const CONFIRMATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Everything that marathon-lite knows and does, as one value: what happens goes in with the time, what is to be done
 /// comes out.
@@ -42,10 +42,10 @@ pub struct Marathon {
     pub(super) view: View,
     pub(super) instances: Instances,
     pub(super) queue: LaunchQueue,
-    pub(super) homes: Homes,
+    pub(super) reservations: Reservations,
     pub(super) drains: Drains,
-    pub(super) question: Question,
-    pub(super) handover: Option<Handover>,
+    pub(super) free_query: FreeResourcesQuery,
+    pub(super) restore_grace: Option<RestoreGrace>,
     pub(super) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
     pub(super) now: Now,
@@ -55,16 +55,16 @@ pub struct Marathon {
     dirty_large: BTreeSet<PathId>,
     /// Deployments that are to be looked at.
     pub(super) dirty_deployments: BTreeSet<DeploymentId>,
-    /// What this leader did not hear yet of the instances that it found.
-    pub(super) unheard: Unheard,
+    /// The stored instances whose state this leader has not confirmed yet.
+    pub(super) unconfirmed: Unconfirmed,
     /// Whether the subscription stands.
     pub(super) subscribed: bool,
     /// When deployments were last watched.
     pub(super) watched: Monotonic,
     /// When the master was last asked about everything.
     pub(super) reconciled: Monotonic,
-    /// When the master was asked about vacant homes last.
-    pub(super) homes_kept: Monotonic,
+    /// When the master was asked about vacant reservations last.
+    pub(super) reservations_checked: Monotonic,
 }
 
 impl Machine for Marathon {
@@ -92,18 +92,18 @@ impl Machine for Marathon {
             Input::CommandOf { caller, request, command } => self.command(Some(&caller), request, command),
             Input::Scheduler(event) => self.on_scheduler_event(event),
             Input::ConfirmRestore => self.confirm_restore(),
-            Input::Home { agent, home, word } => self.on_home(agent, home, word),
+            Input::Reservation { agent, reservation, outcome } => self.on_reservation(agent, reservation, outcome),
             Input::Health { instance, check, result } => self.on_health(&instance, check, &result),
             Input::Readiness { instance, response } => self.on_readiness(&instance, response),
-            Input::Vacancies { asked, scenario } => self.on_vacancies(asked, *scenario),
+            Input::FreeResources { asked, scenario } => self.on_free_resources(asked, *scenario),
             Input::Tick => self.on_tick(),
         }
         self.work(is_tick);
-        self.tell_interest();
-        self.ask_for_vacancies();
+        self.send_interest();
+        self.ask_for_free_resources();
         self.keep_delays();
         self.view.instances = self.instances.by_app().clone();
-        self.view.homes = self.homes.clone();
+        self.view.reservations = self.reservations.clone();
         self.view.queue = self.queue.items().clone();
         self.outbox.flush(effects);
     }
@@ -134,7 +134,7 @@ impl Marathon {
         view: View,
         instances: Instances,
         queue: LaunchQueue,
-        homes: Homes,
+        reservations: Reservations,
         seed: u128,
         now: Now,
     ) -> Self {
@@ -144,22 +144,22 @@ impl Marathon {
             view,
             instances,
             queue,
-            homes,
+            reservations,
             drains: Drains::default(),
-            question: Question::default(),
-            handover: None,
+            free_query: FreeResourcesQuery::default(),
+            restore_grace: None,
             outbox: Outbox::default(),
             now,
             dirty: BTreeSet::new(),
             dirty_large: BTreeSet::new(),
             dirty_deployments: BTreeSet::new(),
-            unheard: Unheard::default(),
+            unconfirmed: Unconfirmed::default(),
             subscribed: false,
             watched: now.monotonic,
             reconciled: now.monotonic,
-            homes_kept: now.monotonic,
+            reservations_checked: now.monotonic,
         };
-        marathon.take_up();
+        marathon.resume_work();
         marathon
     }
 
@@ -170,7 +170,7 @@ impl Marathon {
                 if !all && self.instances.counts(&app).total > LARGE_APP {
                     self.dirty_large.insert(app);
                 } else {
-                    self.tend(&app);
+                    self.converge(&app);
                 }
             }
             let Some(deployment) = self.dirty_deployments.pop_first() else { break };
@@ -184,26 +184,28 @@ impl Marathon {
         let kills = self.instances.kills_due(now);
         self.kill(kills);
         for transition in self.instances.give_up(now) {
-            self.follow(transition);
+            self.apply_transition(transition);
         }
         self.watch_drains();
-        self.watch_handover();
+        self.watch_restore_grace();
         self.watch_deployments();
-        if self.subscribed && self.now.monotonic >= self.reconciled + HEARD_WITHIN {
-            self.dirty.extend(self.unheard.give_up());
+        if self.subscribed && self.now.monotonic >= self.reconciled + CONFIRMATION_TIMEOUT {
+            self.dirty.extend(self.unconfirmed.give_up());
         }
         if self.subscribed && self.now.monotonic >= self.reconciled + self.config.reconcile_every {
             self.reconcile();
         }
-        if self.subscribed && self.now.monotonic >= self.homes_kept + super::instances::reservations::ASKED_EVERY {
-            self.keep_homes();
+        if self.subscribed
+            && self.now.monotonic >= self.reservations_checked + super::instances::reservations::ASKED_EVERY
+        {
+            self.check_reservations();
         }
     }
 
     /// A new leader takes up everything where it is.
-    fn take_up(&mut self) {
+    fn resume_work(&mut self) {
         self.record_again();
-        self.begin_handover();
+        self.begin_restore_grace();
         self.dirty_deployments.extend(self.view.deployments.keys().cloned());
         self.dirty.extend(self.view.root.apps().map(|app| app.id.clone()));
         self.dirty.extend(self.view.root.pods().map(|pod| pod.id.clone()));
@@ -216,19 +218,20 @@ impl Marathon {
         for instance in wanted {
             self.queue.found(&instance);
             for task in instance.tasks() {
-                self.unheard.await_word(&instance.app, Word::OfTask(task.clone()));
+                self.unconfirmed.await_confirmation(&instance.app, Confirmation::OfTask(task.clone()));
             }
             if instance.runs() {
                 for (check, _) in self.health_probes(&instance) {
                     if instance.health.get(check).is_some_and(|health| health.alive == Some(true)) {
-                        self.unheard.await_word(&instance.app, Word::OfCheck(instance.id.clone(), check));
+                        self.unconfirmed
+                            .await_confirmation(&instance.app, Confirmation::OfCheck(instance.id.clone(), check));
                     }
                 }
                 self.start_probes(&instance);
             }
         }
         self.view.instances = self.instances.by_app().clone();
-        self.view.homes = self.homes.clone();
+        self.view.reservations = self.reservations.clone();
     }
 
     /// The time for records.

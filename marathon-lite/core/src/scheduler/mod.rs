@@ -25,7 +25,7 @@ mod view;
 
 pub use crate::{launch::Unavailable, problems::Restore};
 pub use config::{Config, SecretStore, VERSIONS_KEPT};
-pub use dry_run::{Placement, Rehearsal};
+pub use dry_run::{DryRun, Placement};
 pub use effect::{Answer, Body, Refused};
 pub use explain::Explanation;
 pub use failover::recover::Unreadable;

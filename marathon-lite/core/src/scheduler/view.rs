@@ -8,7 +8,7 @@ use crate::{
     launch::QueueItem,
     pods::PodDefinition,
     problems::Restore,
-    reservations::Homes,
+    reservations::Reservations,
     run_spec::RunSpec,
     scope::Scope,
 };
@@ -25,8 +25,8 @@ pub struct View {
     pub framework: Option<FrameworkId>,
     /// The instances of each app and pod that has any.
     pub instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
-    /// Where instances with data live, for dry runs. Empty in a part of the view.
-    pub homes: Homes,
+    /// The reservations, for dry runs. Empty in a part of the view.
+    pub reservations: Reservations,
     /// The deployments that are under way, by their id.
     pub deployments: OrdMap<DeploymentId, Arc<Deployment>>,
     /// The apps and pods that these deployments change.
@@ -64,7 +64,7 @@ impl View {
             root: self.root.within(scope),
             framework: self.framework.clone(),
             instances: scope.select(&self.instances),
-            homes: Homes::default(),
+            reservations: Reservations::default(),
             deployments: deployments.collect(),
             locks: scope.select(&self.locks),
             ended: ended.map(|(id, ended)| (id.clone(), part_of_ended(ended, scope))).collect(),

@@ -3,7 +3,7 @@
 use super::{health, networking, storage, strategy};
 use crate::{
     app::{AppDefinition, Constraint, PathId, Volume},
-    capabilities::Support,
+    capabilities::Capabilities,
     constraints,
     json::Report,
 };
@@ -14,20 +14,20 @@ const RESERVED: [&str; 3] = ["restart", "tasks", "versions"];
 const NOTHING_TO_RUN: &str = "AppDefinition must either contain one of 'cmd' or 'args', and/or a 'container'.";
 
 /// Checks one app; `at` is where it stands in the body, and `previous` the role that it has already.
-pub fn app(app: &AppDefinition, previous: Option<&str>, at: &str, support: &Support, report: &Report) {
+pub fn app(app: &AppDefinition, previous: Option<&str>, at: &str, capabilities: &Capabilities, report: &Report) {
     identifier(&app.id, at, report);
     command(app, at, report);
     networking::check(app, at, report);
-    storage::check(app, at, support, report);
+    storage::check(app, at, capabilities, report);
     health::check(app, at, report);
     strategy::check(app, at, report);
-    resources(app, at, support, report);
+    resources(app, at, capabilities, report);
     patterns(&app.constraints, &format!("{at}/constraints"), report);
-    let own = app.role.as_deref().unwrap_or(&support.role);
+    let own = app.role.as_deref().unwrap_or(&capabilities.role);
     accepted_roles(&app.accepted_resource_roles, own, &format!("{at}/acceptedResourceRoles"), report);
-    role(&app.id, own, previous, &format!("{at}/role"), support, report);
+    role(&app.id, own, previous, &format!("{at}/role"), capabilities, report);
     if app.is_resident() {
-        storage::resident_role(own, &format!("{at}/role"), support, report);
+        storage::resident_role(own, &format!("{at}/role"), capabilities, report);
     }
 }
 
@@ -66,8 +66,8 @@ fn command(app: &AppDefinition, at: &str, report: &Report) {
     }
 }
 
-fn resources(app: &AppDefinition, at: &str, support: &Support, report: &Report) {
-    if app.resources.gpus > 0 && !support.gpus {
+fn resources(app: &AppDefinition, at: &str, capabilities: &Capabilities, report: &Report) {
+    if app.resources.gpus > 0 && !capabilities.gpus {
         report.refuse(&format!("{at}/gpus"), "must be 0, because this cluster offers no GPUs");
     }
 }
@@ -91,8 +91,15 @@ pub(crate) fn accepted_roles(roles: &BTreeSet<String>, own: &str, path: &str, re
 
 /// Checks the role of an app or pod: the server's, the name of its top-level group, or the role that it has already. If the
 /// group enforces its role, the server's is none of them.
-pub(crate) fn role(id: &PathId, role: &str, previous: Option<&str>, path: &str, support: &Support, report: &Report) {
-    let own = Some(support.role.as_str()).filter(|_| support.enforced_role(id).is_none());
+pub(crate) fn role(
+    id: &PathId,
+    role: &str,
+    previous: Option<&str>,
+    path: &str,
+    capabilities: &Capabilities,
+    report: &Report,
+) {
+    let own = Some(capabilities.role.as_str()).filter(|_| capabilities.enforced_role(id).is_none());
     let mut allowed: Vec<&str> = Vec::new();
     for one in own.into_iter().chain(id.top_level_group()).chain(previous) {
         if !allowed.contains(&one) {

@@ -43,13 +43,13 @@ pub(crate) fn disk(volume: &PersistentDisk, path: &str, report: &Report) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{app, capabilities::Support};
+    use crate::{app, capabilities::Capabilities};
     use serde_json::{Value, json};
 
     fn app_with(persistent: &Value) -> AppDefinition {
         let volume = json!({"containerPath": "data", "mode": "RW", "persistent": persistent});
         let body = json!({"id": "/db", "cmd": "x", "container": {"type": "MESOS", "volumes": [volume]}});
-        app::define(&body, &Support { persistent_volumes: true, ..Support::default() }).unwrap()
+        app::define(&body, &Capabilities { persistent_volumes: true, ..Capabilities::default() }).unwrap()
     }
 
     fn refused(persistent: &Value) -> String {

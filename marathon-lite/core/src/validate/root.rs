@@ -2,7 +2,7 @@
 
 use crate::{
     app::PathId,
-    group::{Changed, Group, Moment, Root},
+    group::{Changed, Group, Milestone, Root},
     json::Report,
 };
 use std::{
@@ -49,8 +49,8 @@ fn one_thing_at(id: &PathId, root: &Root, report: &Report) {
 struct Search<'a> {
     root: &'a Root,
     /// False while a moment is on the way that is being followed, true after.
-    seen: BTreeMap<Moment, bool>,
-    way: Vec<Moment>,
+    seen: BTreeMap<Milestone, bool>,
+    way: Vec<Milestone>,
 }
 
 impl<'a> Search<'a> {
@@ -63,38 +63,38 @@ impl<'a> Search<'a> {
         ids.iter().find_map(|id| {
             // Of a group only its own dependencies matter, not all that is in it.
             let is_group = self.root.group(id).is_some();
-            self.follow(if is_group { Moment::MayStart(id.clone()) } else { Moment::Done(id.clone()) })
+            self.follow(if is_group { Milestone::MayStart(id.clone()) } else { Milestone::Done(id.clone()) })
         })
     }
 
     /// Follows everything that `start` waits for, without recursion: the tree may be deep.
-    fn follow(&mut self, start: Moment) -> Option<Vec<PathId>> {
-        let mut open: Vec<(Moment, bool)> = vec![(start, false)];
-        while let Some((moment, leaving)) = open.pop() {
+    fn follow(&mut self, start: Milestone) -> Option<Vec<PathId>> {
+        let mut open: Vec<(Milestone, bool)> = vec![(start, false)];
+        while let Some((milestone, leaving)) = open.pop() {
             if leaving {
-                self.seen.insert(moment, true);
+                self.seen.insert(milestone, true);
                 self.way.pop();
                 continue;
             }
-            match self.seen.get(&moment) {
+            match self.seen.get(&milestone) {
                 Some(true) => continue,
-                Some(false) => return Some(self.circle(&moment)),
+                Some(false) => return Some(self.circle(&milestone)),
                 None => {}
             }
-            self.seen.insert(moment.clone(), false);
-            self.way.push(moment.clone());
-            open.push((moment.clone(), true));
-            open.extend(moment.waits_for(self.root).into_iter().map(|next| (next, false)));
+            self.seen.insert(milestone.clone(), false);
+            self.way.push(milestone.clone());
+            open.push((milestone.clone(), true));
+            open.extend(milestone.waits_for(self.root).into_iter().map(|next| (next, false)));
         }
         None
     }
 
-    /// The apps between the two times that the way comes to `moment`.
-    fn circle(&self, moment: &Moment) -> Vec<PathId> {
-        let from = self.way.iter().position(|passed| passed == moment).unwrap_or(0);
-        let done = |moment: &Moment| match moment {
-            Moment::Done(id) => Some(id.clone()),
-            Moment::MayStart(_) => None,
+    /// The apps between the two times that the way comes to `milestone`.
+    fn circle(&self, milestone: &Milestone) -> Vec<PathId> {
+        let from = self.way.iter().position(|passed| passed == milestone).unwrap_or(0);
+        let done = |milestone: &Milestone| match milestone {
+            Milestone::Done(id) => Some(id.clone()),
+            Milestone::MayStart(_) => None,
         };
         let mut circle: Vec<PathId> = self.way[from..].iter().filter_map(done).collect();
         circle.extend(circle.first().cloned());

@@ -3,19 +3,19 @@
 use super::repeated;
 use crate::{
     app::{AppDefinition, EnvironmentValue, ReadMode, SecretVolume, Volume},
-    capabilities::Support,
+    capabilities::Capabilities,
     json::Report,
 };
 use std::collections::BTreeMap;
 
-pub(super) fn check(app: &AppDefinition, at: &str, support: &Support, report: &Report) {
+pub(super) fn check(app: &AppDefinition, at: &str, capabilities: &Capabilities, report: &Report) {
     let image = app.container.as_ref().is_some_and(|container| container.docker.is_some());
     if let Some(linux) = app.container.as_ref().and_then(|container| container.linux_info.as_ref()) {
         linux.check(image, &format!("{at}/container"), report);
     }
     for (index, volume) in app.volumes().iter().enumerate() {
         let path = format!("{at}/container/volumes({index})");
-        check_volume(app, volume, image, &path, support, report);
+        check_volume(app, volume, image, &path, capabilities, report);
     }
     if repeated(app.volumes().iter().map(Volume::container_path)).is_some() {
         report.refuse(&format!("{at}/container/volumes"), "must not have the same containerPath twice");
@@ -24,14 +24,27 @@ pub(super) fn check(app: &AppDefinition, at: &str, support: &Support, report: &R
     if app.residency.is_some() && !persistent {
         report.refuse(&format!("{at}/residency"), "needs a persistent volume in '/container/volumes'");
     }
-    secret_references(&app.env, &app.secrets, &format!("{at}/env"), support, report);
+    secret_references(&app.env, &app.secrets, &format!("{at}/env"), capabilities, report);
     let docker = app.container.as_ref().and_then(|container| container.docker.as_ref());
     if let Some(secret) = docker.and_then(|docker| docker.pull_secret.as_ref()) {
-        secret_reference(secret, &app.secrets, &format!("{at}/container/docker/pullConfig/secret"), support, report);
+        secret_reference(
+            secret,
+            &app.secrets,
+            &format!("{at}/container/docker/pullConfig/secret"),
+            capabilities,
+            report,
+        );
     }
 }
 
-fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, support: &Support, report: &Report) {
+fn check_volume(
+    app: &AppDefinition,
+    volume: &Volume,
+    image: bool,
+    path: &str,
+    capabilities: &Capabilities,
+    report: &Report,
+) {
     match volume {
         Volume::Host(host) => {
             mount_path(&host.container_path, &format!("{path}/containerPath"), report);
@@ -43,7 +56,7 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
             }
         }
         Volume::Persistent(volume) => {
-            volumes_available(&format!("{path}/persistent"), support, report);
+            volumes_available(&format!("{path}/persistent"), capabilities, report);
             if volume.container_path.contains('/') {
                 report.refuse(
                     &format!("{path}/containerPath"),
@@ -56,7 +69,7 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
         }
         Volume::Secret(SecretVolume { secret, container_path }) => {
             if app.secret_on_agents(secret).is_none() {
-                secret_reference(secret, &app.secrets, &format!("{path}/secret"), support, report);
+                secret_reference(secret, &app.secrets, &format!("{path}/secret"), capabilities, report);
             }
             mount_path(container_path, &format!("{path}/containerPath"), report);
         }
@@ -64,8 +77,8 @@ fn check_volume(app: &AppDefinition, volume: &Volume, image: bool, path: &str, s
 }
 
 /// Checks that this server can create persistent volumes.
-pub(crate) fn volumes_available(path: &str, support: &Support, report: &Report) {
-    if !support.persistent_volumes {
+pub(crate) fn volumes_available(path: &str, capabilities: &Capabilities, report: &Report) {
+    if !capabilities.persistent_volumes {
         let why =
             "persistent volumes are not available: start this server with a --role, so that it can reserve disk space";
         report.refuse(path, why);
@@ -73,9 +86,9 @@ pub(crate) fn volumes_available(path: &str, support: &Support, report: &Report) 
 }
 
 /// Checks that an app or pod with persistent volumes has the role for which their disk is reserved.
-pub(crate) fn resident_role(role: &str, path: &str, support: &Support, report: &Report) {
-    if role != support.role {
-        let why = format!("must be '{}', because persistent volumes are reserved for that role", support.role);
+pub(crate) fn resident_role(role: &str, path: &str, capabilities: &Capabilities, report: &Report) {
+    if role != capabilities.role {
+        let why = format!("must be '{}', because persistent volumes are reserved for that role", capabilities.role);
         report.refuse(path, why);
     }
 }
@@ -99,12 +112,12 @@ pub(crate) fn secret_references(
     environment: &BTreeMap<String, EnvironmentValue>,
     secrets: &BTreeMap<String, String>,
     path: &str,
-    support: &Support,
+    capabilities: &Capabilities,
     report: &Report,
 ) {
     for (name, value) in environment {
         let EnvironmentValue::Secret(secret) = value else { continue };
-        secret_reference(secret, secrets, &format!("{path}/{name}"), support, report);
+        secret_reference(secret, secrets, &format!("{path}/{name}"), capabilities, report);
     }
 }
 
@@ -113,10 +126,10 @@ pub(crate) fn secret_reference(
     secret: &str,
     secrets: &BTreeMap<String, String>,
     path: &str,
-    support: &Support,
+    capabilities: &Capabilities,
     report: &Report,
 ) {
-    if !support.secrets {
+    if !capabilities.secrets {
         report.refuse(
             path,
             "secrets are not available: start this server with --secrets-dir or --secrets-env to let apps use them",

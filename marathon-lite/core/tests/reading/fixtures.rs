@@ -5,7 +5,7 @@
 use crate::published::{Kind, examples, kind};
 use marathon_lite_core::{
     app::{self, AppDefinition, PathId, Purpose, Timestamp},
-    capabilities::Support,
+    capabilities::Capabilities,
     group::{self, GroupChange, Root},
     json::{self, Item, Refusal, Report},
     pods,
@@ -13,9 +13,9 @@ use marathon_lite_core::{
 use serde_json::Value;
 use std::{fs, path::Path};
 
-fn support() -> Support {
+fn capabilities() -> Capabilities {
     // The server that the examples were written for: its features are on, and it has a network for those who name none.
-    Support { persistent_volumes: true, default_network_name: Some("dcos".into()), ..Support::default() }
+    Capabilities { persistent_volumes: true, default_network_name: Some("dcos".into()), ..Capabilities::default() }
 }
 
 fn refused(refusal: &Refusal) -> String {
@@ -25,21 +25,21 @@ fn refused(refusal: &Refusal) -> String {
 /// What is accepted must come back as it is from its own JSON, in which no field is unknown.
 fn accepted(app: &AppDefinition) -> String {
     let shown = Value::Object(app.render());
-    assert_eq!(app::restore(&shown, &support()).as_ref(), Ok(app));
+    assert_eq!(app::restore(&shown, &capabilities()).as_ref(), Ok(app));
     let report = Report::strict();
-    let _ = app::read(&Item::body(&shown, &report), &PathId::root(), None, Purpose::Definition, &support());
+    let _ = app::read(&Item::body(&shown, &report), &PathId::root(), None, Purpose::Definition, &capabilities());
     assert_eq!(report.finish(), Ok(()));
     format!("accepted {}", app.id)
 }
 
 fn one_app(body: &Value) -> String {
-    app::define(body, &support()).map_or_else(|refusal| refused(&refusal), |app| accepted(&app))
+    app::define(body, &capabilities()).map_or_else(|refusal| refused(&refusal), |app| accepted(&app))
 }
 
 fn one_group(body: &Value) -> String {
     let before = Root::new(Timestamp::default());
     let version = Timestamp::from_millis(1);
-    match group::change(body, &PathId::root(), &before, version, &support()) {
+    match group::change(body, &PathId::root(), &before, version, &capabilities()) {
         Ok(GroupChange::To { id, root }) => {
             let apps: Vec<String> = root.apps().map(|app| accepted(app)).collect();
             format!("accepted group {id} with {} apps", apps.len())
@@ -50,11 +50,11 @@ fn one_group(body: &Value) -> String {
 }
 
 fn one_pod(body: &Value) -> String {
-    match pods::define(body, None, &support()) {
+    match pods::define(body, None, &capabilities()) {
         Ok(pod) => {
             let shown = Value::Object(pod.render());
-            assert_eq!(pods::restore(&shown, &support()).as_ref(), Ok(&pod));
-            assert_eq!(pods::define_strictly(&shown, &support()).map(|pod| pod.id), Ok(pod.id.clone()));
+            assert_eq!(pods::restore(&shown, &capabilities()).as_ref(), Ok(&pod));
+            assert_eq!(pods::define_strictly(&shown, &capabilities()).map(|pod| pod.id), Ok(pod.id.clone()));
             format!("accepted pod {}", pod.id)
         }
         Err(refusal) => refused(&refusal),
@@ -64,12 +64,12 @@ fn one_pod(body: &Value) -> String {
 fn patches(body: &Value) -> String {
     let sleep = |id: &str| {
         let body = serde_json::json!({"id": id, "cmd": "sleep 1"});
-        app::define(&body, &support()).unwrap()
+        app::define(&body, &capabilities()).unwrap()
     };
     let existing = ["/foo", "/test/sleep60", "/test/sleep120"].map(sleep);
     let find = |id: &PathId| existing.iter().find(|app| app.id == *id);
     let list = if body.is_array() { body.clone() } else { Value::Array(vec![body.clone()]) };
-    match app::changes(&list, find, true, &support()) {
+    match app::changes(&list, find, true, &capabilities()) {
         Ok(changes) => format!("accepted {} changes", changes.len()),
         Err(refusal) => refused(&refusal),
     }

@@ -3,15 +3,15 @@
 use crate::documents::{app, legacy_app, pod};
 use marathon_lite_core::{
     app::{self, AppDefinition, Change},
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Refusal, parse},
     pods,
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-fn support() -> Support {
-    Support { persistent_volumes: true, ..Support::default() }
+fn capabilities() -> Capabilities {
+    Capabilities { persistent_volumes: true, ..Capabilities::default() }
 }
 
 /// A field with a value of it.
@@ -92,19 +92,19 @@ fn health_check() -> impl Strategy<Value = Value> {
 
 fn again(app: &AppDefinition) -> Result<AppDefinition, Refusal> {
     let text = Value::Object(app.render()).to_string();
-    app::restore(&parse(text.as_bytes())?, &support())
+    app::restore(&parse(text.as_bytes())?, &capabilities())
 }
 
 #[test]
 fn the_documents_with_every_field() {
     for body in [app(), legacy_app()] {
-        let app = app::define(&body, &support()).unwrap();
+        let app = app::define(&body, &capabilities()).unwrap();
         assert_eq!(again(&app).unwrap(), app);
-        let same = app::define(&Value::Object(app.render()), &support()).unwrap();
+        let same = app::define(&Value::Object(app.render()), &capabilities()).unwrap();
         assert_eq!(same, app);
     }
-    let pod = pods::define(&pod(), None, &support()).unwrap();
-    assert_eq!(pods::restore(&Value::Object(pod.render()), &support()).unwrap(), pod);
+    let pod = pods::define(&pod(), None, &capabilities()).unwrap();
+    assert_eq!(pods::restore(&Value::Object(pod.render()), &capabilities()).unwrap(), pod);
 }
 
 proptest! {
@@ -119,7 +119,7 @@ proptest! {
             }
             body[name] = value;
         }
-        let app = app::define(&body, &support());
+        let app = app::define(&body, &capabilities());
         prop_assume!(app.is_ok());
         let app = app.unwrap();
         prop_assert_eq!(&again(&app).unwrap(), &app);
@@ -127,7 +127,7 @@ proptest! {
         let mut update = app.render();
         update.remove("version");
         update.remove("versionInfo");
-        let changed = app::change(&Value::Object(update), &app.id, Some(&app), true, &support());
+        let changed = app::change(&Value::Object(update), &app.id, Some(&app), true, &capabilities());
         prop_assert_eq!(changed, Ok(Change::To(Box::new(app))));
     }
 }

@@ -3,7 +3,7 @@
 use crate::documents::{app, documents, group, legacy_app, pod, pointers};
 use marathon_lite_core::{
     app::{self, PathId, Timestamp},
-    capabilities::Support,
+    capabilities::Capabilities,
     group::{self as groups, Root},
     json::Refusal,
     pods,
@@ -15,22 +15,22 @@ use serde_json::{Value, json};
 const MANY_TYPES: [&str; 6] =
     ["/env/", "/environment/", "/unreachableStrategy", "/constraints/", "/resourceLimits/", "/value"];
 
-fn support() -> Support {
-    Support { persistent_volumes: true, ..Support::default() }
+fn capabilities() -> Capabilities {
+    Capabilities { persistent_volumes: true, ..Capabilities::default() }
 }
 
 fn read(kind: &str, body: &Value) -> Result<(), Refusal> {
     match kind {
-        "app" => app::define(body, &support()).map(|_| ()),
+        "app" => app::define(body, &capabilities()).map(|_| ()),
         "update" => {
             let id = PathId::parse("/g/a").unwrap();
-            let whole = app::define(&json!({"id": "/g/a", "cmd": "x"}), &support()).unwrap();
-            app::change(body, &id, Some(&whole), true, &support()).map(|_| ())
+            let whole = app::define(&json!({"id": "/g/a", "cmd": "x"}), &capabilities()).unwrap();
+            app::change(body, &id, Some(&whole), true, &capabilities()).map(|_| ())
         }
-        "pod" => pods::define(body, None, &support()).map(|_| ()),
+        "pod" => pods::define(body, None, &capabilities()).map(|_| ()),
         _ => {
             let before = Root::new(Timestamp::default());
-            groups::change(body, &PathId::root(), &before, Timestamp::default(), &support()).map(|_| ())
+            groups::change(body, &PathId::root(), &before, Timestamp::default(), &capabilities()).map(|_| ())
         }
     }
 }

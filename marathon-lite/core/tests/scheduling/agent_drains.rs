@@ -1,6 +1,6 @@
 //! Instances move off draining agents.
 
-use crate::{reservations, dry_runs, world::World};
+use crate::{dry_runs, reservations, world::World};
 use marathon_lite_core::{
     health::ProbeResult,
     scheduler::{Edit, Input},

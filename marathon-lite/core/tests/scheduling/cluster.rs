@@ -1,7 +1,7 @@
 //! A master with agents that do at once what they are told, and evidence of everything that ever ran.
 
 use durable_core::dry_run::{FreeResources, Scenario};
-use marathon_lite_core::reservations::Word;
+use marathon_lite_core::reservations::ReservationOutcome;
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
     ReservationInfo, Resource, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
@@ -48,12 +48,12 @@ struct Agent {
 
 /// What the scheduler is told.
 #[derive(Debug, Clone)]
-pub(crate) enum Told {
+pub(crate) enum MasterEvent {
     Offers(Vec<Offer>),
     Update(TaskStatus),
     Notices(AgentNotices),
     Rejected(TaskId, Rejection),
-    Home(AgentId, ReservationId, Word),
+    Reservation(AgentId, ReservationId, ReservationOutcome),
 }
 
 /// The master with its agents.
@@ -74,7 +74,7 @@ pub(crate) struct Cluster {
     /// Whether another framework takes everything as soon as it is free.
     pub(crate) takes_what_is_free: bool,
     /// Whether questions about free resources get no answer.
-    pub(crate) hides_vacancies: bool,
+    pub(crate) hides_free_resources: bool,
     /// The next offer that could contain these resources lacks them, as if they were still in an earlier one.
     pub(crate) withheld: Option<Resources>,
     /// Whether kills come through to no agent.
@@ -82,7 +82,7 @@ pub(crate) struct Cluster {
     /// How new tasks end, by a part of their command; the others run until they are killed.
     pub(crate) ends: Vec<(String, TaskState)>,
     offers_made: u64,
-    told: Vec<Told>,
+    reported: Vec<MasterEvent>,
 }
 
 impl Cluster {
@@ -101,8 +101,8 @@ impl Cluster {
     }
 
     /// What there is to tell since the last time.
-    pub(crate) fn told(&mut self) -> Vec<Told> {
-        std::mem::take(&mut self.told)
+    pub(crate) fn reported(&mut self) -> Vec<MasterEvent> {
+        std::mem::take(&mut self.reported)
     }
 
     /// Another scheduler subscribes: offers from before are gone, unacknowledged updates are sent again.
@@ -110,17 +110,17 @@ impl Cluster {
         self.outstanding.clear();
         self.filters.clear();
         self.suppressed = false;
-        self.told.clear();
+        self.reported.clear();
         let draining = self.agents.iter().filter(|(_, agent)| agent.drain.is_some());
-        self.told.push(Told::Notices(AgentNotices::new(draining.map(notice).collect(), true)));
-        self.told.extend(self.unacknowledged.values().cloned().map(Told::Update));
+        self.reported.push(MasterEvent::Notices(AgentNotices::new(draining.map(notice).collect(), true)));
+        self.reported.extend(self.unacknowledged.values().cloned().map(MasterEvent::Update));
     }
 
     /// A drain starts or ends. The scheduler has to move the tasks.
     pub(crate) fn drain(&mut self, name: &str, drain: Option<Drain>) {
         let (id, agent) = self.agents.iter_mut().find(|(id, _)| id.as_str() == name).expect("an agent");
         agent.drain = drain;
-        self.told.push(Told::Notices(AgentNotices::new(vec![notice((id, agent))], false)));
+        self.reported.push(MasterEvent::Notices(AgentNotices::new(vec![notice((id, agent))], false)));
     }
 
     /// Offers what is free, one offer for each agent.
@@ -155,7 +155,7 @@ impl Cluster {
             });
         }
         if !offers.is_empty() {
-            self.told.push(Told::Offers(offers));
+            self.reported.push(MasterEvent::Offers(offers));
         }
     }
 
@@ -196,7 +196,7 @@ impl Cluster {
                     message: "the offer is gone".to_owned(),
                     free: None,
                 };
-                self.told.push(Told::Rejected(task.id.clone(), rejection));
+                self.reported.push(MasterEvent::Rejected(task.id.clone(), rejection));
             }
             return;
         };
@@ -232,14 +232,14 @@ impl Cluster {
     }
 
     /// Sets a part of an agent aside, if nothing there uses it.
-    pub(crate) fn claim(&mut self, id: &AgentId, reservation: &ReservationInfo) {
-        let home = reservation.id.clone();
+    pub(crate) fn claim(&mut self, id: &AgentId, info: &ReservationInfo) {
+        let reservation = info.id.clone();
         let Some(agent) = self.agents.get_mut(id) else {
-            return self.told.push(Told::Home(id.clone(), home, Word::Gone));
+            return self.reported.push(MasterEvent::Reservation(id.clone(), reservation, ReservationOutcome::Gone));
         };
-        let before = agent.reservations.insert(home.clone(), reservation.clone());
-        if agent.reachable && before.as_ref() == Some(reservation) {
-            return self.told.push(Told::Home(id.clone(), home, Word::Made));
+        let before = agent.reservations.insert(reservation.clone(), info.clone());
+        if agent.reachable && before.as_ref() == Some(info) {
+            return self.reported.push(MasterEvent::Reservation(id.clone(), reservation, ReservationOutcome::Made));
         }
         let mut left = ReservationInfo::apply(&agent.info.resources, agent.reservations.values());
         let whole = agent.reservations.values().all(|reservation| left.contains(&reservation.makes()));
@@ -248,36 +248,42 @@ impl Cluster {
             // What is offered then was never refused.
             self.filters.retain(|(agent, _), _| agent != id);
             self.outstanding.retain(|_, (agent, _)| agent != id);
-            return self.told.push(Told::Home(id.clone(), home, Word::Made));
+            return self.reported.push(MasterEvent::Reservation(id.clone(), reservation, ReservationOutcome::Made));
         }
         match before {
-            Some(before) => agent.reservations.insert(home.clone(), before),
-            None => agent.reservations.remove(&home),
+            Some(before) => agent.reservations.insert(reservation.clone(), before),
+            None => agent.reservations.remove(&reservation),
         };
-        self.told.push(Told::Home(id.clone(), home, Word::Refused("it is not free".to_owned())));
+        self.reported.push(MasterEvent::Reservation(
+            id.clone(),
+            reservation,
+            ReservationOutcome::Refused("it is not free".to_owned()),
+        ));
     }
 
-    pub(crate) fn give_back(&mut self, id: &AgentId, home: &ReservationId) {
-        let uses =
-            |resource: &Resource| resource.kind.reservation.as_ref().is_some_and(|of| of.id.as_ref() == Some(home));
+    pub(crate) fn unreserve(&mut self, id: &AgentId, reservation: &ReservationId) {
+        let uses = |resource: &Resource| {
+            resource.kind.reservation.as_ref().is_some_and(|of| of.id.as_ref() == Some(reservation))
+        };
         let mut alive = self.alive();
-        let word = if alive.any(|(_, task)| task.resources.iter().any(uses)) {
-            Word::Refused("it is used".to_owned())
+        let outcome = if alive.any(|(_, task)| task.resources.iter().any(uses)) {
+            ReservationOutcome::Refused("it is used".to_owned())
         } else {
-            Word::Gone
+            ReservationOutcome::Gone
         };
         drop(alive);
-        if let Some(agent) = self.agents.get_mut(id).filter(|_| word == Word::Gone) {
-            agent.reservations.remove(home);
+        if let Some(agent) = self.agents.get_mut(id).filter(|_| outcome == ReservationOutcome::Gone) {
+            agent.reservations.remove(reservation);
             self.outstanding.retain(|_, (agent, _)| agent != id);
         }
-        self.told.push(Told::Home(id.clone(), home.clone(), word));
+        self.reported.push(MasterEvent::Reservation(id.clone(), reservation.clone(), outcome));
     }
 
     /// What is set aside for instances with data, by agent.
-    pub(crate) fn homes(&self) -> Vec<(&str, &ReservationId)> {
+    pub(crate) fn reservations(&self) -> Vec<(&str, &ReservationId)> {
         let all = self.agents.iter();
-        all.flat_map(|(agent, of)| of.reservations.keys().map(move |home| (agent.as_str(), home))).collect()
+        all.flat_map(|(agent, of)| of.reservations.keys().map(move |reservation| (agent.as_str(), reservation)))
+            .collect()
     }
 
     /// An operator gives an agent up.
@@ -327,7 +333,7 @@ impl Cluster {
         for task in asked {
             let state = self.tasks.get(&task).map_or(TaskState::Unknown, |task| task.state);
             let status = TaskStatus::new(task, state, Source::Master, wall);
-            self.told.push(Told::Update(status.because(Reason::Reconciliation, "")));
+            self.reported.push(MasterEvent::Update(status.because(Reason::Reconciliation, "")));
         }
     }
 
@@ -340,7 +346,7 @@ impl Cluster {
         status.sequence = task.sequence;
         status.agent = Some(task.agent.clone());
         self.unacknowledged.insert((id.clone(), task.sequence), status.clone());
-        self.told.push(Told::Update(status));
+        self.reported.push(MasterEvent::Update(status));
     }
 
     /// An agent is cut off, or comes back with all its tasks running.

@@ -52,7 +52,7 @@ fn a_rolling_replace_goes_on_wherever_it_was() {
 }
 
 #[test]
-fn nobody_is_killed_in_favour_of_those_that_died_unheard() {
+fn nobody_is_killed_in_favour_of_those_that_died_unnoticed() {
     let mut world = world();
     let mut body = app("/web", "one", 4);
     body["upgradeStrategy"] = json!({"minimumHealthCapacity": 0.75, "maximumOverCapacity": 0.25});

@@ -21,8 +21,8 @@ fn an_app_comes_up_and_is_scaled_both_ways() {
     let id = world.create(app("/web", "one", 3));
     world.pass(5);
     assert_eq!((world.running().len(), world.deployments()), (3, 0));
-    let told = format!("{{\"eventType\":\"deployment_success\",\"id\":\"{id}\"");
-    assert!(world.events.iter().any(|event| event.json.starts_with(&told)));
+    let reported = format!("{{\"eventType\":\"deployment_success\",\"id\":\"{id}\"");
+    assert!(world.events.iter().any(|event| event.json.starts_with(&reported)));
     assert_eq!((world.count("deployment_info"), world.count("deployment_step_success")), (2, 2));
     world.update("/web", json!({"instances": 6}));
     world.pass(5);

@@ -50,12 +50,12 @@ fn the_old_are_drained_when_the_new_serve() {
     world.pass(30);
     assert_eq!((world.running(), draining(&world).len()), (vec!["two".to_owned(); 2], 2));
     assert_eq!((world.deployments(), world.count("deployment_failed")), (1, 0), "nothing moves, and nothing is wrong");
-    let told = |kind: &str, key: &str, value: &str| {
+    let reported = |kind: &str, key: &str, value: &str| {
         let field = format!("\"{key}\":\"{value}\"");
         world.events.iter().filter(|event| event.kind == kind && event.json.contains(&field)).count()
     };
-    assert_eq!(told("instance_changed_event", "condition", "Killing"), 2);
-    assert_eq!(told("status_update_event", "taskStatus", "TASK_KILLING"), 2);
+    assert_eq!(reported("instance_changed_event", "condition", "Killing"), 2);
+    assert_eq!(reported("status_update_event", "taskStatus", "TASK_KILLING"), 2);
     for task in draining(&world) {
         assert_eq!(taken_out(&mut world, &task), Ok(Answer::Done));
     }

@@ -4,7 +4,7 @@ use crate::{reservations, world::World};
 use durable_core::dry_run::{Scenario, TaskOutcome};
 use marathon_lite_core::{
     app::Timestamp,
-    scheduler::{Answer, Command, Edit, Rehearsal},
+    scheduler::{Answer, Command, DryRun, Edit},
 };
 use proto_types::{ResourceName, Role, Scalar};
 use serde_json::{Value, json};
@@ -22,7 +22,7 @@ fn with(mut app: Value, field: &str, value: Value) -> Value {
 
 /// The sorted fates of the tasks on an agent.
 pub(crate) fn drain(world: &World, agent: &str) -> Vec<String> {
-    let rehearsal = Rehearsal { view: &world.view(), config: &world.config, now: Timestamp::default() };
+    let rehearsal = DryRun { view: &world.view(), config: &world.config, now: Timestamp::default() };
     let line = |(task, fate): (proto_types::TaskId, TaskOutcome)| {
         let app = task.as_str().split('.').next().unwrap();
         match fate {
@@ -40,7 +40,7 @@ pub(crate) fn drain(world: &World, agent: &str) -> Vec<String> {
 fn apply_in(world: &mut World, scenario: Scenario, body: Value) -> Vec<String> {
     let answer = world.command(Command::Edit { edit: Edit::Apply(body), force: false, dry_run: true });
     let Ok(Answer::Planned(plan)) = answer else { panic!("not planned: {answer:?}") };
-    let rehearsal = Rehearsal { view: &world.view(), config: &world.config, now: Timestamp::default() };
+    let rehearsal = DryRun { view: &world.view(), config: &world.config, now: Timestamp::default() };
     let mut lines = Vec::new();
     for placement in rehearsal.deploy(&plan, scenario) {
         lines.extend(placement.agents.values().map(|(host, count)| format!("{} {count} on {host}", placement.id)));
@@ -90,7 +90,7 @@ fn two_roles_do_not_get_the_same_room() {
 }
 
 #[test]
-fn instances_with_data_get_homes_keep_them_and_cannot_move() {
+fn instances_with_data_get_reservations_keep_them_and_cannot_move() {
     let mut world = reservations::world(&reservations::AGENTS[..2]);
     let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 40}});
     let database =
@@ -103,13 +103,13 @@ fn instances_with_data_get_homes_keep_them_and_cannot_move() {
     );
     world.create(database(0.5, 1));
     world.pass(1);
-    let host = reservations::housed(&world).remove(0).0;
+    let host = reservations::resident_hosts(&world).remove(0).0;
     assert_eq!(drain(&world, &host), [format!("db: its persistent volume is on {host}")]);
     assert_eq!(apply(&mut world, json!([database(2.0, 1)])), [format!("/db 1 on {host}")]);
 }
 
 #[test]
-fn a_dry_run_that_makes_one_home_per_round_is_cut_short() {
+fn a_dry_run_that_makes_one_reservation_per_round_is_cut_short() {
     let mut world = reservations::world(&[("a1", "cpus:40;mem:1000;disk:1000;ports:[1000-1999]")]);
     let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 1}});
     let database = with(app("/db", 0.1, 300), "container", json!({"type": "MESOS", "volumes": [volume]}));

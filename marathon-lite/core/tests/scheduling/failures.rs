@@ -196,7 +196,7 @@ fn the_cut_off_are_replaced_and_killed_when_they_return() {
 }
 
 #[test]
-fn those_with_patience_wait_for_the_cut_off() {
+fn apps_with_a_timeout_wait_for_unreachable_instances() {
     let mut world = world();
     let mut body = app("/web", "one", 4);
     body["unreachableStrategy"] = json!({"inactiveAfterSeconds": 10, "expungeAfterSeconds": 100});

@@ -242,7 +242,7 @@ fn room_is_made_later_if_the_master_does_not_say_what_is_free() {
     let mut world = World::new(&AGENTS[..1]);
     world.create(app(1, json!({"cpus": 4})));
     world.pass(20);
-    world.cluster.hides_vacancies = true;
+    world.cluster.hides_free_resources = true;
     world.update("/web", json!({"cmd": "two"}));
     world.pass(30);
     assert_eq!(world.running(), ["one"]);

@@ -1,8 +1,8 @@
-//! Instances with data live where their data is.
+//! Resident instances run on their reservations.
 
 use crate::world::{World, path};
 use marathon_lite_core::{
-    capabilities::Support,
+    capabilities::Capabilities,
     launch::Settings,
     scheduler::{Command, Config, Edit},
 };
@@ -11,9 +11,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 pub(crate) fn world(agents: &[(&str, &str)]) -> World {
-    let support = Support { persistent_volumes: true, role: "web".into(), ..Support::default() };
+    let capabilities = Capabilities { persistent_volumes: true, role: "web".into(), ..Capabilities::default() };
     let launch = Settings { role: "web".into(), ..Settings::default() };
-    World::with(Config { support, launch, ..Config::default() }, agents)
+    World::with(Config { capabilities, launch, ..Config::default() }, agents)
 }
 
 fn database(instances: u32) -> Value {
@@ -28,11 +28,11 @@ fn database(instances: u32) -> Value {
 }
 
 /// Where the app's tasks run, and with which volumes.
-pub(crate) fn housed(world: &World) -> Vec<(String, Vec<(String, String)>)> {
-    let mut housed: Vec<_> =
+pub(crate) fn resident_hosts(world: &World) -> Vec<(String, Vec<(String, String)>)> {
+    let mut resident_hosts: Vec<_> =
         world.cluster.alive().map(|(_, task)| (task.agent.to_string(), task.volumes.clone())).collect();
-    housed.sort();
-    housed
+    resident_hosts.sort();
+    resident_hosts
 }
 
 pub(crate) const AGENTS: [(&str, &str); 3] = [
@@ -46,16 +46,16 @@ fn an_instance_that_ends_is_followed_by_one_with_its_data() {
     let mut world = world(&AGENTS);
     world.create(database(2));
     world.pass(5);
-    let before = housed(&world);
+    let before = resident_hosts(&world);
     assert_eq!(before.len(), 2);
-    assert_ne!(before[0].0, before[1].0, "constraints hold for homes");
+    assert_ne!(before[0].0, before[1].0, "constraints hold for reservations");
     let paths: Vec<&str> = before[0].1.iter().map(|(path, _)| path.as_str()).collect();
     assert_eq!(paths, ["data", "log"]);
     let task = world.cluster.alive().next().map(|(id, _)| id.clone()).unwrap();
     world.cluster.update(&task, TaskState::Failed, world.now.wall);
     world.pass(30);
-    assert_eq!(housed(&world), before);
-    assert_eq!(world.cluster.homes().len(), 2);
+    assert_eq!(resident_hosts(&world), before);
+    assert_eq!(world.cluster.reservations().len(), 2);
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn an_instance_keeps_the_ports_of_the_one_before() {
     world.deploy(Edit::RestartApp(path("/db")));
     world.pass(60);
     assert_eq!((ports(&world), world.deployments()), (before.clone(), 0));
-    // They are not given to others while nobody lives there.
+    // They are not given to others while no instance uses it.
     world.update("/db", json!({"instances": 0}));
     world.pass(5);
     let others =
@@ -82,8 +82,8 @@ fn an_instance_keeps_the_ports_of_the_one_before() {
     world.pass(60);
     let db = world.instances().into_iter().find(|one| one.app == path("/db")).expect("it is back");
     assert_eq!(db.host_ports, before);
-    // One port more is another home with the same data.
-    let data = |world: &World| housed(world).into_iter().find(|(_, volumes)| !volumes.is_empty());
+    // One port more is another reservation with the same data.
+    let data = |world: &World| resident_hosts(world).into_iter().find(|(_, volumes)| !volumes.is_empty());
     let kept = data(&world);
     world.update("/db", json!({"portDefinitions": [{"port": 0}, {"port": 0}, {"port": 0}]}));
     world.pass(60);
@@ -93,17 +93,17 @@ fn an_instance_keeps_the_ports_of_the_one_before() {
 }
 
 #[test]
-fn a_home_of_an_earlier_release_gets_ports() {
+fn a_reservation_of_an_earlier_release_gets_ports() {
     let mut world = world(&AGENTS);
     world.create(database(1));
     world.pass(5);
-    let before = housed(&world);
-    // That release did not store ports with homes, nor reserve them.
+    let before = resident_hosts(&world);
+    // That release did not store ports with reservations, nor reserve them.
     for (key, value) in &mut world.store {
         if key.starts_with("homes/") {
-            let mut home: Value = serde_json::from_slice(value).unwrap();
-            home.as_object_mut().unwrap().remove("hostPorts").expect("it has ports now");
-            *value = home.to_string().into_bytes();
+            let mut reservation: Value = serde_json::from_slice(value).unwrap();
+            reservation.as_object_mut().unwrap().remove("hostPorts").expect("it has ports now");
+            *value = reservation.to_string().into_bytes();
         }
     }
     world.crash();
@@ -111,7 +111,7 @@ fn a_home_of_an_earlier_release_gets_ports() {
     for _ in 0..2 {
         world.deploy(Edit::RestartApp(path("/db")));
         world.pass(60);
-        assert_eq!((housed(&world), world.deployments()), (before.clone(), 0));
+        assert_eq!((resident_hosts(&world), world.deployments()), (before.clone(), 0));
     }
     assert_eq!(world.instances()[0].host_ports.len(), 1);
 }
@@ -121,10 +121,10 @@ fn a_new_version_gets_its_data_and_what_it_needs_now() {
     let mut world = world(&AGENTS);
     world.create(database(1));
     world.pass(5);
-    let before = housed(&world);
+    let before = resident_hosts(&world);
     world.update("/db", json!({"cpus": 2, "cmd": "serve better"}));
     world.pass(60);
-    assert_eq!(housed(&world), before);
+    assert_eq!(resident_hosts(&world), before);
     let task = world.cluster.alive().next().unwrap().1.clone();
     assert!(task.command.contains("better") && task.resources.to_string().contains("cpus(web, "), "{task:?}");
     assert!(task.resources.to_string().contains("):2;"), "{}", task.resources);
@@ -135,16 +135,16 @@ fn data_stays_when_fewer_are_wanted_and_goes_with_the_app() {
     let mut world = world(&AGENTS);
     world.create(database(3));
     world.pass(5);
-    let before = housed(&world);
+    let before = resident_hosts(&world);
     world.update("/db", json!({"instances": 0}));
     world.pass(5);
-    assert_eq!((housed(&world).len(), world.cluster.homes().len()), (0, 3));
+    assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (0, 3));
     world.update("/db", json!({"instances": 3}));
     world.pass(5);
-    assert_eq!(housed(&world), before);
+    assert_eq!(resident_hosts(&world), before);
     world.deploy(Edit::DeleteApp(path("/db")));
     world.pass(5);
-    assert_eq!((housed(&world).len(), world.cluster.homes().len()), (0, 0));
+    assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (0, 0));
     assert!(!world.store.keys().any(|key| key.starts_with("homes/")));
 }
 
@@ -153,12 +153,12 @@ fn whoever_wipes_an_instance_gets_another_without_data() {
     let mut world = world(&AGENTS);
     world.create(database(1));
     world.pass(5);
-    let before = housed(&world);
+    let before = resident_hosts(&world);
     let instances = world.instances().iter().map(|one| one.id.clone()).collect();
     world.command(Command::KillInstances { instances, scale: false, wipe: true, force: false }).unwrap();
     world.pass(5);
-    assert_eq!(world.cluster.homes().len(), 1);
-    assert_ne!(housed(&world)[0].1, before[0].1);
+    assert_eq!(world.cluster.reservations().len(), 1);
+    assert_ne!(resident_hosts(&world)[0].1, before[0].1);
 }
 
 #[test]
@@ -166,35 +166,35 @@ fn data_that_is_gone_with_its_agent_is_not_waited_for() {
     let mut world = world(&AGENTS);
     world.create(database(1));
     world.pass(5);
-    let lost = housed(&world)[0].0.clone();
+    let lost = resident_hosts(&world)[0].0.clone();
     world.cluster.remove_agent(&lost, world.now.wall);
     world.pass(60);
-    assert_eq!(housed(&world).len(), 1);
-    assert_ne!(housed(&world)[0].0, lost);
+    assert_eq!(resident_hosts(&world).len(), 1);
+    assert_ne!(resident_hosts(&world)[0].0, lost);
 }
 
 #[test]
-fn a_home_out_of_reach_is_in_nobodys_way() {
+fn a_reservation_out_of_reach_is_in_nobodys_way() {
     let mut world = world(&AGENTS);
     world.create(database(3));
     world.pass(5);
-    let all = housed(&world);
+    let all = resident_hosts(&world);
     world.update("/db", json!({"instances": 1}));
     world.pass(5);
-    let kept = housed(&world)[0].0.clone();
+    let kept = resident_hosts(&world)[0].0.clone();
     let vacant: Vec<&str> = AGENTS.iter().map(|(name, _)| *name).filter(|name| *name != kept).collect();
     for lost in vacant {
         world.cluster.reach(lost, false, world.now.wall);
         world.update("/db", json!({"instances": 2}));
         world.pass(5);
-        assert_eq!(housed(&world).len(), 2, "{lost} is lost");
+        assert_eq!(resident_hosts(&world).len(), 2, "{lost} is lost");
         world.cluster.reach(lost, true, world.now.wall);
         world.update("/db", json!({"instances": 1}));
         world.pass(5);
     }
     world.update("/db", json!({"instances": 3}));
     world.pass(5);
-    assert_eq!(housed(&world), all);
+    assert_eq!(resident_hosts(&world), all);
 }
 
 #[test]
@@ -202,12 +202,12 @@ fn an_app_that_is_made_anew_begins_without_data() {
     let mut world = world(&AGENTS[..1]);
     world.create(database(1));
     world.pass(5);
-    let before = housed(&world);
+    let before = resident_hosts(&world);
     world.ask(Command::Edit { edit: Edit::DeleteApp(path("/db")), force: true, dry_run: false });
     world.ask(Command::Edit { edit: Edit::CreateApp(database(1)), force: true, dry_run: false });
     world.pass(90);
-    assert_ne!(housed(&world)[0].1, before[0].1);
-    assert_eq!(world.cluster.homes().len(), 1);
+    assert_ne!(resident_hosts(&world)[0].1, before[0].1);
+    assert_eq!(world.cluster.reservations().len(), 1);
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn data_out_of_reach_is_waited_for_unless_it_is_given_up() {
     let mut world = world(&AGENTS);
     world.create(database(1));
     world.pass(5);
-    let lost = housed(&world)[0].0.clone();
+    let lost = resident_hosts(&world)[0].0.clone();
     let instances: Vec<_> = world.instances().iter().map(|one| one.id.clone()).collect();
     world.cluster.reach(&lost, false, world.now.wall);
     let kill = |wipe| Command::KillInstances { instances: instances.clone(), scale: false, wipe, force: false };
@@ -224,14 +224,14 @@ fn data_out_of_reach_is_waited_for_unless_it_is_given_up() {
     assert_eq!(world.instances().len(), 1, "it may have its data again");
     world.command(kill(true)).unwrap();
     world.pass(5);
-    assert!(housed(&world).iter().any(|(agent, _)| *agent != lost));
+    assert!(resident_hosts(&world).iter().any(|(agent, _)| *agent != lost));
     world.cluster.reach(&lost, true, world.now.wall);
     world.pass(90);
-    assert_eq!((housed(&world).len(), world.cluster.homes().len()), (1, 1));
+    assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (1, 1));
 }
 
 #[test]
-fn a_home_that_nobody_wants_any_more_is_given_back_whenever_it_is_made() {
+fn a_reservation_that_nobody_wants_any_more_is_given_back_whenever_it_is_made() {
     let mut world = world(&AGENTS);
     world.create(database(1));
     world.pass(5);
@@ -242,9 +242,9 @@ fn a_home_that_nobody_wants_any_more_is_given_back_whenever_it_is_made() {
         volumes: BTreeMap::new(),
     };
     world.cluster.claim(&"a1".parse().unwrap(), &reservation);
-    assert_eq!(world.cluster.homes().len(), 2);
+    assert_eq!(world.cluster.reservations().len(), 2);
     world.pass(1);
-    assert_eq!(world.cluster.homes().len(), 1);
+    assert_eq!(world.cluster.reservations().len(), 1);
 }
 
 #[test]
@@ -252,19 +252,19 @@ fn a_deletion_that_is_taken_back_has_deleted_no_data() {
     let mut world = world(&AGENTS);
     world.create(database(2));
     world.pass(5);
-    let before = housed(&world);
+    let before = resident_hosts(&world);
     world.cluster.reach(&before[0].0, false, world.now.wall);
     let id = world.deploy(Edit::DeleteApp(path("/db")));
     world.pass(120);
-    assert_eq!((world.deployments(), world.cluster.homes().len()), (1, 2), "one of them cannot be ended yet");
+    assert_eq!((world.deployments(), world.cluster.reservations().len()), (1, 2), "one of them cannot be ended yet");
     world.command(Command::EndDeployment { id, revert: true }).unwrap();
     world.cluster.reach(&before[0].0, true, world.now.wall);
     world.pass(120);
-    assert_eq!(housed(&world), before);
+    assert_eq!(resident_hosts(&world), before);
 }
 
 #[test]
-fn homes_on_one_agent_are_made_one_after_the_other() {
+fn reservations_on_one_agent_are_made_one_after_the_other() {
     let mut world = world(&AGENTS[..1]);
     let mut app = database(2);
     (app["constraints"], app["cpus"], app["container"]["volumes"][0]["persistent"]["size"]) =
@@ -272,16 +272,16 @@ fn homes_on_one_agent_are_made_one_after_the_other() {
     world.create(json!({"id": "/web", "cmd": "serve", "cpus": 0.1, "mem": 10, "instances": 3}));
     world.create(app);
     world.pass(10);
-    assert_eq!((world.cluster.homes().len(), world.running().len()), (2, 5));
+    assert_eq!((world.cluster.reservations().len(), world.running().len()), (2, 5));
 }
 
 #[test]
-fn a_home_that_cannot_grow_is_in_nobodys_way() {
+fn a_reservation_that_cannot_grow_is_in_nobodys_way() {
     for lost in 0..2 {
         let mut world = world(&AGENTS[..2]);
         world.create(database(2));
         world.pass(5);
-        let agents: Vec<String> = housed(&world).into_iter().map(|(agent, _)| agent).collect();
+        let agents: Vec<String> = resident_hosts(&world).into_iter().map(|(agent, _)| agent).collect();
         world.update("/db", json!({"instances": 1}));
         world.pass(5);
         world.update("/db", json!({"instances": 0}));
@@ -289,7 +289,7 @@ fn a_home_that_cannot_grow_is_in_nobodys_way() {
         world.cluster.reach(&agents[lost], false, world.now.wall);
         world.update("/db", json!({"instances": 1, "cpus": 2}));
         world.pass(10);
-        assert_eq!(housed(&world).len(), 1, "without {}", agents[lost]);
+        assert_eq!(resident_hosts(&world).len(), 1, "without {}", agents[lost]);
     }
 }
 
@@ -298,13 +298,13 @@ fn data_that_was_given_up_is_not_waited_for_when_its_agent_is_cut_off_later() {
     let mut world = world(&AGENTS);
     world.create(database(1));
     world.pass(5);
-    let lost = housed(&world)[0].0.clone();
+    let lost = resident_hosts(&world)[0].0.clone();
     let instances: Vec<_> = world.instances().iter().map(|one| one.id.clone()).collect();
     world.cluster.kills_are_lost = true;
     world.command(Command::KillInstances { instances, scale: false, wipe: true, force: false }).unwrap();
     world.cluster.reach(&lost, false, world.now.wall);
     world.pass(10);
-    assert!(housed(&world).iter().any(|(agent, _)| *agent != lost));
+    assert!(resident_hosts(&world).iter().any(|(agent, _)| *agent != lost));
 }
 
 #[test]
@@ -315,20 +315,20 @@ fn an_option_of_docker_may_say_where_a_volume_is() {
     (app["container"]["type"], app["container"]["docker"]) = (json!("DOCKER"), docker);
     world.create(app);
     world.pass(5);
-    let volumes = housed(&world).remove(0).1;
+    let volumes = resident_hosts(&world).remove(0).1;
     let at = |path: &str| volumes.iter().find(|(own, _)| own == path).map(|(_, volume)| volume.clone());
     assert!(at("data").is_some() && at("data") == at("/var/lib/db"), "{volumes:?}");
 }
 
 #[test]
-fn a_leader_that_dies_anywhere_makes_no_home_twice_and_leaves_none_behind() {
+fn a_leader_that_dies_anywhere_makes_no_reservation_twice_and_leaves_none_behind() {
     let mut crashes = 0;
     for after in 0..40 {
         let mut world = world(&AGENTS);
         world.create(database(2));
         world.crash_after = Some(after);
         world.pass(30);
-        assert_eq!((housed(&world).len(), world.cluster.homes().len()), (2, 2), "after {after}");
+        assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (2, 2), "after {after}");
         world.crash_after = Some(after);
         let delete = || Command::Edit { edit: Edit::DeleteApp(path("/db")), force: true, dry_run: false };
         world.ask(delete());
@@ -337,7 +337,7 @@ fn a_leader_that_dies_anywhere_makes_no_home_twice_and_leaves_none_behind() {
         world.crash_after = None;
         let _: Result<_, _> = world.command(delete());
         world.pass(30);
-        assert_eq!((housed(&world).len(), world.cluster.homes().len()), (0, 0), "after {after}");
+        assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (0, 0), "after {after}");
         crashes += world.crashes;
     }
     assert!(crashes > 20, "{crashes} crashes are few");

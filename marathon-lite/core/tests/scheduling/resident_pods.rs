@@ -1,7 +1,7 @@
 //! Pods with persistent volumes.
 
 use crate::{
-    reservations::{AGENTS, housed, world},
+    reservations::{AGENTS, resident_hosts, world},
     world::{World, path},
 };
 use marathon_lite_core::scheduler::{Command, Edit, Refused};
@@ -52,7 +52,7 @@ fn the_first_container_holds_the_volumes_and_all_mount_them() {
 #[test]
 fn a_pod_keeps_its_agent_data_and_ports() {
     let mut world = running();
-    let place = |world: &World| (housed(world), world.instances()[0].host_ports.clone());
+    let place = |world: &World| (resident_hosts(world), world.instances()[0].host_ports.clone());
     let before = place(&world);
     world.crash();
     kill(&mut world, false);
@@ -68,13 +68,13 @@ fn a_pod_keeps_its_agent_data_and_ports() {
 #[test]
 fn wiping_an_instance_or_removing_the_pod_removes_the_data() {
     let mut world = running();
-    let before = world.cluster.homes()[0].1.clone();
+    let before = world.cluster.reservations()[0].1.clone();
     kill(&mut world, true);
-    assert_eq!((world.running().len(), world.cluster.homes().len()), (2, 1));
-    assert_ne!(*world.cluster.homes()[0].1, before);
+    assert_eq!((world.running().len(), world.cluster.reservations().len()), (2, 1));
+    assert_ne!(*world.cluster.reservations()[0].1, before);
     world.deploy(Edit::DeletePod(path("/db")));
     world.pass(5);
-    assert_eq!(world.cluster.homes(), []);
+    assert_eq!(world.cluster.reservations(), []);
 }
 
 #[test]
@@ -122,7 +122,7 @@ fn settings_that_do_not_go_with_persistent_volumes_are_refused() {
 }
 
 #[test]
-fn a_pod_returns_with_its_ports_although_its_home_is_offered_in_parts() {
+fn a_pod_returns_with_its_ports_although_its_reservation_is_offered_in_parts() {
     let mut world = running();
     let ports = world.instances()[0].host_ports.clone();
     let second = world.cluster.alive().last().map(|(_, task)| task.resources.clone());

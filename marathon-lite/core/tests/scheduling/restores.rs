@@ -126,7 +126,7 @@ fn a_run_once_app_of_the_backup_waits_for_the_release() {
 }
 
 #[test]
-fn a_new_leader_finishes_the_handover_also_after_the_release() {
+fn a_new_leader_finishes_the_restore_grace_also_after_the_release() {
     let mut world = restored_after_an_update(4, web(2));
     world.pass(5);
     world.input(Input::ConfirmRestore);

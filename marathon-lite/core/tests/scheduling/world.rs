@@ -1,6 +1,6 @@
 //! Marathon with all around it.
 
-use crate::cluster::{Cluster, Told};
+use crate::cluster::{Cluster, MasterEvent};
 use access::Identity;
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use marathon_lite_core::{
@@ -153,17 +153,21 @@ impl World {
                     panic!("{why}");
                 }
             }
-            let told = self.cluster.told();
-            if told.is_empty() && self.effects.is_empty() {
+            let reported = self.cluster.reported();
+            if reported.is_empty() && self.effects.is_empty() {
                 return;
             }
-            for one in told {
+            for one in reported {
                 self.input(match one {
-                    Told::Offers(offers) => Input::Scheduler(SchedulerEvent::Offers(offers)),
-                    Told::Update(status) => Input::Scheduler(SchedulerEvent::Update(status)),
-                    Told::Notices(notices) => Input::Scheduler(SchedulerEvent::AgentNotices(notices)),
-                    Told::Rejected(task, rejection) => Input::Scheduler(SchedulerEvent::Rejected { task, rejection }),
-                    Told::Home(agent, home, word) => Input::Home { agent, home, word },
+                    MasterEvent::Offers(offers) => Input::Scheduler(SchedulerEvent::Offers(offers)),
+                    MasterEvent::Update(status) => Input::Scheduler(SchedulerEvent::Update(status)),
+                    MasterEvent::Notices(notices) => Input::Scheduler(SchedulerEvent::AgentNotices(notices)),
+                    MasterEvent::Rejected(task, rejection) => {
+                        Input::Scheduler(SchedulerEvent::Rejected { task, rejection })
+                    }
+                    MasterEvent::Reservation(agent, reservation, outcome) => {
+                        Input::Reservation { agent, reservation, outcome }
+                    }
                 });
             }
         }
@@ -212,12 +216,12 @@ impl World {
                 }
                 self.cluster.accept(&acceptance, self.now);
             }
-            Body::Claim(agent, reservation) => {
+            Body::Reserve(agent, reservation) => {
                 let stored = self.store.contains_key(&format!("homes/{}", reservation.id));
                 assert!(stored, "{} is not stored", reservation.id);
                 self.cluster.claim(&agent, &reservation);
             }
-            Body::GiveBack(agent, home) => self.cluster.give_back(&agent, &home),
+            Body::Unreserve(agent, reservation) => self.cluster.unreserve(&agent, &reservation),
             Body::Decline(offers, refuse) => self.cluster.decline(&offers, refuse, monotonic),
             Body::Kill(task, policy) => {
                 let runs = self.cluster.tasks.get(&task).is_some_and(|task| task.state == TaskState::Running);
@@ -230,9 +234,9 @@ impl World {
             Body::Revive => self.cluster.revive(),
             Body::SetRoles(roles) => self.cluster.roles = roles,
             Body::Reconcile(queries) => self.cluster.reconcile(&queries, wall),
-            Body::ListVacancies { asked, .. } => {
-                if !self.cluster.hides_vacancies {
-                    self.input(Input::Vacancies { asked, scenario: Box::new(self.cluster.vacancies()) });
+            Body::ListFreeResources { asked, .. } => {
+                if !self.cluster.hides_free_resources {
+                    self.input(Input::FreeResources { asked, scenario: Box::new(self.cluster.vacancies()) });
                 }
             }
             Body::StartHealthProbe(task, check, _) => drop(self.probes.insert((task, Some(check)), ())),

@@ -2,7 +2,7 @@
 
 use super::embeds::AppEmbed;
 use crate::{
-    api::{Seen, request::errors::identified},
+    api::{VisibleView, request::errors::identified},
     clock,
 };
 use imbl::OrdMap;
@@ -22,7 +22,7 @@ pub(crate) struct AppInfo<'a> {
     /// Which.
     pub(crate) app: &'a AppDefinition,
     /// Where the rest is looked up.
-    pub(crate) view: &'a Seen,
+    pub(crate) view: &'a VisibleView,
     /// What is told.
     pub(crate) embed: AppEmbed,
     /// The role of apps that name none.
@@ -34,7 +34,7 @@ impl Serialize for AppInfo<'_> {
         let app = self.app;
         let instances = self.view.instances.get(&app.id);
         let mut out = serializer.serialize_map(None)?;
-        for (key, value) in self.view.sight.app(app) {
+        for (key, value) in self.view.visibility.app(app) {
             out.serialize_entry(&key, &value)?;
         }
         if self.embed.counts {

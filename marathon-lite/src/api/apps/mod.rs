@@ -5,7 +5,7 @@ pub(crate) mod info;
 
 use super::{
     Api, Term,
-    permissions::visibility::Seen,
+    permissions::visibility::VisibleView,
     request::{
         call::{
             Answered, Call, deployment_result, json_response, ok, ok_unless_known, timestamp, with_deployment,
@@ -147,7 +147,7 @@ async fn below_group(api: &Api, term: &Term, call: &Call, group: PathId) -> Answ
     .await
 }
 
-fn single(api: &Api, view: &Seen, call: &Call, id: &PathId) -> Answered {
+fn single(api: &Api, view: &VisibleView, call: &Call, id: &PathId) -> Answered {
     let app = view.root.app(id).ok_or_else(|| Failure::no_app(id))?;
     let embed = AppEmbed::SINGLE.asked(&call.query);
     let info = AppInfo { app, view, embed, role: &api.shown.role };
@@ -178,12 +178,12 @@ fn versions(view: &View, id: &PathId) -> Answered {
     ok(&json!({"versions": versions}))
 }
 
-fn of_version(view: &Seen, id: &PathId, text: &str) -> Answered {
+fn of_version(view: &VisibleView, id: &PathId, text: &str) -> Answered {
     let version = timestamp(text)?;
     let app = view.app_versions.get(id).and_then(|versions| versions.get(&version));
     let app = app.or_else(|| view.root.app(id).filter(|app| app.version == version));
     let app = app.ok_or_else(|| Failure::not_found(format!("App '{id}' does not exist in version {version}")))?;
-    ok(&view.sight.app(app))
+    ok(&view.visibility.app(app))
 }
 
 async fn create(term: &Term, call: &Call) -> Answered {

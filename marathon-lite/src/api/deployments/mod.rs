@@ -26,7 +26,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
         ("GET", []) if call.query.flag("ended", false) => {
             let view = call.view(term);
             // One that reached beyond the caller's groups may be somebody else's. It is only shown to those who know its id.
-            let own = view.ended.values().filter(|one| view.sight.shows(&one.group));
+            let own = view.ended.values().filter(|one| view.visibility.shows(&one.group));
             ok(&own.map(|one| progress::ended(one)).collect::<Vec<Value>>())
         }
         ("GET", []) => list(&call.view(term)),

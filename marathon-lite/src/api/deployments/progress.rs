@@ -15,7 +15,7 @@ pub(crate) fn progress(deployment: &Deployment, view: &View, now: Timestamp) -> 
 
 /// The instances of one app or pod in a deployment.
 #[derive(Debug, Clone, Copy, Default)]
-pub(crate) struct Advance {
+pub(crate) struct InstanceProgress {
     /// Those that the deployment wants.
     pub(crate) wanted: u32,
     /// Launched instances of the new version.
@@ -28,7 +28,7 @@ pub(crate) struct Advance {
     pub(crate) old: u32,
 }
 
-impl Advance {
+impl InstanceProgress {
     /// Counts them.
     pub(crate) fn of(deployment: &Deployment, id: &PathId, view: &View) -> Self {
         let spec = RunSpec::find(&deployment.target, id);
@@ -48,7 +48,7 @@ impl Advance {
 }
 
 fn of_one(deployment: &Deployment, id: &PathId, view: &View, now: Timestamp) -> Value {
-    let Advance { wanted, launched, running, serving, old } = Advance::of(deployment, id, view);
+    let InstanceProgress { wanted, launched, running, serving, old } = InstanceProgress::of(deployment, id, view);
     let is_open = deployment.progress.open(id).is_some();
     let explanation = is_open.then(|| view.explain(id, now)).flatten();
     json!({

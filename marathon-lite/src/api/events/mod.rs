@@ -5,7 +5,7 @@ pub(crate) mod visibility;
 
 use super::{
     Term,
-    permissions::visibility::Sight,
+    permissions::visibility::Visibility,
     request::{
         call::{Answered, Call},
         errors::Failure,
@@ -55,7 +55,7 @@ pub(crate) fn answer(term: &Arc<Term>, call: &Call, version: Version) -> Answere
     let subscriber = Subscriber {
         events,
         filter: Filter::new(call.query.all("event_type")),
-        sight: Sight::of(&call.caller, &term.view()),
+        visibility: Visibility::of(&call.caller, &term.view()),
         heartbeat,
         over: term.over(),
         greeting,
@@ -101,7 +101,7 @@ impl Drop for Attached {
 struct Subscriber {
     events: Reader,
     filter: Filter,
-    sight: Sight,
+    visibility: Visibility,
     heartbeat: Interval,
     over: CancellationToken,
     /// What it hears before any event.
@@ -124,19 +124,19 @@ impl Subscriber {
             return Some(greeting.as_str().to_owned().into());
         }
         while !self.is_cut_off {
-            let told = tokio::select! {
+            let logged = tokio::select! {
                 // What was told before the end is heard, and whoever wants little of it is still given signs of life.
                 biased;
                 _ = self.heartbeat.tick() => return Some(Bytes::from_static(HEARTBEAT.as_bytes())),
-                told = self.events.next() => told,
+                logged = self.events.next() => logged,
                 () = self.over.cancelled() => return None,
             };
-            let Ok(told) = told else {
+            let Ok(logged) = logged else {
                 self.is_cut_off = true;
                 return Some(Bytes::from_static(TOO_SLOW.as_bytes()));
             };
-            let wanted = told.iter().filter(|event| self.filter.wants(event.kind));
-            let frames: String = wanted.filter_map(|event| visibility::frame(event, &self.sight)).collect();
+            let wanted = logged.iter().filter(|event| self.filter.wants(event.kind));
+            let frames: String = wanted.filter_map(|event| visibility::frame(event, &self.visibility)).collect();
             if !frames.is_empty() {
                 return Some(frames.into());
             }

@@ -15,7 +15,7 @@ use std::{ops::Deref, sync::Arc};
 
 /// What a caller sees.
 #[derive(Debug, Clone)]
-pub(crate) struct Sight {
+pub(crate) struct Visibility {
     /// Which apps and pods; none: all.
     pub(crate) shown: Option<Scope>,
     /// Of which of them also the secrets; none: of all.
@@ -26,13 +26,13 @@ pub(crate) struct Sight {
 
 /// The view, as far as a caller sees it.
 #[derive(Debug)]
-pub(crate) struct Seen {
+pub(crate) struct VisibleView {
     view: Arc<View>,
     /// What the caller sees.
-    pub(crate) sight: Sight,
+    pub(crate) visibility: Visibility,
 }
 
-impl Sight {
+impl Visibility {
     /// That of a caller.
     pub(crate) fn of(caller: &Identity, view: &View) -> Self {
         let operates = caller.may(&Permission::Operate);
@@ -85,16 +85,16 @@ impl Sight {
     }
 }
 
-impl Seen {
+impl VisibleView {
     /// What a caller sees of a view. That costs nothing for those who see all apps.
     pub(crate) fn of(caller: &Caller, view: Arc<View>) -> Self {
-        let sight = Sight::of(caller, &view);
-        let part = sight.shown.as_ref().map(|shown| Arc::new(view.within(shown)));
-        Self { view: part.unwrap_or(view), sight }
+        let visibility = Visibility::of(caller, &view);
+        let part = visibility.shown.as_ref().map(|shown| Arc::new(view.within(shown)));
+        Self { view: part.unwrap_or(view), visibility }
     }
 }
 
-impl Deref for Seen {
+impl Deref for VisibleView {
     type Target = View;
 
     fn deref(&self) -> &View {

@@ -4,7 +4,7 @@ pub(crate) mod status;
 
 use super::{
     Term,
-    permissions::visibility::Seen,
+    permissions::visibility::VisibleView,
     request::{
         call::{Answered, Call, json_response, ok, timestamp, with_deployment, with_header},
         errors::Failure,
@@ -48,7 +48,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
         return match (method, asked) {
             ("GET", Asked::Itself) => {
                 let view = call.view(term);
-                ok(&view.root.pods().map(|pod| view.sight.pod(pod)).collect::<Vec<_>>())
+                ok(&view.root.pods().map(|pod| view.visibility.pod(pod)).collect::<Vec<_>>())
             }
             ("GET", Asked::Status) => {
                 let view = call.view(term);
@@ -100,7 +100,7 @@ fn versions(view: &View, id: &PathId) -> Answered {
     ok(&kept.keys().rev().map(ToString::to_string).collect::<Vec<_>>())
 }
 
-fn of_version(view: &Seen, id: &PathId, text: &str) -> Answered {
+fn of_version(view: &VisibleView, id: &PathId, text: &str) -> Answered {
     let version = timestamp(text)?;
     let pod = view.pod_versions.get(id).and_then(|versions| versions.get(&version));
     let pod = pod.or_else(|| view.root.pod(id).filter(|pod| pod.version == version));
@@ -108,7 +108,7 @@ fn of_version(view: &Seen, id: &PathId, text: &str) -> Answered {
         Some(_) => Failure::not_found(format!("Pod '{id}' does not exist in version {version}")),
         None => Failure::no_pod(id),
     };
-    ok(&view.sight.pod(pod.ok_or_else(missing)?))
+    ok(&view.visibility.pod(pod.ok_or_else(missing)?))
 }
 
 async fn create(term: &Term, call: &Call) -> Answered {
@@ -127,8 +127,8 @@ async fn update(term: &Term, call: &Call, id: PathId) -> Answered {
 }
 
 /// The pod as it is wanted now. What was stored before the answer is in what readers see.
-fn shown(view: &Seen, id: &PathId, status: StatusCode) -> Answered {
-    json_response(status, &view.sight.pod(view.root.pod(id).ok_or_else(|| Failure::no_pod(id))?))
+fn shown(view: &VisibleView, id: &PathId, status: StatusCode) -> Answered {
+    json_response(status, &view.visibility.pod(view.root.pod(id).ok_or_else(|| Failure::no_pod(id))?))
 }
 
 async fn delete(term: &Term, call: &Call, id: PathId) -> Answered {

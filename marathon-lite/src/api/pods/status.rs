@@ -1,6 +1,6 @@
 //! Writes a pod as Marathon's `PodStatus`: its definition and the state of its instances.
 
-use crate::api::{apps::info::all, permissions::visibility::Seen};
+use crate::api::{apps::info::all, permissions::visibility::VisibleView};
 use marathon_lite_core::{
     app::Timestamp,
     instances::{Condition, Instance, TaskFailure, Volumes},
@@ -12,14 +12,14 @@ use proto_types::TaskState;
 use serde_json::{Map, Value, json};
 
 /// How a pod does.
-pub(crate) fn status(pod: &PodDefinition, view: &Seen) -> Value {
+pub(crate) fn status(pod: &PodDefinition, view: &VisibleView) -> Value {
     let instances: Vec<&Instance> = all(view.instances.get(&pod.id)).collect();
     let stable = instances.iter().filter(|instance| state(pod, instance) == "STABLE").count();
     let state = if stable >= pod.instances as usize { "STABLE" } else { "DEGRADED" };
     let changed = instances.iter().map(|instance| since(instance)).max().unwrap_or(pod.version).to_string();
     json!({
         "id": pod.id.as_str(),
-        "spec": view.sight.pod(pod),
+        "spec": view.visibility.pod(pod),
         "status": state,
         "statusSince": changed,
         "instances": instances.iter().map(|one| instance(pod, one)).collect::<Vec<_>>(),
@@ -79,8 +79,8 @@ fn instance(pod: &PodDefinition, instance: &Instance) -> Value {
     let containers = pod.containers.iter().map(|one| container(one, instance, &since, &mut ports));
     out.insert("containers".into(), containers.collect());
     out.insert("specReference".into(), format!("/v2/pods{}::versions/{}", pod.id, instance.version).into());
-    if let Some(home) = &instance.home {
-        out.insert("localVolumes".into(), json!(Volumes(home, instance)));
+    if let Some(reservation) = &instance.reservation {
+        out.insert("localVolumes".into(), json!(Volumes(reservation, instance)));
     }
     out.insert("lastUpdated".into(), since.clone().into());
     out.insert("lastChanged".into(), since.into());

@@ -6,7 +6,7 @@ use crate::{
         Term,
         permissions::{
             audit,
-            visibility::{Seen, Sight},
+            visibility::{Visibility, VisibleView},
         },
     },
     leader::driver::Notice,
@@ -88,8 +88,8 @@ impl Call {
     }
 
     /// What the caller sees now.
-    pub(crate) fn view(&self, term: &Term) -> Seen {
-        Seen::of(&self.caller, term.view())
+    pub(crate) fn view(&self, term: &Term) -> VisibleView {
+        VisibleView::of(&self.caller, term.view())
     }
 
     /// The id of an app or pod, if the caller may see it.
@@ -97,7 +97,7 @@ impl Call {
     /// # Errors
     /// A 403, whether it exists or not.
     pub(crate) fn readable(&self, term: &Term, id: PathId) -> Result<PathId, Failure> {
-        if Sight::of(&self.caller, &term.view()).shows(&id) { Ok(id) } else { Err(self.unseen(&id)) }
+        if Visibility::of(&self.caller, &term.view()).shows(&id) { Ok(id) } else { Err(self.unseen(&id)) }
     }
 
     /// The id of a group, if the caller may see a part of it.
@@ -105,7 +105,7 @@ impl Call {
     /// # Errors
     /// A 403, whether it exists or not.
     pub(crate) fn readable_group(&self, term: &Term, id: PathId) -> Result<PathId, Failure> {
-        if Sight::of(&self.caller, &term.view()).shows_part_of(&id) { Ok(id) } else { Err(self.unseen(&id)) }
+        if Visibility::of(&self.caller, &term.view()).shows_part_of(&id) { Ok(id) } else { Err(self.unseen(&id)) }
     }
 
     fn unseen(&self, id: &PathId) -> Failure {

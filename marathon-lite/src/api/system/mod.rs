@@ -9,7 +9,7 @@ use super::{
         errors::Failure,
     },
 };
-use crate::leader::backup::{self, Orders};
+use crate::leader::backup::{self, BackupRequest};
 use access::Permissions;
 use axum::{
     http::{StatusCode, header},
@@ -62,13 +62,13 @@ pub(crate) async fn leader(api: &Api, term: &Term, call: &Call) -> Answered {
                 let path = address.map(backup::path_of).transpose();
                 path.map_err(|why| Failure::new(StatusCode::BAD_REQUEST, format!("{name}: {why}")))
             };
-            let orders = Orders { backup: path("backup")?, restore: path("restore")? };
-            if orders != Orders::default() {
+            let orders = BackupRequest { backup: path("backup")?, restore: path("restore")? };
+            if orders != BackupRequest::default() {
                 call.caller.does(if orders.restore.is_some() { "restore backup" } else { "write backup" });
                 call.caller.concerns(&call.uri);
                 // The files are anywhere on the leader's machine, and a backup may hold apps that run as root.
                 call.caller.require_all(&Permissions::all()).map_err(|forbidden| call.refuse(forbidden))?;
-                term.leave_orders(&orders).await?;
+                term.request_backup(&orders).await?;
             }
             tracing::info!(client = call.client, "giving up leadership on request");
             term.abdicate();

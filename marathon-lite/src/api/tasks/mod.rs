@@ -157,7 +157,7 @@ mod tests {
             "id": "/web", "container": {"docker": {"image": "i"}, "portMappings": mappings},
             "networks": [{"mode": "container", "name": "n"}],
         });
-        let app = app::define(&body, &marathon_lite_core::capabilities::Support::default()).unwrap();
+        let app = app::define(&body, &marathon_lite_core::capabilities::Capabilities::default()).unwrap();
         let (id, agent) = (TaskId::new("web.1").unwrap(), AgentId::new("A1").unwrap());
         let mut instance = Instance::new(id, app.id.clone(), agent, "h1".into(), Timestamp::default());
         instance.host_ports = vec![31_000];

@@ -1,7 +1,7 @@
 //! What callers with few permissions see. What they may change is tested with the core.
 
 use super::*;
-use crate::api::{events::visibility, permissions::visibility::Sight};
+use crate::api::{events::visibility, permissions::visibility::Visibility};
 use access::{Forbidden, Identity, Kind};
 use marathon_lite_core::{
     events::{self, EventLog},
@@ -21,7 +21,7 @@ fn bank() -> AppDefinition {
         "id": "/bank/web", "env": {"A": SECRET}, "labels": {"HAPROXY_GROUP": "external"},
         "fetch": [{"uri": format!("https://ann:{SECRET}@host/file?token={SECRET}")}], "container": {"docker": docker},
     });
-    AppDefinition { version: at(2000), ..marathon_lite_core::app::define(&body, &Support::default()).unwrap() }
+    AppDefinition { version: at(2000), ..marathon_lite_core::app::define(&body, &Capabilities::default()).unwrap() }
 }
 
 /// The shop, and a bank with secrets in an app and a pod.
@@ -32,7 +32,7 @@ fn world(caller: Identity) -> World {
     pod["environment"] = json!({"A": SECRET});
     pod["containers"][0]["environment"] = json!({"B": SECRET});
     pod["containers"][0]["artifacts"] = json!([{"uri": format!("https://ann:{SECRET}@host/file")}]);
-    let pod = pods::PodDefinition { version: at(2000), ..pods::define(&pod, None, &Support::default()).unwrap() };
+    let pod = pods::PodDefinition { version: at(2000), ..pods::define(&pod, None, &Capabilities::default()).unwrap() };
     view.root.put_app(Arc::new(bank()), at(2000));
     view.root.put_pod(Arc::new(pod), at(2000));
     view.root_versions.insert(at(2000), view.root.clone());
@@ -149,9 +149,9 @@ fn events_are_seen_like_lists() {
     log.push(&events::deployment_info(at(1), &deployment));
     log.push(&events::subscribe(at(1), "c", &format!("http://host/{SECRET}")));
     let seen = |permissions| {
-        let (sight, told) = (Sight::of(&user(permissions), &view), log.after(start, 9).unwrap());
+        let (visibility, logged) = (Visibility::of(&user(permissions), &view), log.after(start, 9).unwrap());
         let frames: Vec<String> =
-            told.iter().filter_map(|told| Some(visibility::frame(told, &sight)?.into())).collect();
+            logged.iter().filter_map(|logged| Some(visibility::frame(logged, &visibility)?.into())).collect();
         (frames.len(), frames.concat().contains("/bank"), frames.concat().contains(SECRET))
     };
     assert_eq!(seen("operate"), (4, true, true));

@@ -10,7 +10,7 @@ fn sighting(leader: &str) -> LeaderState {
 }
 
 /// A standby that believes that somebody leads there, until it is told otherwise.
-fn told(leader: &str) -> (World, watch::Sender<LeaderState>) {
+fn logged(leader: &str) -> (World, watch::Sender<LeaderState>) {
     let mut world = World::new();
     let (sender, sightings) = watch::channel(sighting(leader));
     world.api.leadership = Arc::new(Leadership::new("h1:8080".into(), Some(sightings)));
@@ -19,7 +19,7 @@ fn told(leader: &str) -> (World, watch::Sender<LeaderState>) {
 
 /// One that is told nothing more; the last sighting stays readable.
 fn standby(leader: &str) -> World {
-    told(leader).0
+    logged(leader).0
 }
 
 /// Serves a world on a free port.
@@ -79,7 +79,7 @@ async fn loops_and_dead_leaders_are_noticed() {
 #[tokio::test]
 async fn nobody_waits_for_a_leader_that_was_replaced() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (standby, sightings) = told(&silent.local_addr().unwrap().to_string());
+    let (standby, sightings) = logged(&silent.local_addr().unwrap().to_string());
     let replaces = async {
         let asked = silent.accept().await.unwrap();
         sightings.send_replace(sighting("h2:8080"));

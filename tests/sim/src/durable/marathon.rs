@@ -8,7 +8,7 @@ use durable_core::{
 };
 use framework_core::UserCall;
 use marathon_lite_core::{
-    capabilities::Support,
+    capabilities::Capabilities,
     launch,
     scheduler::{self, Body, Command, Config, Input, Marathon, RequestId},
 };
@@ -28,7 +28,7 @@ impl World {
     pub(super) fn recover_marathon(&mut self, index: SchedulerIndex, objects: &Objects) -> Result<Core, String> {
         let role = self.framework(self.scheduler(index).framework).role.to_string();
         let config = Config {
-            support: Support { role: role.clone(), ..Support::default() },
+            capabilities: Capabilities { role: role.clone(), ..Capabilities::default() },
             launch: launch::Settings { role, ..launch::Settings::default() },
             ..Config::default()
         };
@@ -105,16 +105,16 @@ impl World {
             Body::Revive => UserCall::Revive(Vec::new()),
             Body::SetRoles(roles) => UserCall::SetRoles(roles),
             Body::Reconcile(queries) => UserCall::Reconcile(queries),
-            Body::ListVacancies { asked, roles } => {
+            Body::ListFreeResources { asked, roles } => {
                 let Some(scenario) = self.vacancies(&roles) else { return };
-                return self.give_marathon(index, Input::Vacancies { asked, scenario: Box::new(scenario) });
+                return self.give_marathon(index, Input::FreeResources { asked, scenario: Box::new(scenario) });
             }
             Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, check, probe),
             Body::StopProbes(task) => return self.stop_probes(index, &task),
             Body::Reply(request, answer) => return self.on_marathon_answer(request, &answer),
             Body::Publish(event) => return self.publish_to_balancer(index, event),
             // The simulated apps have no persistent volumes and no readiness checks, and nobody reads the history.
-            Body::Claim(..) | Body::GiveBack(..) | Body::StartReadinessProbe(..) | Body::Record(_) => return,
+            Body::Reserve(..) | Body::Unreserve(..) | Body::StartReadinessProbe(..) | Body::Record(_) => return,
         };
         self.ask(index, call);
     }

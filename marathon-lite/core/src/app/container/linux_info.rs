@@ -150,13 +150,13 @@ fn ipc(item: &Item<'_>) -> Option<IpcInfo> {
 
 #[cfg(test)]
 mod tests {
-    use crate::{app, capabilities::Support};
+    use crate::{app, capabilities::Capabilities};
     use serde_json::{Value, json};
 
     fn refused(mut container: Value, linux: Value) -> Option<String> {
         container["linuxInfo"] = linux;
         let body = json!({"id": "/a", "cmd": "x", "container": container});
-        app::define(&body, &Support::default()).err().map(|refusal| format!("{refusal:?}"))
+        app::define(&body, &Capabilities::default()).err().map(|refusal| format!("{refusal:?}"))
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The definition of a placement constraint.
 
-/// Before a constraint's field: the constraint is a wish, not a rule. An extension; Marathon's clients see a plain field.
+/// Before a constraint's field: the constraint is a preference, not a rule. An extension; Marathon's clients see a
+/// plain field.
 pub const PREFERRED_PREFIX: &str = "prefer:";
 
 /// One rule about the agents of an app's instances: `[field, OPERATOR, value]`.

@@ -20,7 +20,7 @@ pub(crate) use volume::persistent_disk;
 
 use super::{AppUpdate, PathId, RunOnce, extensions};
 use crate::{
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Fields, Item},
 };
 
@@ -36,15 +36,21 @@ pub enum Purpose {
 /// Reads an app from a body or a part of it. Relative ids, its own and those of its dependencies, belong to the group
 /// `base`. `known` is its id where the body may leave it out. What is wrong goes to the item's report.
 #[must_use]
-pub fn read(item: &Item<'_>, base: &PathId, known: Option<&PathId>, purpose: Purpose, support: &Support) -> AppUpdate {
+pub fn read(
+    item: &Item<'_>,
+    base: &PathId,
+    known: Option<&PathId>,
+    purpose: Purpose,
+    capabilities: &Capabilities,
+) -> AppUpdate {
     let Some(fields) = item.object() else { return AppUpdate::default() };
     let mut update = AppUpdate::default();
     let id = if known.is_some() { fields.get("id") } else { fields.required("id") };
     update.id = id.and_then(|id| id.path_id(base));
-    what_runs(&fields, &mut update);
-    how_much(&fields, &mut update);
+    command_fields(&fields, &mut update);
+    resource_fields(&fields, &mut update);
     placement::read(&fields, &mut update);
-    networking::read(&fields, &mut update, support);
+    networking::read(&fields, &mut update, capabilities);
     checks::read(&fields, &mut update);
     strategy::read(&fields, &mut update);
     environment::read(&fields, &mut update);
@@ -52,14 +58,14 @@ pub fn read(item: &Item<'_>, base: &PathId, known: Option<&PathId>, purpose: Pur
         fields.read("dependencies", |item| item.each(|one| one.path_id(base))).map(|ids| ids.into_iter().collect());
     run_once(&fields, &mut update);
     extensions::read(&fields, &mut update);
-    update.balanced_drain = Some(support.drain);
+    update.balanced_drain = Some(capabilities.drain);
     strategy::executor_resources(&fields);
     version(&fields, &mut update, purpose);
-    what_is_not_offered(&fields);
+    refuse_unsupported(&fields);
     update
 }
 
-fn what_runs(fields: &Fields<'_>, update: &mut AppUpdate) {
+fn command_fields(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.cmd = fields.read("cmd", Item::filled);
     update.args = fields.read("args", |item| item.each(|one| Some(one.text()?.to_owned())));
     update.executor = fields.read("executor", |item| {
@@ -80,7 +86,7 @@ fn what_runs(fields: &Fields<'_>, update: &mut AppUpdate) {
     });
 }
 
-fn how_much(fields: &Fields<'_>, update: &mut AppUpdate) {
+fn resource_fields(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.cpus = fields.read("cpus", |item| item.amount(1));
     update.mem = fields.read("mem", |item| item.amount(0));
     update.disk = fields.read("disk", |item| item.amount(0));
@@ -119,7 +125,7 @@ fn version(fields: &Fields<'_>, update: &mut AppUpdate, purpose: Purpose) {
 }
 
 /// Fields of Marathon's that nothing here can honour.
-fn what_is_not_offered(fields: &Fields<'_>) {
+fn refuse_unsupported(fields: &Fields<'_>) {
     checks::refuse_generic_check(fields, "check");
     strategy::refuse_resource_limits(fields);
 }

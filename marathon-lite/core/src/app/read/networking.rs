@@ -4,7 +4,7 @@
 use super::container;
 use crate::{
     app::{AppUpdate, Container, Engine, Network, PortDefinition, PortMapping, Protocol},
-    capabilities::Support,
+    capabilities::Capabilities,
     json::{Fields, Item},
 };
 use proto_types::Labels;
@@ -26,7 +26,7 @@ struct IpAddress {
     ports: Vec<PortMapping>,
 }
 
-pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate, support: &Support) {
+pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate, capabilities: &Capabilities) {
     // Old clients send an empty container for none.
     update.container =
         fields.read("container", |item| if item.object()?.has_only(&[]) { None } else { container::read(item) });
@@ -43,7 +43,7 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate, support: &Suppor
     if !update.ports.iter().flatten().eq(defined) {
         refuse_both(fields, "ports", "portDefinitions");
     }
-    update.networks = networks(fields, docker.as_ref(), update, support);
+    update.networks = networks(fields, docker.as_ref(), update, capabilities);
 }
 
 /// The networks by their name of today, or as the legacy fields say.
@@ -51,7 +51,7 @@ fn networks(
     fields: &Fields<'_>,
     docker: Option<&Fields<'_>>,
     update: &mut AppUpdate,
-    support: &Support,
+    capabilities: &Capabilities,
 ) -> Option<Vec<Network>> {
     let ip_address = fields.read("ipAddress", ip_address);
     let has_legacy = ip_address.is_some() || docker.is_some_and(|docker| docker.get("network").is_some());
@@ -68,7 +68,7 @@ fn networks(
         if let Some((_, item)) = &legacy {
             item.refuse("must not be set together with '/networks'");
         }
-        let read = networks.each(|item| network(item, support))?;
+        let read = networks.each(|item| network(item, capabilities))?;
         return Some(if read.is_empty() { vec![Network::Host] } else { read });
     }
     match legacy.map(|(network, _)| network) {
@@ -77,14 +77,21 @@ fn networks(
             Some(vec![Network::Bridge { labels: ip_address.map(|address| address.labels).unwrap_or_default() }])
         }
         Some(DockerNetwork::None) => None,
-        Some(DockerNetwork::User) => Some(vec![named_network(ip_address.unwrap_or_default(), fields, update, support)]),
-        None => ip_address.map(|address| vec![named_network(address, fields, update, support)]),
+        Some(DockerNetwork::User) => {
+            Some(vec![named_network(ip_address.unwrap_or_default(), fields, update, capabilities)])
+        }
+        None => ip_address.map(|address| vec![named_network(address, fields, update, capabilities)]),
     }
 }
 
 /// The network that `ipAddress` means. Its discovery ports are the container's ports.
-fn named_network(address: IpAddress, fields: &Fields<'_>, update: &mut AppUpdate, support: &Support) -> Network {
-    let name = address.network_name.or_else(|| support.default_network_name.clone());
+fn named_network(
+    address: IpAddress,
+    fields: &Fields<'_>,
+    update: &mut AppUpdate,
+    capabilities: &Capabilities,
+) -> Network {
+    let name = address.network_name.or_else(|| capabilities.default_network_name.clone());
     if name.is_none() {
         fields.report().refuse(
             &fields.path_of("ipAddress/networkName"),
@@ -120,7 +127,7 @@ fn refuse_both(fields: &Fields<'_>, legacy: &str, current: &str) {
 }
 
 /// An element of `networks`.
-pub(crate) fn network(item: &Item<'_>, support: &Support) -> Option<Network> {
+pub(crate) fn network(item: &Item<'_>, capabilities: &Capabilities) -> Option<Network> {
     let fields = item.object()?;
     let modes = [("container", 0), ("container/bridge", 1), ("host", 2)];
     let mode = fields.read("mode", |item| item.choice(&modes));
@@ -138,7 +145,7 @@ pub(crate) fn network(item: &Item<'_>, support: &Support) -> Option<Network> {
     }
     match mode {
         0 => {
-            let name = name.or_else(|| support.default_network_name.clone());
+            let name = name.or_else(|| capabilities.default_network_name.clone());
             if name.is_none() && fields.get("name").is_none() {
                 let why =
                     "not defined; name a Docker network of the agents, or start the server with --default-network-name";

@@ -3,7 +3,7 @@
 use crate::{
     app::{
         AppUpdate, CanarySize, CanaryStep, KillSelection, Residency, TaskLostBehavior, UnreachableStrategy,
-        update::{Caution, UpgradeUpdate},
+        update::{UpgradeExtensions, UpgradeUpdate},
     },
     json::{Fields, Item},
 };
@@ -18,8 +18,8 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.kill_selection = fields.read("killSelection", kill_selection);
     update.unreachable_strategy = fields.read("unreachableStrategy", unreachable_strategy);
     let strategy = fields.read("upgradeStrategy", upgrade_strategy);
-    let (strategy, caution) = strategy.unzip();
-    (update.upgrade_strategy, update.caution) = (strategy, caution.unwrap_or_default());
+    let (strategy, extensions) = strategy.unzip();
+    (update.upgrade_strategy, update.extensions) = (strategy, extensions.unwrap_or_default());
     update.residency = fields.read("residency", residency);
 }
 
@@ -60,21 +60,21 @@ fn residency(item: &Item<'_>) -> Option<Residency> {
     })
 }
 
-fn upgrade_strategy(item: &Item<'_>) -> Option<(UpgradeUpdate, Caution)> {
+fn upgrade_strategy(item: &Item<'_>) -> Option<(UpgradeUpdate, UpgradeExtensions)> {
     let fields = item.object()?;
     let share = |item: &Item<'_>| item.number(0.0..=1.0);
     let update = UpgradeUpdate {
         minimum_health_capacity: fields.read("minimumHealthCapacity", share),
         maximum_over_capacity: fields.read("maximumOverCapacity", share),
     };
-    let caution = Caution {
+    let extensions = UpgradeExtensions {
         progress_deadline: fields
             .read("progressDeadlineSeconds", |item| item.whole(0..=i32::MAX as u64))
             .map(|seconds| (seconds > 0).then(|| Duration::from_secs(seconds))),
         rollback_on_failure: fields.read("rollbackOnFailure", Item::flag),
         canary_steps: fields.read("canarySteps", canary_steps),
     };
-    Some((update, caution))
+    Some((update, extensions))
 }
 
 /// How new instances come before the rest follows.

@@ -3,18 +3,18 @@ use crate::app::{EnvironmentValue, Network, UnreachableStrategy, UpgradeStrategy
 use serde_json::json;
 
 fn app(body: Value) -> AppDefinition {
-    define(&body, &Support::default()).unwrap_or_else(|refusal| panic!("{refusal}"))
+    define(&body, &Capabilities::default()).unwrap_or_else(|refusal| panic!("{refusal}"))
 }
 
 fn refused(body: Value) -> String {
-    match define(&body, &Support::default()) {
+    match define(&body, &Capabilities::default()) {
         Ok(app) => panic!("accepted: {app:?}"),
         Err(refusal) => format!("{} {refusal}", refusal.status()),
     }
 }
 
 fn changed(existing: &AppDefinition, body: Value) -> AppDefinition {
-    match change(&body, &existing.id, Some(existing), true, &Support::default()) {
+    match change(&body, &existing.id, Some(existing), true, &Capabilities::default()) {
         Ok(Change::To(app)) => *app,
         other => panic!("{other:?}"),
     }
@@ -51,7 +51,7 @@ fn clients_that_write_every_field_scale_an_app() {
 #[test]
 fn wrong_types_are_named_all_at_once() {
     let refusal =
-        define(&json!({"cpus": "1", "instances": 1.5, "args": "x", "killSelection": "NONE"}), &Support::default())
+        define(&json!({"cpus": "1", "instances": 1.5, "args": "x", "killSelection": "NONE"}), &Capabilities::default())
             .unwrap_err();
     assert_eq!(refusal.status(), 422);
     assert_eq!(
@@ -75,7 +75,7 @@ fn broken_rules_are_named_all_at_once() {
         "id": "/a/restart", "cpus": 0, "upgradeStrategy": {"minimumHealthCapacity": 1.5},
         "acceptedResourceRoles": ["db"],
     });
-    let refusal = define(&body, &Support::default()).unwrap_err();
+    let refusal = define(&body, &Capabilities::default()).unwrap_err();
     assert_eq!(
         serde_json::to_value(refusal.body()).unwrap(),
         json!({"message": "Object is not valid", "details": [
@@ -215,8 +215,8 @@ fn roles_are_the_servers_or_the_top_level_groups() {
     assert_eq!(changed(&before, json!({"role": "old", "cmd": "y"})).role.as_deref(), Some("old"), "it has it already");
     let volumes = json!([{"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}]);
     let body = json!({"id": "/dev/x", "cmd": "x", "role": "dev", "container": {"type": "MESOS", "volumes": volumes}});
-    let support = Support { persistent_volumes: true, role: "web".into(), ..Support::default() };
-    let error = define(&body, &support).unwrap_err().to_string();
+    let capabilities = Capabilities { persistent_volumes: true, role: "web".into(), ..Capabilities::default() };
+    let error = define(&body, &capabilities).unwrap_err().to_string();
     assert!(error.starts_with("/role: must be 'web', because persistent volumes"), "{error}");
 }
 
@@ -281,7 +281,7 @@ fn what_cannot_be_honoured_is_refused_where_it_stands() {
 }
 
 #[test]
-fn constraints_take_numbers_and_wishes() {
+fn constraints_take_numbers_and_preferences() {
     let app = app(json!({"id": "a", "cmd": "x", "constraints": [
         ["hostname", "unique"], ["rack", "GROUP_BY", 3], ["prefer:zone", "LIKE", "a.*"], ["hostname", "UNIQUE", ""]
     ]}));
@@ -310,7 +310,7 @@ fn an_update_replaces_what_it_names_and_keeps_the_rest() {
     assert_eq!((after.instances, after.cmd.as_deref(), after.service_ports()), (3, Some("x"), vec![7]));
     let after = changed(&before, json!({"args": ["y"]}));
     assert_eq!((after.cmd, after.args), (None, vec!["y".to_owned()]));
-    let whole = change(&json!({"cmd": "y"}), &before.id, Some(&before), false, &Support::default()).unwrap();
+    let whole = change(&json!({"cmd": "y"}), &before.id, Some(&before), false, &Capabilities::default()).unwrap();
     assert!(matches!(whole, Change::To(app) if app.instances == 1 && app.env.is_empty()));
 }
 
@@ -329,26 +329,27 @@ fn an_update_may_change_the_network() {
 fn a_version_stands_alone() {
     let before = app(json!({"id": "a", "cmd": "x"}));
     let version = "2020-01-01T00:00:00.000Z";
-    let back = change(&json!({"id": "a", "version": version}), &before.id, Some(&before), true, &Support::default());
+    let back =
+        change(&json!({"id": "a", "version": version}), &before.id, Some(&before), true, &Capabilities::default());
     assert_eq!(back.unwrap(), Change::Back(version.parse().unwrap()));
     let both = json!({"version": version, "cmd": "y"});
-    let refusal = change(&both, &before.id, Some(&before), true, &Support::default()).unwrap_err();
+    let refusal = change(&both, &before.id, Some(&before), true, &Capabilities::default()).unwrap_err();
     assert_eq!(refusal.to_string(), "/version: The 'version' field may only be combined with the 'id' field.");
-    assert!(change(&both, &before.id, Some(&before), false, &Support::default()).is_ok());
+    assert!(change(&both, &before.id, Some(&before), false, &Capabilities::default()).is_ok());
 }
 
 #[test]
 fn lists_of_updates() {
     let before = app(json!({"id": "a", "cmd": "x"}));
     let body = json!([{"id": "/a", "instances": 4}, {"id": "b", "cmd": "y"}]);
-    let found = changes(&body, |id| (*id == before.id).then_some(&before), true, &Support::default()).unwrap();
+    let found = changes(&body, |id| (*id == before.id).then_some(&before), true, &Capabilities::default()).unwrap();
     assert_eq!(found.iter().map(|(id, _)| id.as_str()).collect::<Vec<_>>(), ["/a", "/b"]);
     let body = json!([{"instances": 4}, {"id": "b", "cpus": []}, {"id": "c", "cmd": ""}]);
-    let refusal = changes(&body, |_| None, true, &Support::default()).unwrap_err();
+    let refusal = changes(&body, |_| None, true, &Capabilities::default()).unwrap_err();
     let paths: Vec<&str> = refusal.details().iter().map(|detail| detail.path.as_str()).collect();
     assert_eq!(paths, ["(0)/id", "(1)/cpus"]);
     let body = json!([{"id": "b", "cmd": "x"}, {"id": "/b", "cmd": "y"}]);
-    let refusal = changes(&body, |_| None, true, &Support::default()).unwrap_err();
+    let refusal = changes(&body, |_| None, true, &Capabilities::default()).unwrap_err();
     assert_eq!(refusal.to_string(), "(1)/id: /b appears twice in this list");
 }
 
@@ -357,9 +358,9 @@ fn apps_with_data_have_other_defaults() {
     let body = json!({"id": "a", "cmd": "x", "container": {"type": "MESOS", "volumes": [
         {"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}
     ]}});
-    let error = define(&body, &Support::default()).unwrap_err();
+    let error = define(&body, &Capabilities::default()).unwrap_err();
     assert!(error.to_string().starts_with("/container/volumes(0)/persistent: persistent volumes are not available"));
-    let app = define(&body, &Support { persistent_volumes: true, ..Support::default() }).unwrap();
+    let app = define(&body, &Capabilities { persistent_volumes: true, ..Capabilities::default() }).unwrap();
     assert!(app.residency.is_some() && app.unreachable_strategy == UnreachableStrategy::Disabled);
     assert_eq!(app.upgrade_strategy.minimum_health_capacity, 0.5);
     assert_eq!(app.upgrade_strategy.maximum_over_capacity, 0.0);
@@ -381,7 +382,7 @@ fn extensions_are_asked_for_by_fields_or_labels_and_shown_as_labels() {
     // Marathon's clients know no other fields.
     assert_eq!(shown["upgradeStrategy"], json!({"minimumHealthCapacity": 1, "maximumOverCapacity": 1}));
     assert!(shown.get("runOnce").is_none() && shown.get("runOncePolicy").is_none());
-    let by_labels = define(&json!({"id": "a", "cmd": "x", "labels": labels}), &Support::default()).unwrap();
+    let by_labels = define(&json!({"id": "a", "cmd": "x", "labels": labels}), &Capabilities::default()).unwrap();
     assert_eq!((by_labels.run_once, &by_labels.upgrade_strategy), (app.run_once, &app.upgrade_strategy));
     assert!(by_labels.labels.is_empty() && changed(&app, json!({"instances": 2})).run_once.is_some());
     let after = changed(&app, json!({"runOnce": false}));
@@ -418,5 +419,5 @@ fn what_was_written_is_restored_with_its_versions() {
     app.version = Timestamp::from_millis(3);
     app.version_info.last_config_change_at = Timestamp::from_millis(2);
     assert_eq!(app.dependencies.iter().map(PathId::as_str).collect::<Vec<_>>(), ["/g/b"]);
-    assert_eq!(restore(&Value::Object(app.render()), &Support::default()).unwrap(), app);
+    assert_eq!(restore(&Value::Object(app.render()), &Capabilities::default()).unwrap(), app);
 }

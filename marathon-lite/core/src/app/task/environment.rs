@@ -11,7 +11,7 @@ const LABEL_PREFIX: &str = "MARATHON_APP_LABEL_";
 
 /// Where an instance is started.
 #[derive(Debug, Clone, Copy)]
-pub struct Place<'a> {
+pub struct TaskLocation<'a> {
     /// Its task's id.
     pub task_id: &'a str,
     /// The agent's host.
@@ -25,7 +25,7 @@ pub struct Place<'a> {
 impl AppDefinition {
     /// The environment of an instance. What the app sets wins over what is injected.
     #[must_use]
-    pub fn task_environment(&self, place: &Place<'_>) -> BTreeMap<String, EnvironmentValue> {
+    pub fn task_environment(&self, place: &TaskLocation<'_>) -> BTreeMap<String, EnvironmentValue> {
         let mut out = about(&self.id, self.version, &self.resources, &self.labels, place.task_id);
         if let Some(docker) = self.container.as_ref().and_then(|container| container.docker.as_ref()) {
             out.insert("MARATHON_APP_DOCKER_IMAGE".into(), docker.image.clone());
@@ -116,12 +116,12 @@ fn port_variables(ports: &[TaskPort<'_>]) -> Vec<(String, String)> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{app::define, capabilities::Support};
+    use crate::{app::define, capabilities::Capabilities};
     use serde_json::{Value, json};
 
     fn environment(body: Value, host_ports: &[Option<u16>], prefix: &str) -> Vec<String> {
-        let app = define(&body, &Support::default()).unwrap();
-        let place = Place { task_id: "g_a.1", host: "node1", host_ports, prefix };
+        let app = define(&body, &Capabilities::default()).unwrap();
+        let place = TaskLocation { task_id: "g_a.1", host: "node1", host_ports, prefix };
         let text = |value: EnvironmentValue| match value {
             EnvironmentValue::Plain(text) => text,
             EnvironmentValue::Secret(name) => format!("secret {name}"),

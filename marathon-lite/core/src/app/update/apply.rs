@@ -7,7 +7,7 @@ use crate::{
         AppDefinition, AppUpdate, CheckedPort, Container, Engine, HealthCheck, HealthProtocol, Network, PathId,
         PortDefinition, PortMapping, Residency, UnreachableStrategy, UpgradeStrategy, Volume,
     },
-    capabilities::Support,
+    capabilities::Capabilities,
     validate::repeated,
 };
 
@@ -16,7 +16,7 @@ impl AppUpdate {
     ///
     /// Without `existing`, everything that was not sent has its default.
     #[must_use]
-    pub fn apply(self, id: &PathId, existing: Option<&AppDefinition>, support: &Support) -> AppDefinition {
+    pub fn apply(self, id: &PathId, existing: Option<&AppDefinition>, capabilities: &Capabilities) -> AppDefinition {
         let mut app = existing.cloned().unwrap_or_else(|| AppDefinition::new(id.clone()));
         let is_new = existing.is_none();
         let update = apply_command(self, &mut app);
@@ -26,7 +26,7 @@ impl AppUpdate {
         let update = apply_checks(update, &mut app);
         apply_strategies(update, &mut app, is_new);
         if is_new && app.role.is_none() {
-            app.role = support.enforced_role(id).map(str::to_owned);
+            app.role = capabilities.enforced_role(id).map(str::to_owned);
         }
         app
     }
@@ -211,9 +211,9 @@ fn apply_strategies(update: AppUpdate, app: &mut AppDefinition, is_new: bool) {
         strategy.minimum_health_capacity = sent.minimum_health_capacity.unwrap_or(defaults.minimum_health_capacity);
         strategy.maximum_over_capacity = sent.maximum_over_capacity.unwrap_or(defaults.maximum_over_capacity);
     }
-    set(&mut strategy.progress_deadline, update.caution.progress_deadline);
-    set(&mut strategy.rollback_on_failure, update.caution.rollback_on_failure);
-    set(&mut strategy.canary_steps, update.caution.canary_steps);
+    set(&mut strategy.progress_deadline, update.extensions.progress_deadline);
+    set(&mut strategy.rollback_on_failure, update.extensions.rollback_on_failure);
+    set(&mut strategy.canary_steps, update.extensions.canary_steps);
 }
 
 /// Changes the number of instances as `scaleBy` does: the product, rounded up.

@@ -59,7 +59,7 @@ pub struct AppUpdate {
     /// See [`super::AppDefinition::balanced_drain`].
     pub(super) balanced_drain: Option<Option<Duration>>,
     /// What `upgradeStrategy` or labels ask for beyond Marathon.
-    pub(super) caution: Caution,
+    pub(super) extensions: UpgradeExtensions,
     pub(super) version: Option<Timestamp>,
 }
 
@@ -72,7 +72,7 @@ pub(crate) struct UpgradeUpdate {
 
 /// The extensions of `upgradeStrategy`. Each that is absent stays as it is: clients of Marathon send the strategy without them.
 #[derive(Debug, Clone, Default, PartialEq)]
-pub(crate) struct Caution {
+pub(crate) struct UpgradeExtensions {
     pub(super) progress_deadline: Option<Option<Duration>>,
     pub(super) rollback_on_failure: Option<bool>,
     pub(super) canary_steps: Option<Vec<CanaryStep>>,

@@ -59,7 +59,7 @@ mod tests {
     use std::sync::Arc;
 
     /// How many are killed and launched, how much is left; the wanted version is 2, which only scaled version 1.
-    fn told(wanted: u32, old: &str, latest: &str, ended: u32) -> (u32, u32, u32) {
+    fn reported(wanted: u32, old: &str, latest: &str, ended: u32) -> (u32, u32, u32) {
         let wanted_app = RunSpec::App(app(&format!("/a*{wanted}@2/1")));
         let all: Vec<Arc<Instance>> =
             instances("/a", old, 1, 1).into_iter().chain(instances("/a", latest, 2, 1)).collect();
@@ -73,29 +73,29 @@ mod tests {
 
     #[test]
     fn what_is_missing_is_launched_and_has_to_take_over() {
-        assert_eq!(told(3, "", "", 0), (0, 3, 3));
-        assert_eq!(told(3, "R", "", 0), (0, 2, 2));
-        assert_eq!(told(3, "R", "sR", 0), (0, 0, 1));
-        assert_eq!(told(3, "R", "RR", 0), (0, 0, 0));
+        assert_eq!(reported(3, "", "", 0), (0, 3, 3));
+        assert_eq!(reported(3, "R", "", 0), (0, 2, 2));
+        assert_eq!(reported(3, "R", "sR", 0), (0, 0, 1));
+        assert_eq!(reported(3, "R", "RR", 0), (0, 0, 0));
         // Those from before are taken as they are.
-        assert_eq!(told(3, "su", "R", 0), (0, 0, 0));
+        assert_eq!(reported(3, "su", "R", 0), (0, 0, 0));
     }
 
     #[test]
     fn what_is_too_much_is_killed_and_waited_for() {
-        assert_eq!(told(1, "RRR", "", 0), (2, 0, 2));
-        assert_eq!(told(1, "Rkk", "", 0), (0, 0, 2));
-        assert_eq!(told(1, "R", "", 0), (0, 0, 0));
-        assert_eq!(told(0, "RR", "", 0), (2, 0, 2));
-        assert_eq!(told(0, "", "", 0), (0, 0, 0));
+        assert_eq!(reported(1, "RRR", "", 0), (2, 0, 2));
+        assert_eq!(reported(1, "Rkk", "", 0), (0, 0, 2));
+        assert_eq!(reported(1, "R", "", 0), (0, 0, 0));
+        assert_eq!(reported(0, "RR", "", 0), (2, 0, 2));
+        assert_eq!(reported(0, "", "", 0), (0, 0, 0));
     }
 
     #[test]
     fn one_that_is_being_killed_is_replaced_when_it_has_ended() {
-        assert_eq!(told(2, "Rk", "", 0), (0, 0, 2));
-        assert_eq!(told(2, "R", "", 0), (0, 1, 1));
+        assert_eq!(reported(2, "Rk", "", 0), (0, 0, 2));
+        assert_eq!(reported(2, "R", "", 0), (0, 1, 1));
         // Unless it cannot be told from one that never comes back.
-        assert_eq!(told(2, "Rx", "", 0), (0, 1, 1));
+        assert_eq!(reported(2, "Rx", "", 0), (0, 1, 1));
     }
 
     #[test]
@@ -118,9 +118,9 @@ mod tests {
 
     #[test]
     fn runs_that_ended_are_not_replaced() {
-        assert_eq!(told(3, "", "R", 2), (0, 0, 0));
-        assert_eq!(told(3, "", "", 3), (0, 0, 0));
-        assert_eq!(told(3, "", "", 1), (0, 2, 2));
+        assert_eq!(reported(3, "", "R", 2), (0, 0, 0));
+        assert_eq!(reported(3, "", "", 3), (0, 0, 0));
+        assert_eq!(reported(3, "", "", 1), (0, 2, 2));
     }
 
     #[test]

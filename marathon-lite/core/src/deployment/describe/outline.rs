@@ -8,7 +8,7 @@ use crate::{
 use proto_types::wording::count;
 
 /// The most actions that an outline describes. It is stored with every ended deployment.
-const TOLD_MAX: usize = 60;
+const DESCRIBED_MAX: usize = 60;
 
 /// What a deployment does, without the definitions.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,7 +46,7 @@ impl Deployment {
             self.steps.iter().enumerate().flat_map(|(step, all)| all.actions.iter().map(move |one| (step, one)));
         let described =
             |(step, action): (usize, &Action)| Described { step, id: action.id.clone(), text: self.describe(action) };
-        let actions: Vec<Described> = numbered.take(TOLD_MAX).map(described).collect();
+        let actions: Vec<Described> = numbered.take(DESCRIBED_MAX).map(described).collect();
         Outline {
             principal: self.principal.clone(),
             is_rollback: self.is_rollback,

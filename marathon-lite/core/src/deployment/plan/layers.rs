@@ -2,7 +2,7 @@
 
 use crate::{
     app::PathId,
-    group::{Moment, Root},
+    group::{Milestone, Root},
 };
 use std::collections::BTreeMap;
 
@@ -14,21 +14,23 @@ pub(crate) fn layers<'a>(root: &Root, ids: impl Iterator<Item = &'a PathId>) -> 
         return BTreeMap::from([(PathId::clone(only), 1)]);
     }
     let mut search = Search { root, depths: BTreeMap::new() };
-    ids.into_iter().map(|id| (id.clone(), search.depth(Moment::Done(id.clone())))).collect()
+    ids.into_iter().map(|id| (id.clone(), search.depth(Milestone::Done(id.clone())))).collect()
 }
 
 struct Search<'a> {
     root: &'a Root,
     /// None while a moment is on the way that is being followed. Trees without circles never come back to such a one; in
     /// others it counts as if nobody waited for it.
-    depths: BTreeMap<Moment, Option<usize>>,
+    depths: BTreeMap<Milestone, Option<usize>>,
 }
 
 impl Search<'_> {
     /// How many apps and pods are done one after the other until this moment. Without recursion: chains may be long.
-    fn depth(&mut self, moment: Moment) -> usize {
-        let known = |depths: &BTreeMap<Moment, Option<usize>>, moment: &Moment| depths.get(moment).copied().flatten();
-        let mut open = vec![moment.clone()];
+    fn depth(&mut self, milestone: Milestone) -> usize {
+        let known = |depths: &BTreeMap<Milestone, Option<usize>>, milestone: &Milestone| {
+            depths.get(milestone).copied().flatten()
+        };
+        let mut open = vec![milestone.clone()];
         while let Some(next) = open.last() {
             match self.depths.get(next) {
                 None => {
@@ -47,12 +49,12 @@ impl Search<'_> {
                 }
             }
         }
-        known(&self.depths, &moment).unwrap_or(0)
+        known(&self.depths, &milestone).unwrap_or(0)
     }
 
     /// Whether this moment takes a deployment of its own.
-    fn is_deployed(&self, moment: &Moment) -> bool {
-        matches!(moment, Moment::Done(id) if self.root.group(id).is_none())
+    fn is_deployed(&self, milestone: &Milestone) -> bool {
+        matches!(milestone, Milestone::Done(id) if self.root.group(id).is_none())
     }
 }
 

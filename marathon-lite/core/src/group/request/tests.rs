@@ -25,7 +25,7 @@ fn at(millis: u64) -> Timestamp {
 
 fn changed(before: &Root, address: &str, body: Value, version: u64) -> Result<Root, Refusal> {
     let base = PathId::parse(address).unwrap();
-    match change(&body, &base, before, at(version), &Support::default())? {
+    match change(&body, &base, before, at(version), &Capabilities::default())? {
         GroupChange::To { root, .. } => Ok(root),
         GroupChange::Back { version, .. } => panic!("goes back to {version}"),
     }
@@ -160,7 +160,7 @@ fn scaling_multiplies_and_rounds_up() {
 fn a_version_alone_goes_back() {
     let version = "2020-01-01T00:00:00.000Z";
     let id = PathId::parse("/shop").unwrap();
-    let back = change(&json!({"version": version}), &id, &shop(), at(2), &Support::default());
+    let back = change(&json!({"version": version}), &id, &shop(), at(2), &Capabilities::default());
     assert_eq!(back.unwrap(), GroupChange::Back { id, version: version.parse().unwrap() });
     assert!(changed(&shop(), "/shop", json!({"version": version, "apps": []}), 2).is_ok());
 }

@@ -45,8 +45,8 @@ pub(super) const fn delays_launch(state: TaskState, run_once: bool) -> bool {
 
 /// Whether its executor killed an instance because a health check failed too often.
 pub(super) fn is_killed_for_health(instance: &Instance, state: TaskState, status: &TaskStatus) -> bool {
-    let is_sick = status.healthy == Some(false) || instance.containers.iter().any(|one| one.healthy == Some(false));
-    state == TaskState::Killed && is_sick
+    let is_failing = status.healthy == Some(false) || instance.containers.iter().any(|one| one.healthy == Some(false));
+    state == TaskState::Killed && is_failing
 }
 
 /// The failure that put an instance into this state, of which a report told the last. It is told of the container that

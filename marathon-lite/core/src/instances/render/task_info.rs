@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 
 /// An instance, written as Marathon's `Task` without an intermediate form: lists have ten thousands of them.
 ///
-/// The results of health checks are left out while nothing is known: load balancers take an empty list for sick, and
+/// The results of health checks are left out while nothing is known: load balancers take an empty list for unhealthy, and
 /// remember what they knew if there is none.
 pub struct TaskInfo<'a> {
     /// Which.
@@ -42,11 +42,11 @@ impl Serialize for TaskInfo<'_> {
         out.serialize_entry("servicePorts", self.service_ports)?;
         out.serialize_entry("ipAddresses", &ip_addresses(instance))?;
         out.serialize_entry("state", instance.condition.task_state())?;
-        out.serialize_entry("stagedAt", &Moment(instance.staged_at))?;
-        out.serialize_entry("version", &Moment(instance.version))?;
+        out.serialize_entry("stagedAt", &TimestampText(instance.staged_at))?;
+        out.serialize_entry("version", &TimestampText(instance.version))?;
         out.serialize_entry("role", self.role)?;
         if let Some(started) = instance.started_at {
-            out.serialize_entry("startedAt", &Moment(started))?;
+            out.serialize_entry("startedAt", &TimestampText(started))?;
         }
         if let Some(region) = &instance.region {
             out.serialize_entry("region", region)?;
@@ -54,8 +54,8 @@ impl Serialize for TaskInfo<'_> {
         if let Some(zone) = &instance.zone {
             out.serialize_entry("zone", zone)?;
         }
-        if let Some(home) = &instance.home {
-            out.serialize_entry("localVolumes", &Volumes(home, instance))?;
+        if let Some(reservation) = &instance.reservation {
+            out.serialize_entry("localVolumes", &Volumes(reservation, instance))?;
         }
         if instance.health.iter().any(|health| health.alive.is_some()) {
             out.serialize_entry("healthCheckResults", &Results(instance))?;
@@ -65,9 +65,9 @@ impl Serialize for TaskInfo<'_> {
 }
 
 /// A moment, written without making a text of it first.
-struct Moment(Timestamp);
+struct TimestampText(Timestamp);
 
-impl Serialize for Moment {
+impl Serialize for TimestampText {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.collect_str(&self.0)
     }
@@ -78,13 +78,13 @@ pub struct Volumes<'a>(pub &'a ReservationId, pub &'a Instance);
 
 impl Serialize for Volumes<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let Self(home, instance) = self;
+        let Self(reservation, instance) = self;
         serializer.collect_seq(instance.volumes.iter().enumerate().map(|(index, path)| {
             json!({
                 "runSpecId": instance.app.as_str(),
                 "containerPath": path,
-                "uuid": home.as_str().rsplit_once('.').map_or("", |(_, uuid)| uuid),
-                "persistenceId": volume_id(home, index).map(|id| id.to_string()),
+                "uuid": reservation.as_str().rsplit_once('.').map_or("", |(_, uuid)| uuid),
+                "persistenceId": volume_id(reservation, index).map(|id| id.to_string()),
             })
         }))
     }
@@ -96,18 +96,18 @@ struct Results<'a>(&'a Instance);
 impl Serialize for Results<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let said = self.0.health.iter().filter_map(|health| Some((health.alive?, health)));
-        serializer.collect_seq(said.map(|(alive, health)| Said { alive, health, instance: &self.0.id }))
+        serializer.collect_seq(said.map(|(alive, health)| CheckResult { alive, health, instance: &self.0.id }))
     }
 }
 
 /// What a health check says.
-struct Said<'a> {
+struct CheckResult<'a> {
     alive: bool,
     health: &'a CheckHealth,
     instance: &'a TaskId,
 }
 
-impl Serialize for Said<'_> {
+impl Serialize for CheckResult<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let mut out = serializer.serialize_map(None)?;
         out.serialize_entry("alive", &self.alive)?;
@@ -120,7 +120,7 @@ impl Serialize for Said<'_> {
         ];
         for (name, time) in times {
             if let Some(time) = time {
-                out.serialize_entry(name, &Moment(time))?;
+                out.serialize_entry(name, &TimestampText(time))?;
             }
         }
         if let Some(cause) = &self.health.last_failure_cause {

@@ -4,7 +4,9 @@ use super::update::health_change;
 use crate::{
     app::{HealthCheck, ReadinessCheck, Timestamp},
     events::{Event, failed_health_check, health_status_changed, unhealthy_instance_kill},
-    health::{Judged, Outcome, ProbeResult, ReadinessResponse, Subject, judge, judge_readiness, judge_reported},
+    health::{
+        Evaluation, Outcome, ProbeResult, ReadinessResponse, Subject, evaluate, evaluate_readiness, evaluate_reported,
+    },
     instances::{Instance, Instances, Rules, Transition, TransitionKind},
 };
 use proto_types::{KillPolicy, TaskId, TaskStatus};
@@ -26,10 +28,11 @@ impl Instances {
             return Transition::nothing(id, TransitionKind::Unchanged);
         };
         let subject = Subject { condition: before.condition, started_at: before.started_at };
-        let judged = judge(check, &before.health[index], subject, now, result);
+        let evaluation = evaluate(check, &before.health[index], subject, now, result);
         let mut after = Instance::clone(&before);
-        let killed = judged.outcomes.iter().any(|outcome| matches!(outcome, Outcome::Kill(_))) && !before.goal_stopped;
-        let mut events = take_in(&mut after, index, judged, Some(check), now);
+        let killed =
+            evaluation.outcomes.iter().any(|outcome| matches!(outcome, Outcome::Kill(_))) && !before.goal_stopped;
+        let mut events = apply_status(&mut after, index, evaluation, Some(check), now);
         if after == *before {
             return Transition::nothing(id, TransitionKind::Unchanged);
         }
@@ -47,7 +50,7 @@ impl Instances {
         let Some(before) = self.get(id).map(Arc::clone) else {
             return Transition::nothing(id, TransitionKind::Unchanged);
         };
-        let readiness = judge_readiness(check, &before.readiness, response);
+        let readiness = evaluate_readiness(check, &before.readiness, response);
         if readiness == before.readiness {
             return Transition::nothing(id, TransitionKind::Unchanged);
         }
@@ -57,7 +60,7 @@ impl Instances {
 }
 
 /// Takes in what an executor says of the check that it makes. Who says nothing of it takes nothing back.
-pub(crate) fn take_in_report(
+pub(crate) fn apply_reported_health(
     instance: &mut Instance,
     rules: &Rules<'_>,
     status: &TaskStatus,
@@ -68,20 +71,20 @@ pub(crate) fn take_in_report(
     let Some(index) = rules.reported_check(instance, &status.task) else { return Vec::new() };
     // An instance whose version is not kept any more may have had others.
     let Some(before) = instance.health.get(index) else { return Vec::new() };
-    let judged = judge_reported(before, healthy, at, &status.message);
-    take_in(instance, index, judged, rules.health_checks.get(index), now)
+    let evaluation = evaluate_reported(before, healthy, at, &status.message);
+    apply_status(instance, index, evaluation, rules.health_checks.get(index), now)
 }
 
 /// Takes a judgement in, and tells what there is to tell of it.
-fn take_in(
+fn apply_status(
     instance: &mut Instance,
     index: usize,
-    judged: Judged,
+    evaluation: Evaluation,
     check: Option<&HealthCheck>,
     now: Timestamp,
 ) -> Vec<Event> {
     let was_alive = instance.health[index].alive == Some(true);
-    instance.health[index] = judged.health;
+    instance.health[index] = evaluation.health;
     let one = &*instance;
     let event = |outcome: &Outcome| match outcome {
         // The event is of Marathon's apps; a pod's checks are described otherwise.
@@ -91,5 +94,5 @@ fn take_in(
         Outcome::Dead => was_alive.then(|| health_status_changed(now, one, false)),
         Outcome::Kill(reason) => (!one.goal_stopped).then(|| unhealthy_instance_kill(now, one, reason)),
     };
-    judged.outcomes.iter().filter_map(event).collect()
+    evaluation.outcomes.iter().filter_map(event).collect()
 }

@@ -11,11 +11,11 @@ use proto_types::{TaskState, TaskStatus};
 ///
 /// An app's instance has one task and does as it does. The containers of a pod live and die together, but not at the same
 /// moment: the instance is over when all of them are.
-pub(crate) fn take_in(instance: &mut Instance, status: &TaskStatus, at: Timestamp) -> Step {
+pub(crate) fn apply_status(instance: &mut Instance, status: &TaskStatus, at: Timestamp) -> Step {
     let Some(container) = instance.containers.iter_mut().find(|container| container.task == status.task) else {
         return step(instance.condition, status.state);
     };
-    take_in_container(container, status, at);
+    apply_container_status(container, status, at);
     match together(&instance.containers) {
         // That another container is cut off too brings nothing back.
         Step::Be(condition) if is_cut_off(condition) && is_cut_off(instance.condition) => Step::Be(instance.condition),
@@ -23,7 +23,7 @@ pub(crate) fn take_in(instance: &mut Instance, status: &TaskStatus, at: Timestam
     }
 }
 
-fn take_in_container(container: &mut ContainerTask, status: &TaskStatus, at: Timestamp) {
+fn apply_container_status(container: &mut ContainerTask, status: &TaskStatus, at: Timestamp) {
     if is_over(container.condition) {
         return;
     }
@@ -58,7 +58,7 @@ fn together(containers: &[ContainerTask]) -> Step {
         })
     };
     // The worst end is that of the instance.
-    let worst = ended().max_by_key(|state| badness(*state));
+    let worst = ended().max_by_key(|state| severity(*state));
     let Some(slowest) = alive().min_by_key(|condition| progress(*condition)) else {
         return worst.map_or(Step::Stay, Step::End);
     };
@@ -71,7 +71,7 @@ const fn is_cut_off(condition: Condition) -> bool {
 }
 
 /// Which of several ends is told as that of the instance: the highest.
-const fn badness(state: TaskState) -> u8 {
+const fn severity(state: TaskState) -> u8 {
     match state {
         TaskState::Finished => 0,
         TaskState::Killed => 1,

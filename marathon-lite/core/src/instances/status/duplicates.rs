@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 /// Updates are sent until they are acknowledged, and all that are not go out again with each subscription. Most of them
 /// would change nothing twice; but an old word on an instance's health would be taken for a new one.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Seen {
+pub(crate) struct LastUpdates {
     last: BTreeMap<TaskId, [u64; 2]>,
 }
 
-impl Seen {
+impl LastUpdates {
     /// Whether this update, or one after it, was taken in. From now on it was. Answers to questions have no number and are
     /// always new.
     pub(crate) fn is_repeated(&mut self, status: &TaskStatus) -> bool {

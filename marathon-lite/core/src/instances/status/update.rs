@@ -1,6 +1,6 @@
 //! Applies a task's status update to its instance.
 
-use super::{checks::take_in_report, containers::take_in, step::Step};
+use super::{checks::apply_reported_health, containers::apply_status, step::Step};
 use crate::{
     app::Timestamp,
     events::{Event, instance_changed, instance_health_changed, status_update, unknown_instance_terminated},
@@ -29,7 +29,7 @@ impl Instances {
         let repeated = self.seen.is_repeated(status) && !before.is_unreachable();
         let at = moment(status.timestamp, &before, now);
         let mut after = Instance::clone(&before);
-        match if repeated { Step::Stay } else { take_in(&mut after, status, at) } {
+        match if repeated { Step::Stay } else { apply_status(&mut after, status, at) } {
             Step::Stay => unchanged(before),
             Step::End(state) => self.end(before, after, state, status, rules, now),
             Step::Be(condition) => {
@@ -92,7 +92,7 @@ impl Instances {
         });
         let mut health_events = Vec::new();
         if status.state == TaskState::Running {
-            health_events = take_in_report(&mut after, rules, status, at, now);
+            health_events = apply_reported_health(&mut after, rules, status, at, now);
         }
         if after == *before {
             return unchanged(before);
@@ -189,7 +189,7 @@ impl Instances {
             }
             // Nothing can be done, or is to be done.
             TaskState::Killing | TaskState::Unreachable => {}
-            TaskState::Unknown => self.kills.told(task),
+            TaskState::Unknown => self.kills.forget(task),
             TaskState::Finished
             | TaskState::Failed
             | TaskState::Killed
@@ -197,7 +197,7 @@ impl Instances {
             | TaskState::Dropped
             | TaskState::Gone
             | TaskState::GoneByOperator => {
-                self.kills.told(task);
+                self.kills.forget(task);
                 self.ended.remember(task);
                 let event = |app| unknown_instance_terminated(now, task, &app, Condition::Task(status.state));
                 transition.events = app_of(task).map(event).into_iter().collect();

@@ -110,7 +110,7 @@ mod tests {
             health in proptest::collection::vec(health(), 0..3),
             readiness in (any::<bool>(), proptest::option::of((any::<u16>(), "\\PC{0,5}", "\\PC{0,9}"))),
             goal_stopped in any::<bool>(),
-            home in proptest::option::of("[a-z]{1,5}"),
+            reservation in proptest::option::of("[a-z]{1,5}"),
             volumes in proptest::collection::vec("[a-z]{1,4}", 0..3),
             containers in proptest::collection::vec(container(), 0..3),
         ) -> Instance {
@@ -134,7 +134,7 @@ mod tests {
                 readiness: Readiness { ready: readiness.0, last_response: readiness.1 },
                 goal_stopped,
                 on_draining_agent: false,
-                home: home.map(|home| home.parse().unwrap()),
+                reservation: reservation.map(|reservation| reservation.parse().unwrap()),
                 volumes,
                 containers,
             }

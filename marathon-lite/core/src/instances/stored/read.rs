@@ -37,7 +37,7 @@ pub(crate) fn read_instance(id: &TaskId, bytes: &[u8]) -> Read<Instance> {
         readiness: Readiness { ready: stored.may("ready", Value::as_bool)?.unwrap_or(false), last_response: None },
         goal_stopped: stored.may("goalStopped", Value::as_bool)?.unwrap_or(false),
         on_draining_agent: false,
-        home: stored.may("home", |value| value.as_str()?.parse().ok())?,
+        reservation: stored.may("home", |value| value.as_str()?.parse().ok())?,
         volumes: stored.each_if_any("volumes", |value| sound(value, text))?,
         containers: stored.each_if_any("containers", container)?,
     })

@@ -32,7 +32,7 @@ pub(crate) fn write_instance(instance: &Instance) -> Vec<u8> {
     put_list(&mut out, "health", instance.health.iter().map(health));
     put_some(&mut out, "ready", instance.readiness.ready.then_some(true));
     put_some(&mut out, "goalStopped", instance.goal_stopped.then_some(true));
-    put_some(&mut out, "home", instance.home.as_ref().map(ToString::to_string));
+    put_some(&mut out, "home", instance.reservation.as_ref().map(ToString::to_string));
     put_list(&mut out, "volumes", instance.volumes.iter().map(|path| path.clone().into()));
     put_list(&mut out, "containers", instance.containers.iter().map(container));
     bytes(&Value::Object(out))

@@ -6,7 +6,7 @@ pub(crate) mod deadlines;
 
 use super::{
     CheckHealth, Counts, Instance, Rules, Transition, TransitionKind, Write,
-    status::{duplicates::Seen, recently_ended::Ended},
+    status::{duplicates::LastUpdates, recently_ended::Ended},
 };
 use crate::{
     app::{PathId, Timestamp, UnreachableStrategy},
@@ -36,7 +36,7 @@ pub struct Instances {
     /// The instances on each agent that has any.
     by_agent: BTreeMap<AgentId, BTreeSet<TaskId>>,
     counts: BTreeMap<PathId, Counts>,
-    /// The number of instances in each home that has any.
+    /// The number of instances in each reservation that has any.
     occupants: BTreeMap<ReservationId, u32>,
     pub(super) unreachable: Deadlines,
     /// The strategies of unreachable instances.
@@ -45,7 +45,7 @@ pub struct Instances {
     /// The load balancers that have taken an instance out of use, by their names.
     pub(super) taken_out_by: BTreeMap<TaskId, BTreeSet<String>>,
     pub(super) ended: Ended,
-    pub(super) seen: Seen,
+    pub(super) seen: LastUpdates,
 }
 
 impl Instances {
@@ -89,10 +89,10 @@ impl Instances {
         self.counts.get(app).copied().unwrap_or_default()
     }
 
-    /// Whether an instance lives in this home.
+    /// Whether an instance uses this reservation.
     #[must_use]
-    pub fn occupy(&self, home: &ReservationId) -> bool {
-        self.occupants.contains_key(home)
+    pub fn occupy(&self, reservation: &ReservationId) -> bool {
+        self.occupants.contains_key(reservation)
     }
 
     /// How many there are.
@@ -158,7 +158,7 @@ impl Instances {
         }
         for task in instance.tasks().chain([&instance.id]) {
             self.tasks.remove(task);
-            self.kills.told(task);
+            self.kills.forget(task);
             self.seen.forget(task);
         }
         if let Some(on_agent) = self.by_agent.get_mut(&instance.agent) {
@@ -178,11 +178,11 @@ impl Instances {
         if counts.total == 0 {
             self.counts.remove(&instance.app);
         }
-        if let Some(home) = &instance.home {
-            let occupants = self.occupants.entry(home.clone()).or_default();
+        if let Some(reservation) = &instance.reservation {
+            let occupants = self.occupants.entry(reservation.clone()).or_default();
             *occupants = if add { *occupants + 1 } else { occupants.saturating_sub(1) };
             if *occupants == 0 {
-                self.occupants.remove(home);
+                self.occupants.remove(reservation);
             }
         }
     }

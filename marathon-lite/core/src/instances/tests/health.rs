@@ -71,15 +71,15 @@ fn executors_tell_the_health_that_they_find() {
     let mut table = running(&rules);
     let report =
         |healthy, second: u64| TaskStatus { healthy, timestamp: Wall(second * 1000), ..status(1, TaskState::Running) };
-    let told = table.update(&report(Some(true), 3), &rules, at(3));
-    assert_eq!((told.write, kinds(&told)), (Write::Put, vec!["health_status_changed_event"]));
+    let reported = table.update(&report(Some(true), 3), &rules, at(3));
+    assert_eq!((reported.write, kinds(&reported)), (Write::Put, vec!["health_status_changed_event"]));
     assert_eq!(table.get(&id(1)).unwrap().health[1].alive, Some(true));
     assert_eq!(table.update(&report(Some(true), 3), &rules, at(4)).kind, TransitionKind::Unchanged);
     // Who says nothing takes nothing back.
     assert_eq!(table.update(&report(None, 5), &rules, at(5)).kind, TransitionKind::Unchanged);
-    let sick = table.update(&report(Some(false), 6), &rules, at(6));
-    assert_eq!(kinds(&sick)[..2], ["failed_health_check_event", "health_status_changed_event"]);
-    assert!(sick.kills.is_empty());
+    let failing = table.update(&report(Some(false), 6), &rules, at(6));
+    assert_eq!(kinds(&failing)[..2], ["failed_health_check_event", "health_status_changed_event"]);
+    assert!(failing.kills.is_empty());
     table.audit().unwrap();
 }
 

@@ -85,7 +85,7 @@ fn the_checks_of_containers_make_the_health_of_a_pod() {
              "healthCheck": {"exec": {"command": {"shell": "true"}}}},
         ],
     });
-    let definition = crate::pods::define(&body, None, &crate::capabilities::Support::default()).unwrap();
+    let definition = crate::pods::define(&body, None, &crate::capabilities::Capabilities::default()).unwrap();
     let rules = Rules::from(&definition);
     let mut table = Instances::default();
     let _ = table.launched(pod(), &rules, at(1));
@@ -93,8 +93,8 @@ fn the_checks_of_containers_make_the_health_of_a_pod() {
     let _ = report(&mut table, "back", TaskState::Running, &rules);
     assert_eq!((table.counts(&web()).running, table.counts(&web()).serving), (1, 0));
     let healthy = TaskStatus { healthy: Some(true), ..status_of(&task("back"), TaskState::Running) };
-    let told = table.update(&healthy, &rules, at(6));
+    let reported = table.update(&healthy, &rules, at(6));
     assert_eq!((table.counts(&web()).healthy, table.counts(&web()).serving), (1, 1));
-    assert_eq!(kinds(&told)[1..], ["health_status_changed_event", "instance_health_changed_event"]);
+    assert_eq!(kinds(&reported)[1..], ["health_status_changed_event", "instance_health_changed_event"]);
     table.audit().unwrap();
 }

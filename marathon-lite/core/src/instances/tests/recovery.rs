@@ -21,9 +21,9 @@ fn a_new_leader_makes_nobody_unknown() {
     let queries: Vec<TaskId> = new.queries().map(|query| query.task).collect();
     assert_eq!(queries, [id(1)]);
     // The answer to the question carries the executor's last word.
-    let sick = TaskStatus { healthy: Some(false), ..status(1, TaskState::Running) };
-    let told = new.update(&sick, &rules, at(101));
-    assert_eq!((told.write, new.counts(&web()).unhealthy), (Write::Put, 1));
+    let failing = TaskStatus { healthy: Some(false), ..status(1, TaskState::Running) };
+    let reported = new.update(&failing, &rules, at(101));
+    assert_eq!((reported.write, new.counts(&web()).unhealthy), (Write::Put, 1));
     new.audit().unwrap();
 }
 

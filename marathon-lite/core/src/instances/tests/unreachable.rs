@@ -109,8 +109,8 @@ fn the_master_says_since_when() {
 fn an_agent_that_comes_back_may_say_what_it_said_before() {
     let rules = unreachable_rules(60, 300);
     let mut table = running(&rules);
-    let told = TaskStatus { sequence: 3, ..status(1, TaskState::Running) };
-    let _ = table.update(&told, &rules, at(5));
+    let reported = TaskStatus { sequence: 3, ..status(1, TaskState::Running) };
+    let _ = table.update(&reported, &rules, at(5));
     let _ = lose(&mut table, &rules, 100);
-    assert!(table.update(&told, &rules, at(110)).began_to_run());
+    assert!(table.update(&reported, &rules, at(110)).began_to_run());
 }

@@ -42,11 +42,12 @@ fn a_life() {
 
 #[test]
 fn clocks_of_agents_may_be_wrong() {
-    for (told, started) in [(3000, 3000), (999, 4000), (9000, 4000), (0, 4000)] {
+    for (reported, started) in [(3000, 3000), (999, 4000), (9000, 4000), (0, 4000)] {
         let (mut table, rules) = (Instances::default(), Rules::default());
         let _ = table.launched(instance(1), &rules, at(1));
-        let run = table.update(&TaskStatus { timestamp: Wall(told), ..status(1, TaskState::Running) }, &rules, at(4));
-        assert_eq!(run.after.unwrap().started_at, Some(Timestamp::from_millis(started)), "{told}");
+        let run =
+            table.update(&TaskStatus { timestamp: Wall(reported), ..status(1, TaskState::Running) }, &rules, at(4));
+        assert_eq!(run.after.unwrap().started_at, Some(Timestamp::from_millis(started)), "{reported}");
     }
 }
 

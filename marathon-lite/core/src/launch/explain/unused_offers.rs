@@ -2,13 +2,13 @@
 
 use crate::{
     app::Timestamp,
-    constraints::Place,
+    constraints::AgentView,
     launch::{
         QueueItem, Shortage,
         matching::Placing,
         offers::{
             batch::Batch,
-            offered_resources::{Lot, Measure},
+            offered_resources::{Measure, OfferedResources},
         },
         queue::{
             demand::Demand,
@@ -36,37 +36,38 @@ pub(crate) fn record(
         return;
     }
     item.blocked = None;
-    for lot in placing.used.iter().map(|index| &batch.lots()[*index]) {
+    for candidate in placing.used.iter().map(|index| &batch.candidates()[*index]) {
         item.last_used_at = Some(now);
-        item.processed += lot.offers.len() as u64;
-        item.all_offers.used(lot.offers.len() as u64);
-        item.last_unused_offers.remove(&lot.offer().agent);
+        item.processed += candidate.offers.len() as u64;
+        item.all_offers.used(candidate.offers.len() as u64);
+        item.last_unused_offers.remove(&candidate.offer().agent);
     }
     // The rest of a used offer counts as another offer, as in Marathon, where the master offers it again.
-    let sifted = batch.sift(&demand.needs, &placing.tally);
+    let filtered = batch.filter_candidates(&demand.needs, &placing.tally);
     let mut unused = FixedBitSet::new();
-    for lots in sifted.failed.iter().chain([&sifted.passed]) {
-        // Only the first shortage is counted, and it is the same for all of these lots.
-        let first = lots.minimum().map(|index| shortages(demand, placing, &batch.lots()[index]));
+    for candidates in filtered.failed.iter().chain([&filtered.passed]) {
+        // Only the first shortage is counted, and it is the same for all of these candidates.
+        let first = candidates.minimum().map(|index| shortages(demand, placing, &batch.candidates()[index]));
         let Some(shortages) = first.filter(|shortages| !shortages.is_empty()) else { continue };
-        let offers = batch.column(Measure::Offers).sum(lots);
+        let offers = batch.column(Measure::Offers).sum(candidates);
         item.processed += offers;
         item.unused += offers;
         item.last_unused_at = Some(now);
         item.all_offers.unused(offers, &shortages);
-        unused |= lots;
+        unused |= candidates;
     }
-    for lot in unused.ones().take(UNUSED_OFFERS_MAX).map(|index| &batch.lots()[index]) {
-        let unused = UnusedOffer { offer: lot.rest(), shortages: shortages(demand, placing, lot), timestamp: now };
-        item.last_unused_offers.insert(lot.offer().agent.clone(), Arc::new(unused));
+    for candidate in unused.ones().take(UNUSED_OFFERS_MAX).map(|index| &batch.candidates()[index]) {
+        let unused =
+            UnusedOffer { offer: candidate.rest(), shortages: shortages(demand, placing, candidate), timestamp: now };
+        item.last_unused_offers.insert(candidate.offer().agent.clone(), Arc::new(unused));
     }
     drop_oldest(item);
 }
 
-/// Everything that keeps one more instance off a lot, in the order of the funnel.
-pub(crate) fn shortages(demand: &Demand, placing: &Placing, lot: &Lot) -> Vec<Shortage> {
-    let mut shortages = lot.shortages(&demand.needs);
-    let verdict = placing.tally.rules.judge(&Place::from(&*lot.offer().agent_info), &placing.tally.placed);
+/// Everything that keeps one more instance off a candidate, in the order of the funnel.
+pub(crate) fn shortages(demand: &Demand, placing: &Placing, candidate: &OfferedResources) -> Vec<Shortage> {
+    let mut shortages = candidate.shortages(&demand.needs);
+    let verdict = placing.tally.rules.evaluate(&AgentView::from(&*candidate.offer().agent_info), &placing.tally.placed);
     if let Some(broken) = verdict.broken {
         shortages.push(Shortage::Constraint { index: broken.index, found: broken.found });
     } else if shortages.is_empty() && placing.waits {

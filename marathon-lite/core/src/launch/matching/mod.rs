@@ -1,7 +1,7 @@
 //! Matches the launch queue against offers.
 //!
-//! The apps come in the order in which they began to wait. Each instance takes the best lot where it fits: first by its
-//! constraints' wishes and the spread that they ask for, then by how many of its instances the agent has.
+//! The apps come in the order in which they began to wait. Each instance takes the best candidate where it fits: first
+//! by its constraints' preferences and the spread that they ask for, then by how many of its instances the agent has.
 
 pub(crate) mod needs;
 pub(crate) mod ports;
@@ -15,16 +15,16 @@ use super::{
         batch::Batch,
         known_agents::KnownAgents,
         offer_use::{LEAST_REFUSAL, refusal},
-        offered_resources::Lot,
+        offered_resources::OfferedResources,
     },
-    queue::{demand::Demand, instance_counts::Tally},
-    tasks::{self, Circumstances, LaunchError, Secrets},
+    queue::{demand::Demand, instance_counts::InstanceCounts},
+    tasks::{self, LaunchContext, LaunchError, Secrets},
 };
 use crate::{
     app::{PathId, Timestamp},
-    constraints::{Penalty, Place, Rules},
+    constraints::{AgentView, Penalty, Rules},
     instances::Instance,
-    reservations::Homes,
+    reservations::Reservations,
 };
 use imbl::OrdMap;
 use proto_types::{AgentId, AgentInfo, Offer, Resources, TaskId};
@@ -36,21 +36,21 @@ use std::{
 
 /// What else matters for launches.
 #[derive(Clone, Copy)]
-pub struct Situation<'a> {
+pub struct MatchInput<'a> {
     /// Now.
     pub now: Timestamp,
     /// The instances that there are.
     pub instances: &'a OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
-    /// Where those with data live.
-    pub homes: &'a Homes,
+    /// The reservations of resident instances.
+    pub reservations: &'a Reservations,
     /// What secrets hold.
     pub secrets: Secrets<'a>,
 }
 
 /// How far one app came.
 pub(crate) struct Placing {
-    pub(super) tally: Tally,
-    /// The lots that were used.
+    pub(super) tally: InstanceCounts,
+    /// The candidates that were used.
     pub(super) used: BTreeSet<usize>,
     /// Whether what is left is not good enough yet.
     pub(super) waits: bool,
@@ -62,70 +62,72 @@ impl LaunchQueue {
     pub fn use_offers(
         &mut self,
         offers: Vec<Offer>,
-        situation: &Situation<'_>,
+        input: &MatchInput<'_>,
         next_id: &mut dyn FnMut(&PathId) -> TaskId,
     ) -> Vec<OfferUse> {
-        let now = situation.now;
+        let now = input.now;
         self.end_delays(now);
         self.agents.forget_old(now);
-        let mut lots = Lot::gather(offers, situation.homes, &self.settings, now);
+        let mut candidates = OfferedResources::gather(offers, input.reservations, &self.settings, now);
         let fixed_ports: BTreeSet<u16> =
             self.demands.values().flat_map(|demand| &demand.needs.fixed_ports).copied().collect();
-        for lot in &mut lots {
-            let agent = &lot.offers[0].agent;
-            self.agents.offered(agent, &lot.offers[0].agent_info, now);
-            lot.offers.iter().for_each(|offer| self.ports.see(agent, &offer.resources.ports()));
+        for candidate in &mut candidates {
+            let agent = &candidate.offers[0].agent;
+            self.agents.offered(agent, &candidate.offers[0].agent_info, now);
+            candidate.offers.iter().for_each(|offer| self.ports.see(agent, &offer.resources.ports()));
             if !fixed_ports.is_empty() {
-                lot.seen_ports = self.ports.of(agent);
+                candidate.seen_ports = self.ports.of(agent);
             }
         }
-        let mut batch = Batch::new(lots, fixed_ports);
+        let mut batch = Batch::new(candidates, fixed_ports);
         let mut waiting: Vec<(Timestamp, PathId)> =
             self.items.iter().map(|(id, item)| (item.since, id.clone())).collect();
         waiting.sort_unstable();
         for (_, id) in waiting {
             if self.items.get(&id).is_some_and(|item| item.spec.is_resident()) {
-                self.house(&id, &mut batch, situation, next_id);
+                self.place_resident(&id, &mut batch, input, next_id);
             } else {
-                self.place(&id, &mut batch, situation, next_id);
+                self.place(&id, &mut batch, input, next_id);
             }
         }
         let refuse = refusal(&self.settings, now, !self.items.is_empty(), self.wakes());
-        // A home is made only of offers with which nothing else is done.
-        let makes_homes = self.items.values().any(|item| item.spec.is_resident());
-        // Of a lot that took as much as can be launched at once, the rest is of use for more.
-        let refuse_rest = |lot: &Lot| if makes_homes || !lot.has_room_for(1) { LEAST_REFUSAL } else { refuse };
-        let lots = batch.into_lots();
-        self.refused |= !lots.is_empty();
-        let used = |lot: Lot| OfferUse {
-            offers: lot.offers.iter().map(|offer| offer.id.clone()).collect(),
-            refuse: if lot.launched.is_empty() { refuse } else { refuse_rest(&lot) },
-            launched: lot.launched,
-            claim: lot.claim,
+        // A reservation is made only of offers with which nothing else is done.
+        let makes_reservations = self.items.values().any(|item| item.spec.is_resident());
+        // Of a candidate that took as much as can be launched at once, the rest is of use for more.
+        let refuse_rest = |candidate: &OfferedResources| {
+            if makes_reservations || !candidate.has_room_for(1) { LEAST_REFUSAL } else { refuse }
         };
-        lots.into_iter().map(used).collect()
+        let candidates = batch.into_candidates();
+        self.refused |= !candidates.is_empty();
+        let used = |candidate: OfferedResources| OfferUse {
+            offers: candidate.offers.iter().map(|offer| offer.id.clone()).collect(),
+            refuse: if candidate.launched.is_empty() { refuse } else { refuse_rest(&candidate) },
+            launched: candidate.launched,
+            claim: candidate.claim,
+        };
+        candidates.into_iter().map(used).collect()
     }
 
-    /// Puts as many instances of one app on the lots as it wants and can.
+    /// Puts as many instances of one app on the candidates as it wants and can.
     fn place(
         &mut self,
         id: &PathId,
         batch: &mut Batch,
-        situation: &Situation<'_>,
+        input: &MatchInput<'_>,
         next_id: &mut dyn FnMut(&PathId) -> TaskId,
     ) {
         let (Some(item), Some(demand)) = (self.items.get(id), self.demands.get_mut(id)) else { return };
-        if item.delayed_until.is_some() || batch.lots().is_empty() {
+        if item.delayed_until.is_some() || batch.candidates().is_empty() {
             return;
         }
         let mut item = Arc::clone(item);
-        let mut blocked = tasks::blocked(&item.spec, situation.secrets);
+        let mut blocked = tasks::blocked(&item.spec, input.secrets);
         let tally = self.tallies.remove(id).filter(|tally| tally.is_of(&item.spec));
-        let mut tally = tally.unwrap_or_else(|| Tally::new(&item.spec));
-        tally.follow(situation.instances.get(id).unwrap_or(&OrdMap::new()));
+        let mut tally = tally.unwrap_or_else(|| InstanceCounts::new(&item.spec));
+        tally.update(input.instances.get(id).unwrap_or(&OrdMap::new()));
         let mut placing = Placing::new(tally);
         let mut others = None;
-        let circumstances = Circumstances { now: situation.now, settings: &self.settings, secrets: situation.secrets };
+        let context = LaunchContext { now: input.now, settings: &self.settings, secrets: input.secrets };
         let mut count = item.count;
         let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally);
         while count > 0
@@ -136,23 +138,24 @@ impl LaunchQueue {
             if rank.penalty == Penalty::default()
                 || placing.is_best(rank.penalty, others.get_or_insert_with(find).as_slice())
             {
-                demand.is_content();
-            } else if !demand.settles(self.settings.patience, situation.now) {
+                demand.reset_wait();
+            } else if !demand.accepts_worse(self.settings.preference_timeout, input.now) {
                 placing.waits = true;
                 break;
             }
-            let launch =
-                |lot: &mut Lot| tasks::launch(&item.spec, &demand.needs, lot, None, next_id(id), &circumstances);
-            match placing.launch(batch, rank.lot, launch) {
+            let launch = |candidate: &mut OfferedResources| {
+                tasks::launch(&item.spec, &demand.needs, candidate, None, next_id(id), &context)
+            };
+            match placing.launch(batch, rank.candidate, launch) {
                 Ok(()) => count -= 1,
                 Err(error) => blocked = Some(error.to_string()),
             }
         }
         if !placing.used.is_empty() {
-            demand.searches(situation.now);
+            demand.searches(input.now);
         }
         if count > 0 {
-            record(Arc::make_mut(&mut item), count, blocked, demand, &placing, batch, situation.now);
+            record(Arc::make_mut(&mut item), count, blocked, demand, &placing, batch, input.now);
             self.items.insert(id.clone(), item);
         }
         self.tallies.insert(id.clone(), placing.tally);
@@ -163,30 +166,30 @@ impl LaunchQueue {
 }
 
 impl Placing {
-    pub(super) const fn new(tally: Tally) -> Self {
+    pub(super) const fn new(tally: InstanceCounts) -> Self {
         Self { tally, used: BTreeSet::new(), waits: false }
     }
 
     /// Whether no agent elsewhere is better than this.
     fn is_best(&self, penalty: Penalty, elsewhere: &[&AgentInfo]) -> bool {
         elsewhere.iter().all(|agent| {
-            let verdict = self.tally.rules.judge(&Place::from(*agent), &self.tally.placed);
+            let verdict = self.tally.rules.evaluate(&AgentView::from(*agent), &self.tally.placed);
             verdict.broken.is_some() || verdict.penalty >= penalty
         })
     }
 
-    /// Puts the instance that `make` returns on a lot, and counts it.
+    /// Puts the instance that `make` returns on a candidate, and counts it.
     pub(super) fn launch(
         &mut self,
         batch: &mut Batch,
         index: usize,
-        make: impl FnOnce(&mut Lot) -> Result<NewInstance, LaunchError>,
+        make: impl FnOnce(&mut OfferedResources) -> Result<NewInstance, LaunchError>,
     ) -> Result<(), LaunchError> {
-        batch.change(index, |lot| {
-            let launched = make(lot)?;
+        batch.change(index, |candidate| {
+            let launched = make(candidate)?;
             self.tally.launched(&launched.instance);
             self.used.insert(index);
-            lot.launch(launched);
+            candidate.launch(launched);
             Ok(())
         })
     }
@@ -209,7 +212,7 @@ fn elsewhere<'a>(
     let mut kinds: BTreeMap<Vec<Option<String>>, &AgentInfo> = BTreeMap::new();
     for (id, agent) in batch.absent(agents).iter().filter_map(|id| Some((id, agents.get(id)?))) {
         if large_enough(&agent.resources) && !lacking(id) {
-            kinds.entry(rules.signature(&Place::from(agent))).or_insert(agent);
+            kinds.entry(rules.signature(&AgentView::from(agent))).or_insert(agent);
         }
     }
     kinds.into_values().collect()

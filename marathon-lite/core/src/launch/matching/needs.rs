@@ -1,6 +1,6 @@
 //! The resources that one instance needs, computed once for all offers.
 
-use super::ports::{self, PortWish};
+use super::ports::{self, PortRequest};
 use crate::{launch::Settings, run_spec::RunSpec};
 use proto_types::{ResourceName, Scalar};
 use std::collections::BTreeSet;
@@ -13,13 +13,13 @@ pub(crate) struct Needs {
     /// The role whose offers are used.
     pub(crate) role: String,
     /// Ports, in the order of the spec's ports.
-    pub(crate) ports: Vec<PortWish>,
+    pub(crate) ports: Vec<PortRequest>,
     pub(crate) fixed_ports: BTreeSet<u16>,
     /// How many ports in all.
     pub(crate) port_count: u64,
     pub(crate) accepted: Accepted,
-    /// Whether it has data: then offers are for making it a home.
-    pub(crate) home: bool,
+    /// Whether it has data: then offers are for making it a reservation.
+    pub(crate) reservation: bool,
     /// Whether it must not be where graphics processors are.
     pub(crate) avoids_gpus: bool,
     /// Whether it should not be there.
@@ -38,9 +38,9 @@ pub(crate) struct Accepted {
 
 impl Needs {
     pub(crate) fn new(spec: &RunSpec, settings: &Settings) -> Self {
-        let wishes = ports::wishes(spec);
-        let fixed_ports = ports::fixed(&wishes);
-        let dynamic = wishes.iter().filter(|wish| **wish == PortWish::Any).count();
+        let requests = ports::requests(spec);
+        let fixed_ports = ports::fixed(&requests);
+        let dynamic = requests.iter().filter(|request| **request == PortRequest::Any).count();
         let restricted = match spec.labels().get(Settings::GPU_LABEL).map(String::as_str) {
             Some("restricted") => true,
             Some("unrestricted") => false,
@@ -51,10 +51,10 @@ impl Needs {
             amounts: amounts_of(spec),
             role: spec.role().unwrap_or(&settings.role).to_owned(),
             port_count: (fixed_ports.len() + dynamic) as u64,
-            ports: wishes,
+            ports: requests,
             fixed_ports,
             accepted: Accepted::of(spec, settings),
-            home: spec.is_resident(),
+            reservation: spec.is_resident(),
             avoids_gpus: restricted && needs_no_gpus,
             needs_no_gpus,
             tasks: spec.tasks(),
@@ -78,7 +78,7 @@ pub(crate) fn amounts_of(spec: &RunSpec) -> Vec<(ResourceName, Scalar)> {
 impl Accepted {
     pub(crate) fn of(spec: &RunSpec, settings: &Settings) -> Self {
         if spec.is_resident() {
-            // Its home is made of what is for everybody.
+            // Its reservation is made of what is for everybody.
             return Self { shared: true, reserved: false };
         }
         let own = spec.accepted_resource_roles();

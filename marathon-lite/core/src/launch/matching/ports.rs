@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 
 /// A port on the agent that an instance wants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum PortWish {
+pub(crate) enum PortRequest {
     /// None: the container is reached under its own address.
     Nothing,
     /// Any.
@@ -16,11 +16,11 @@ pub(crate) enum PortWish {
 }
 
 /// The ports on the agent that an instance wants, in the order of its ports.
-pub(crate) fn wishes(spec: &RunSpec) -> Vec<PortWish> {
+pub(crate) fn requests(spec: &RunSpec) -> Vec<PortRequest> {
     let on_host = |port: Option<u16>| match port {
-        None => PortWish::Nothing,
-        Some(0) => PortWish::Any,
-        Some(port) => PortWish::Fixed(port),
+        None => PortRequest::Nothing,
+        Some(0) => PortRequest::Any,
+        Some(port) => PortRequest::Fixed(port),
     };
     match spec {
         RunSpec::App(app) if app.uses_host_network() => {
@@ -35,43 +35,43 @@ pub(crate) fn wishes(spec: &RunSpec) -> Vec<PortWish> {
     }
 }
 
-/// A port for each wish, of those that are free; `seed` says where the search for free ones begins, so that a port that
+/// A port for each request, of those that are free; `seed` says where the search for free ones begins, so that a port that
 /// became free is not at once that of another app, whose clients may still come. Ports without a fixed number are
 /// consecutive where there are so many in a row. None: there are too few, or a fixed one is taken.
-pub(crate) fn pick(free: &Ranges, wishes: &[PortWish], seed: u64) -> Option<Vec<Option<u16>>> {
-    let fixed = fixed(wishes);
+pub(crate) fn pick(free: &Ranges, requests: &[PortRequest], seed: u64) -> Option<Vec<Option<u16>>> {
+    let fixed = fixed(requests);
     if !fixed.iter().all(|port| is_free(free, *port)) {
         return None;
     }
     let taken = port_ranges(&fixed);
-    let wanted = wishes.iter().filter(|wish| **wish == PortWish::Any).count();
+    let wanted = requests.iter().filter(|request| **request == PortRequest::Any).count();
     let mut chosen = choose(&free.difference(&taken), wanted, seed)?.into_iter();
-    let port = |wish: &PortWish| match wish {
-        PortWish::Nothing => Some(None),
-        PortWish::Fixed(port) => Some(Some(*port)),
-        PortWish::Any => chosen.next().map(Some),
+    let port = |request: &PortRequest| match request {
+        PortRequest::Nothing => Some(None),
+        PortRequest::Fixed(port) => Some(Some(*port)),
+        PortRequest::Any => chosen.next().map(Some),
     };
-    wishes.iter().map(port).collect()
+    requests.iter().map(port).collect()
 }
 
 /// The same for an instance that keeps ports: those that it had come first, if `free` has them.
-pub(crate) fn pick_again(free: &Ranges, kept: &[u16], wishes: &[PortWish], seed: u64) -> Option<Vec<Option<u16>>> {
-    let fixed = fixed(wishes);
+pub(crate) fn pick_again(free: &Ranges, kept: &[u16], requests: &[PortRequest], seed: u64) -> Option<Vec<Option<u16>>> {
+    let fixed = fixed(requests);
     let mut kept = kept.iter().filter(|port| !fixed.contains(port) && is_free(free, **port));
-    let again = |wish: &PortWish| match wish {
-        PortWish::Any => kept.next().map_or(PortWish::Any, |port| PortWish::Fixed(*port)),
+    let again = |request: &PortRequest| match request {
+        PortRequest::Any => kept.next().map_or(PortRequest::Any, |port| PortRequest::Fixed(*port)),
         other => *other,
     };
-    pick(free, &wishes.iter().map(again).collect::<Vec<_>>(), seed)
+    pick(free, &requests.iter().map(again).collect::<Vec<_>>(), seed)
 }
 
 /// The fixed ports; the same may be wished for more than one protocol.
-pub(crate) fn fixed(wishes: &[PortWish]) -> BTreeSet<u16> {
-    let port = |wish: &PortWish| match wish {
-        PortWish::Fixed(port) => Some(*port),
-        PortWish::Nothing | PortWish::Any => None,
+pub(crate) fn fixed(requests: &[PortRequest]) -> BTreeSet<u16> {
+    let port = |request: &PortRequest| match request {
+        PortRequest::Fixed(port) => Some(*port),
+        PortRequest::Nothing | PortRequest::Any => None,
     };
-    wishes.iter().filter_map(port).collect()
+    requests.iter().filter_map(port).collect()
 }
 
 /// Whether a port is free.
@@ -119,11 +119,11 @@ pub(crate) fn seed_of(text: &str) -> u64 {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use PortWish::{Any, Fixed, Nothing};
+    use PortRequest::{Any, Fixed, Nothing};
     use proptest::prelude::*;
 
-    fn picked(free: &[(u64, u64)], wishes: &[PortWish], seed: u64) -> Option<Vec<Option<u16>>> {
-        pick(&Ranges::new(free.iter().copied()).unwrap(), wishes, seed)
+    fn picked(free: &[(u64, u64)], requests: &[PortRequest], seed: u64) -> Option<Vec<Option<u16>>> {
+        pick(&Ranges::new(free.iter().copied()).unwrap(), requests, seed)
     }
 
     #[test]
@@ -163,9 +163,9 @@ mod tests {
             seed: u64,
         ) {
             let free = Ranges::new(free.into_iter().map(|(first, length)| (first, first + length))).unwrap();
-            let wishes: Vec<PortWish> = fixed.iter().map(|port| Fixed(*port)).chain(vec![Any; dynamic]).collect();
+            let requests: Vec<PortRequest> = fixed.iter().map(|port| Fixed(*port)).chain(vec![Any; dynamic]).collect();
             let enough = free.count() >= (fixed.len() + dynamic) as u64 && fixed.iter().all(|port| is_free(&free, *port));
-            let ports = pick(&free, &wishes, seed);
+            let ports = pick(&free, &requests, seed);
             prop_assert_eq!(ports.is_some(), enough);
             let ports: Vec<u16> = ports.unwrap_or_default().into_iter().flatten().collect();
             prop_assert!(ports.iter().all(|port| is_free(&free, *port)));

@@ -1,24 +1,24 @@
 //! Finds the best offer for each instance of an app without ranking all offers.
 //!
-//! Ranks only get worse as instances are placed. So a heap can hold lower bounds, and a lot whose rank equals the least bound
-//! is the best. Lots that always share a penalty, such as those of one rack, form a class with a heap of its own. A launch
-//! then outdates one bound for the class, not one for each of its lots.
+//! Ranks only get worse as instances are placed. So a heap can hold lower bounds, and a candidate whose rank equals the
+//! least bound is the best. Candidates that always share a penalty, such as those of one rack, form a class with a heap
+//! of its own. A launch then outdates one bound for the class, not one for each of its candidates.
 
 use super::needs::Needs;
 use crate::{
-    constraints::{Penalty, Place},
+    constraints::{AgentView, Penalty},
     launch::{
         offers::{
             batch::Batch,
-            offered_resources::{Lot, Measure},
+            offered_resources::{Measure, OfferedResources},
         },
-        queue::instance_counts::Tally,
+        queue::instance_counts::InstanceCounts,
     },
 };
 use fixedbitset::FixedBitSet;
 use std::{cmp::Reverse, collections::BinaryHeap};
 
-/// How good a lot is for one more instance. The least rank is the best.
+/// How good a candidate is for one more instance. The least rank is the best.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
     pub(crate) penalty: Penalty,
@@ -29,12 +29,12 @@ pub(crate) struct Rank {
     older: u32,
     /// Whether graphics processors lie idle there meanwhile.
     wastes_gpus: bool,
-    pub(crate) lot: usize,
+    pub(crate) candidate: usize,
 }
 
-/// The lots that may take instances of one app.
+/// The candidates that may take instances of one app.
 pub(crate) struct Ranking {
-    /// The lots that are in no class yet.
+    /// The candidates that are in no class yet.
     unranked: Unranked,
     classes: Vec<Class>,
     /// A lower bound for each class, with the position of the class.
@@ -43,61 +43,66 @@ pub(crate) struct Ranking {
 
 struct Class {
     unranked: Unranked,
-    /// A lower bound of [`Rank::in_class`] for each of the other lots.
+    /// A lower bound of [`Rank::in_class`] for each of the other candidates.
     bounds: BinaryHeap<Reverse<Rank>>,
 }
 
-/// Lots that were not looked at: those that waste no GPUs, and those that do.
+/// Candidates that were not looked at: those that waste no GPUs, and those that do.
 struct Unranked([FixedBitSet; 2]);
 
 impl Rank {
-    /// The rank of a lot, or none if the instance cannot go there.
-    pub(crate) fn of(lots: &[Lot], index: usize, needs: &Needs, tally: &Tally) -> Option<Self> {
-        let lot = &lots[index];
-        if !lot.fits(needs) {
+    /// The rank of a candidate, or none if the instance cannot go there.
+    pub(crate) fn of(
+        candidates: &[OfferedResources],
+        index: usize,
+        needs: &Needs,
+        tally: &InstanceCounts,
+    ) -> Option<Self> {
+        let candidate = &candidates[index];
+        if !candidate.fits(needs) {
             return None;
         }
-        let verdict = tally.rules.judge(&Place::from(&*lot.offer().agent_info), &tally.placed);
+        let verdict = tally.rules.evaluate(&AgentView::from(&*candidate.offer().agent_info), &tally.placed);
         if verdict.broken.is_some() {
             return None;
         }
-        let (own, older) = tally.on_agents.get(&lot.offer().agent).copied().unwrap_or_default();
-        let wastes_gpus = needs.needs_no_gpus && lot.has_gpus;
-        Some(Self { penalty: verdict.penalty, stranger: verdict.stranger, own, older, wastes_gpus, lot: index })
+        let (own, older) = tally.on_agents.get(&candidate.offer().agent).copied().unwrap_or_default();
+        let wastes_gpus = needs.needs_no_gpus && candidate.has_gpus;
+        Some(Self { penalty: verdict.penalty, stranger: verdict.stranger, own, older, wastes_gpus, candidate: index })
     }
 
-    /// The rank without the part that all lots of a class share.
+    /// The rank without the part that all candidates of a class share.
     fn in_class(self) -> Self {
         Self { penalty: Penalty::default(), stranger: false, ..self }
     }
 }
 
 impl Ranking {
-    pub(crate) fn new(batch: &mut Batch, needs: &Needs, tally: &Tally) -> Self {
-        let mut lots = batch.sift(needs, tally).passed;
-        if needs.home {
-            // A home is made only of offers with which nothing else is done.
-            lots &= batch.column(Measure::Untouched).at_least(1);
+    pub(crate) fn new(batch: &mut Batch, needs: &Needs, tally: &InstanceCounts) -> Self {
+        let mut candidates = batch.filter_candidates(needs, tally).passed;
+        if needs.reservation {
+            // A reservation is made only of offers with which nothing else is done.
+            candidates &= batch.column(Measure::Untouched).at_least(1);
         }
         let unranked = if needs.needs_no_gpus {
-            [split_off(&mut lots, &batch.column(Measure::WithoutGpus).at_least(1)), lots]
+            [split_off(&mut candidates, &batch.column(Measure::WithoutGpus).at_least(1)), candidates]
         } else {
-            [lots, FixedBitSet::new()]
+            [candidates, FixedBitSet::new()]
         };
         Self { unranked: Unranked(unranked), classes: Vec::new(), bounds: BinaryHeap::new() }
     }
 
-    /// The best lot for the next instance, or none if it fits nowhere.
-    pub(crate) fn best(&mut self, batch: &mut Batch, needs: &Needs, tally: &Tally) -> Option<Rank> {
+    /// The best candidate for the next instance, or none if it fits nowhere.
+    pub(crate) fn best(&mut self, batch: &mut Batch, needs: &Needs, tally: &InstanceCounts) -> Option<Rank> {
         loop {
             if let Some(bound) = self.unranked.bound_below(self.bounds.peek().map(|Reverse((bound, _))| bound)) {
-                let alike = batch.alike(&tally.rules, bound.lot);
-                let unranked = Unranked(self.unranked.0.each_mut().map(|lots| split_off(lots, &alike)));
+                let alike = batch.alike(&tally.rules, bound.candidate);
+                let unranked = Unranked(self.unranked.0.each_mut().map(|candidates| split_off(candidates, &alike)));
                 self.bounds.push(Reverse((bound, self.classes.len())));
                 self.classes.push(Class { unranked, bounds: BinaryHeap::new() });
             }
             let Reverse((bound, class)) = self.bounds.pop()?;
-            let Some(rank) = self.classes[class].best(batch.lots(), needs, tally) else { continue };
+            let Some(rank) = self.classes[class].best(batch.candidates(), needs, tally) else { continue };
             self.bounds.push(Reverse((rank, class)));
             if rank <= bound {
                 return Some(rank);
@@ -107,14 +112,14 @@ impl Ranking {
 }
 
 impl Class {
-    fn best(&mut self, lots: &[Lot], needs: &Needs, tally: &Tally) -> Option<Rank> {
+    fn best(&mut self, candidates: &[OfferedResources], needs: &Needs, tally: &InstanceCounts) -> Option<Rank> {
         loop {
             if let Some(bound) = self.unranked.bound_below(self.bounds.peek().map(|Reverse(bound)| bound)) {
-                self.unranked.0[usize::from(bound.wastes_gpus)].remove(bound.lot);
+                self.unranked.0[usize::from(bound.wastes_gpus)].remove(bound.candidate);
                 self.bounds.push(Reverse(bound));
             }
             let Reverse(bound) = self.bounds.pop()?;
-            let Some(rank) = Rank::of(lots, bound.lot, needs, tally) else { continue };
+            let Some(rank) = Rank::of(candidates, bound.candidate, needs, tally) else { continue };
             self.bounds.push(Reverse(rank.in_class()));
             if rank.in_class() <= bound {
                 return Some(rank);
@@ -124,18 +129,18 @@ impl Class {
 }
 
 impl Unranked {
-    /// The best rank that any of these lots could have, if it beats `other`.
+    /// The best rank that any of these candidates could have, if it beats `other`.
     fn bound_below(&self, other: Option<&Rank>) -> Option<Rank> {
         let first = |wastes_gpus: bool| {
-            Some(Rank { lot: self.0[usize::from(wastes_gpus)].minimum()?, wastes_gpus, ..Rank::default() })
+            Some(Rank { candidate: self.0[usize::from(wastes_gpus)].minimum()?, wastes_gpus, ..Rank::default() })
         };
         first(false).or_else(|| first(true)).filter(|bound| other.is_none_or(|other| bound < other))
     }
 }
 
-/// Removes the chosen lots from `lots` and returns them.
-fn split_off(lots: &mut FixedBitSet, chosen: &FixedBitSet) -> FixedBitSet {
-    let taken = &*lots & chosen;
-    lots.difference_with(chosen);
+/// Removes the chosen candidates from `candidates` and returns them.
+fn split_off(candidates: &mut FixedBitSet, chosen: &FixedBitSet) -> FixedBitSet {
+    let taken = &*candidates & chosen;
+    candidates.difference_with(chosen);
     taken
 }

@@ -4,43 +4,43 @@ use fixedbitset::FixedBitSet;
 use proto_types::resources::Ranges;
 use std::{collections::BTreeSet, ops::Range};
 
-/// For each port that some app needs, the lots on which it is free.
+/// For each port that some app needs, the candidates on which it is free.
 #[derive(Debug)]
 pub(crate) struct FreePorts {
     /// Sorted.
     ports: Vec<u16>,
     /// In the order of `ports`.
-    lots: Vec<FixedBitSet>,
+    candidates: Vec<FixedBitSet>,
 }
 
 impl FreePorts {
-    /// Indexes these ports, given the free ports of each lot.
+    /// Indexes these ports, given the free ports of each candidate.
     pub(crate) fn new(ports: &BTreeSet<u16>, free: impl ExactSizeIterator<Item = Ranges>) -> Self {
         let ports: Vec<u16> = ports.iter().copied().collect();
         // A range may contain all ports. So only its two edges are noted, and each port then inherits from the one before.
-        let mut lots = vec![FixedBitSet::with_capacity(free.len()); ports.len() + 1];
-        for (lot, free) in free.enumerate() {
+        let mut candidates = vec![FixedBitSet::with_capacity(free.len()); ports.len() + 1];
+        for (candidate, free) in free.enumerate() {
             for span in spans(&ports, &free) {
-                lots[span.start].toggle(lot);
-                lots[span.end].toggle(lot);
+                candidates[span.start].toggle(candidate);
+                candidates[span.end].toggle(candidate);
             }
         }
-        lots.pop();
-        lots.iter_mut().reduce(|before, next| {
+        candidates.pop();
+        candidates.iter_mut().reduce(|before, next| {
             *next ^= &*before;
             next
         });
-        Self { ports, lots }
+        Self { ports, candidates }
     }
 
-    /// The lots on which the port is free. None if the port is not indexed.
-    pub(crate) fn lots(&self, port: u16) -> Option<&FixedBitSet> {
-        self.ports.binary_search(&port).ok().map(|position| &self.lots[position])
+    /// The candidates on which the port is free. None if the port is not indexed.
+    pub(crate) fn candidates(&self, port: u16) -> Option<&FixedBitSet> {
+        self.ports.binary_search(&port).ok().map(|position| &self.candidates[position])
     }
 
-    /// Notes that these ports of a lot are taken.
-    pub(crate) fn take(&mut self, lot: usize, taken: &Ranges) {
-        spans(&self.ports, taken).flatten().for_each(|position| self.lots[position].remove(lot));
+    /// Notes that these ports of a candidate are taken.
+    pub(crate) fn take(&mut self, candidate: usize, taken: &Ranges) {
+        spans(&self.ports, taken).flatten().for_each(|position| self.candidates[position].remove(candidate));
     }
 }
 
@@ -64,15 +64,15 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_index_agrees_with_a_look_at_each_lot(
+        fn the_index_agrees_with_a_look_at_each_candidate(
             ports in collection::btree_set(0_u16..50, 0..12),
-            lots in collection::vec((ranges(), ranges()), 0..8),
+            candidates in collection::vec((ranges(), ranges()), 0..8),
         ) {
-            let mut index = FreePorts::new(&ports, lots.iter().map(|(free, _)| free.clone()));
-            lots.iter().enumerate().for_each(|(lot, (_, taken))| index.take(lot, taken));
+            let mut index = FreePorts::new(&ports, candidates.iter().map(|(free, _)| free.clone()));
+            candidates.iter().enumerate().for_each(|(candidate, (_, taken))| index.take(candidate, taken));
             for port in ports {
-                let expected = (0..lots.len()).filter(|lot| is_free(&lots[*lot].0.difference(&lots[*lot].1), port));
-                prop_assert_eq!(index.lots(port).unwrap().ones().collect::<Vec<_>>(), expected.collect::<Vec<_>>());
+                let expected = (0..candidates.len()).filter(|candidate| is_free(&candidates[*candidate].0.difference(&candidates[*candidate].1), port));
+                prop_assert_eq!(index.candidates(port).unwrap().ones().collect::<Vec<_>>(), expected.collect::<Vec<_>>());
             }
         }
     }

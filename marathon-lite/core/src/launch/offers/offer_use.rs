@@ -12,10 +12,10 @@ pub(crate) const LEAST_REFUSAL: Duration = Duration::from_millis(100);
 pub struct OfferUse {
     /// The offers.
     pub offers: Vec<OfferId>,
-    /// What is launched; none: they are refused, if no home is made of them.
+    /// What is launched; none: they are refused, if no reservation is made of them.
     pub launched: Vec<NewInstance>,
-    /// The home of an instance with data that the master is to make or change there. Nothing is launched then: the master
-    /// takes all of them back.
+    /// The reservation of an instance with data that the master is to make or change there. Nothing is launched then:
+    /// the master takes all of them back.
     pub claim: Option<Claim>,
     /// For how long what is left of them is not to be offered again.
     pub refuse: Duration,

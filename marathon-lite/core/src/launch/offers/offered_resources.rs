@@ -10,7 +10,7 @@ use crate::{
             ports,
         },
     },
-    reservations::{Claim, Home, Homes},
+    reservations::{Claim, Reservation, Reservations},
 };
 use proto_types::{
     AgentId, Offer, ReservationId, Resource, ResourceName, Resources, Role, Scalar,
@@ -20,14 +20,15 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, sync::Arc};
 
-/// All offers of one agent for one role, as one: what two of them hold together is enough for an instance too.
+/// A candidate for placement: all offers of one agent for one role, as one: what two of them hold together is enough
+/// for an instance too.
 #[derive(Debug)]
-pub(crate) struct Lot {
+pub(crate) struct OfferedResources {
     pub(crate) offers: Vec<Arc<Offer>>,
     /// What no instance took yet.
     left: Resources,
-    /// What of it is the home of an instance with data.
-    homes: BTreeMap<ReservationId, Resources>,
+    /// What of it is the reservation of an instance with data.
+    reservations: BTreeMap<ReservationId, Resources>,
     /// The sums of the rest: of what is everybody's, and of what is reserved for the framework's role.
     shared: Amounts,
     reserved: Amounts,
@@ -38,7 +39,7 @@ pub(crate) struct Lot {
     /// Whether the agent has graphics processors, used or not.
     pub(crate) has_gpus: bool,
     pub(crate) launched: Vec<NewInstance>,
-    /// The home that is to be made or changed there. Its offers are used up then.
+    /// The reservation that is to be made or changed there. Its offers are used up then.
     pub(crate) claim: Option<Claim>,
     /// The ports that were seen on the agent, free or used; only told if an app needs fixed ones.
     pub(crate) seen_ports: Ranges,
@@ -47,7 +48,7 @@ pub(crate) struct Lot {
     bytes: usize,
 }
 
-/// A number that describes a lot. Conditions are 1 if they hold, and 0 otherwise.
+/// A number that describes a candidate. Conditions are 1 if they hold, and 0 otherwise.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Measure {
     /// The number of its offers.
@@ -74,32 +75,38 @@ struct Amounts {
     port_count: u64,
 }
 
-impl Lot {
+impl OfferedResources {
     /// Puts offers together, in the order in which they came.
-    pub(crate) fn gather(offers: Vec<Offer>, homes: &Homes, settings: &Settings, now: Timestamp) -> Vec<Self> {
+    pub(crate) fn gather(
+        offers: Vec<Offer>,
+        reservations: &Reservations,
+        settings: &Settings,
+        now: Timestamp,
+    ) -> Vec<Self> {
         let mut places: BTreeMap<(AgentId, Role), usize> = BTreeMap::new();
-        let mut lots = Vec::<Self>::new();
+        let mut candidates = Vec::<Self>::new();
         for offer in offers {
             let offer = Arc::new(offer);
-            let next = lots.len();
+            let next = candidates.len();
             let place = *places.entry((offer.agent.clone(), offer.role.clone())).or_insert(next);
-            match lots.get_mut(place) {
-                Some(lot) => lot.add(offer, settings, now),
-                None => lots.push(Self::new(offer, settings, now)),
+            match candidates.get_mut(place) {
+                Some(candidate) => candidate.add(offer, settings, now),
+                None => candidates.push(Self::new(offer, settings, now)),
             }
         }
-        for lot in &mut lots {
-            lot.set_homes_apart(homes);
-            lot.sum_up();
-            lot.offered = Accepted { shared: !lot.shared.is_empty(), reserved: !lot.reserved.is_empty() };
+        for candidate in &mut candidates {
+            candidate.separate_reservations(reservations);
+            candidate.sum_up();
+            candidate.offered =
+                Accepted { shared: !candidate.shared.is_empty(), reserved: !candidate.reserved.is_empty() };
         }
-        lots
+        candidates
     }
 
     fn new(offer: Arc<Offer>, settings: &Settings, now: Timestamp) -> Self {
         Self {
             left: offer.resources.clone(),
-            homes: BTreeMap::new(),
+            reservations: BTreeMap::new(),
             shared: Amounts::default(),
             reserved: Amounts::default(),
             offered: Accepted { shared: false, reserved: false },
@@ -133,35 +140,35 @@ impl Lot {
         Arc::new(Offer { resources: self.left.clone(), ..Offer::clone(self.offer()) })
     }
 
-    fn set_homes_apart(&mut self, homes: &Homes) {
-        let home = |resource: &Resource| {
+    fn separate_reservations(&mut self, reservations: &Reservations) {
+        let reservation = |resource: &Resource| {
             let id = resource.kind.reservation.as_ref()?.id.as_ref()?;
-            homes.get(id).map(|home| home.id.clone())
+            reservations.get(id).map(|reservation| reservation.id.clone())
         };
         let reserved: Vec<(ReservationId, Resource)> =
-            self.left.iter().filter_map(|resource| Some((home(resource)?, resource.clone()))).collect();
+            self.left.iter().filter_map(|resource| Some((reservation(resource)?, resource.clone()))).collect();
         if !reserved.is_empty() {
-            self.left = self.left.iter().filter(|resource| home(resource).is_none()).cloned().collect();
+            self.left = self.left.iter().filter(|resource| reservation(resource).is_none()).cloned().collect();
         }
         for (id, resource) in reserved {
-            self.homes.entry(id).or_default().add_resource(resource);
+            self.reservations.entry(id).or_default().add_resource(resource);
         }
     }
 
-    /// The homes of which anything is offered.
-    pub(crate) fn homes(&self) -> impl Iterator<Item = &ReservationId> {
-        self.homes.keys()
+    /// The reservations of which anything is offered.
+    pub(crate) fn reservations(&self) -> impl Iterator<Item = &ReservationId> {
+        self.reservations.keys()
     }
 
-    /// What is offered of a home; none: nothing, such as while somebody lives there.
-    pub(crate) fn home(&self, id: &ReservationId) -> Option<&Resources> {
-        self.homes.get(id)
+    /// What is offered of a reservation; none: nothing, such as while an instance uses it.
+    pub(crate) fn reservation(&self, id: &ReservationId) -> Option<&Resources> {
+        self.reservations.get(id)
     }
 
-    /// Has a home be made or changed, if nothing else is done with the offers, and what is for everybody is enough.
-    pub(crate) fn set_aside(&mut self, claim: Claim) -> bool {
-        let there = self.homes.get(&claim.home.id).map(Resources::as_registered).unwrap_or_default();
-        let can = self.is_untouched() && self.left.contains(&claim.reservation.needs().minus(&there));
+    /// Has a reservation be made or changed, if nothing else is done with the offers, and what is for everybody is enough.
+    pub(crate) fn reserve(&mut self, claim: Claim) -> bool {
+        let there = self.reservations.get(&claim.reservation.id).map(Resources::as_registered).unwrap_or_default();
+        let can = self.is_untouched() && self.left.contains(&claim.info.needs().minus(&there));
         if can {
             self.claim = Some(claim);
         }
@@ -173,24 +180,29 @@ impl Lot {
         self.launched.is_empty() && self.claim.is_none()
     }
 
-    /// Takes a home, with its ports.
-    pub(crate) fn take_home(&mut self, id: &ReservationId) -> Option<Resources> {
-        self.homes.remove(id)
+    /// Takes a reservation, with its ports.
+    pub(crate) fn take_reservation(&mut self, id: &ReservationId) -> Option<Resources> {
+        self.reservations.remove(id)
     }
 
-    /// The ports of an instance in a home that is offered here: those of the home. None: it does not have what the instance
-    /// needs now.
-    pub(crate) fn home_ports(&self, home: &Home, needs: &Needs) -> Option<Vec<Option<u16>>> {
-        let own = self.homes.get(&home.id)?.ports();
-        ports::pick_again(&own, &home.place.host_ports, &needs.ports, 0)
+    /// The ports of an instance in a reservation that is offered here: those of the reservation. None: it does not have
+    /// what the instance needs now.
+    pub(crate) fn reservation_ports(&self, reservation: &Reservation, needs: &Needs) -> Option<Vec<Option<u16>>> {
+        let own = self.reservations.get(&reservation.id)?.ports();
+        ports::pick_again(&own, &reservation.placeholder.host_ports, &needs.ports, 0)
     }
 
-    /// The home with the ports that an instance needs now. It keeps those that it has.
-    pub(crate) fn with_ports(&self, home: &Home, needs: &Needs) -> Option<Home> {
-        let own = self.homes.get(&home.id).map(Resources::ports).unwrap_or_default();
+    /// The reservation with the ports that an instance needs now. It keeps those that it has.
+    pub(crate) fn with_ports(&self, reservation: &Reservation, needs: &Needs) -> Option<Reservation> {
+        let own = self.reservations.get(&reservation.id).map(Resources::ports).unwrap_or_default();
         let free = self.shared.ports.union(&own);
-        let ports = ports::pick_again(&free, &home.place.host_ports, &needs.ports, ports::seed_of(home.id.as_str()))?;
-        Some(home.with_ports(&ports))
+        let ports = ports::pick_again(
+            &free,
+            &reservation.placeholder.host_ports,
+            &needs.ports,
+            ports::seed_of(reservation.id.as_str()),
+        )?;
+        Some(reservation.with_ports(&ports))
     }
 
     fn sum_up(&mut self) {
@@ -292,7 +304,7 @@ impl Lot {
         if needs.avoids_gpus && self.has_gpus {
             shortages.push(Shortage::Scarce);
         }
-        if needs.home && shortages.is_empty() {
+        if needs.reservation && shortages.is_empty() {
             shortages.push(Shortage::Reservation);
         }
         shortages

@@ -7,11 +7,16 @@ use proto_types::{
     resources::{Ranges, Value},
 };
 
-/// Takes a container's part out of a home. The first container also gets all volumes, which its whole group may mount.
-pub(crate) fn take_of_home(home: &mut Resources, amounts: &AppResources, ports: &[u16]) -> Option<Resources> {
-    let mut taken = take(home, amounts, ports, Accepted { shared: false, reserved: true })?;
-    let volumes: Resources = home.iter().filter(|resource| resource.kind.volume.is_some()).cloned().collect();
-    home.subtract(&volumes).ok()?;
+/// Takes a container's part out of a reservation. The first container also gets all volumes, which its whole group may
+/// mount.
+pub(crate) fn take_of_reservation(
+    reservation: &mut Resources,
+    amounts: &AppResources,
+    ports: &[u16],
+) -> Option<Resources> {
+    let mut taken = take(reservation, amounts, ports, Accepted { shared: false, reserved: true })?;
+    let volumes: Resources = reservation.iter().filter(|resource| resource.kind.volume.is_some()).cloned().collect();
+    reservation.subtract(&volumes).ok()?;
     taken.add(&volumes);
     Some(taken)
 }

@@ -7,7 +7,7 @@ use crate::{
 };
 use std::time::Duration;
 
-/// What is worked out once for an app that wants instances, and how patient it is.
+/// What is worked out once for an app that wants instances, and how long it has waited for a better agent.
 #[derive(Debug, Clone)]
 pub(crate) struct Demand {
     pub(crate) needs: Needs,
@@ -15,13 +15,13 @@ pub(crate) struct Demand {
     pub(crate) searching_since: Timestamp,
     /// When all agents were last asked for offers again, to find out whether old instances are in the way.
     pub(crate) asked_again: Option<Timestamp>,
-    pub(crate) inquiry: Inquiry,
-    patience: Patience,
+    pub(crate) query: QueryState,
+    wait: PreferenceWait,
 }
 
 /// What the master was asked about free resources during this search.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Inquiry {
+pub(crate) enum QueryState {
     NotAsked,
     Unanswered { since: Timestamp },
     Answered { at: Timestamp, is_full: bool },
@@ -29,9 +29,9 @@ pub(crate) enum Inquiry {
 
 /// Whether agents are taken that are not the best that there are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Patience {
+enum PreferenceWait {
     /// The best was taken so far.
-    Whole,
+    NotWaiting,
     /// A better one is waited for.
     Waiting { since: Timestamp },
     /// None came: what comes is taken, until a best one comes again.
@@ -41,37 +41,43 @@ enum Patience {
 impl Demand {
     pub(crate) fn new(spec: &RunSpec, settings: &Settings, now: Timestamp) -> Self {
         let needs = Needs::new(spec, settings);
-        Self { needs, searching_since: now, asked_again: None, inquiry: Inquiry::NotAsked, patience: Patience::Whole }
+        Self {
+            needs,
+            searching_since: now,
+            asked_again: None,
+            query: QueryState::NotAsked,
+            wait: PreferenceWait::NotWaiting,
+        }
     }
 
     /// The search for a place begins anew.
     pub(crate) fn searches(&mut self, now: Timestamp) {
-        (self.searching_since, self.asked_again, self.inquiry) = (now, None, Inquiry::NotAsked);
+        (self.searching_since, self.asked_again, self.query) = (now, None, QueryState::NotAsked);
     }
 
     /// The best there is can be had.
-    pub(crate) fn is_content(&mut self) {
-        self.patience = Patience::Whole;
+    pub(crate) fn reset_wait(&mut self) {
+        self.wait = PreferenceWait::NotWaiting;
     }
 
     /// Something can be had, and something better is known: whether it is taken now.
-    pub(crate) fn settles(&mut self, patience: Duration, now: Timestamp) -> bool {
-        let since = match self.patience {
-            Patience::Over => return true,
-            Patience::Whole => now,
+    pub(crate) fn accepts_worse(&mut self, preference_timeout: Duration, now: Timestamp) -> bool {
+        let since = match self.wait {
+            PreferenceWait::Over => return true,
+            PreferenceWait::NotWaiting => now,
             // A clock that was set back does not make the wait longer.
-            Patience::Waiting { since } => since.min(now),
+            PreferenceWait::Waiting { since } => since.min(now),
         };
-        let over = now.since(since) >= patience;
-        self.patience = if over { Patience::Over } else { Patience::Waiting { since } };
+        let over = now.since(since) >= preference_timeout;
+        self.wait = if over { PreferenceWait::Over } else { PreferenceWait::Waiting { since } };
         over
     }
 
     /// When it takes what it can have, if it waits.
-    pub(crate) fn settles_at(&self, patience: Duration) -> Option<Timestamp> {
-        match self.patience {
-            Patience::Waiting { since } => Some(since.after(patience)),
-            Patience::Whole | Patience::Over => None,
+    pub(crate) fn accepts_worse_at(&self, preference_timeout: Duration) -> Option<Timestamp> {
+        match self.wait {
+            PreferenceWait::Waiting { since } => Some(since.after(preference_timeout)),
+            PreferenceWait::NotWaiting | PreferenceWait::Over => None,
         }
     }
 }

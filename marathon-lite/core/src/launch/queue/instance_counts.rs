@@ -3,7 +3,7 @@
 
 use crate::{
     app::{Constraint, Timestamp},
-    constraints::{Place, Placed, Rules},
+    constraints::{AgentView, Placed, Rules},
     instances::Instance,
     run_spec::RunSpec,
 };
@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 /// The instances of an app that run or may run, as its present version counts them.
 #[derive(Debug, Clone)]
-pub(crate) struct Tally {
+pub(crate) struct InstanceCounts {
     pub(crate) rules: Rules,
     pub(crate) placed: Placed,
     /// By agent: instances of this version that are to stay, and the others.
@@ -24,7 +24,7 @@ pub(crate) struct Tally {
     counted: OrdMap<TaskId, Arc<Instance>>,
 }
 
-impl Tally {
+impl InstanceCounts {
     /// Nothing is counted yet.
     pub(crate) fn new(spec: &RunSpec) -> Self {
         let rules = Rules::new(spec.constraints());
@@ -44,7 +44,7 @@ impl Tally {
     }
 
     /// Counts what there is now. What did not change since the last time is not looked at.
-    pub(crate) fn follow(&mut self, instances: &OrdMap<TaskId, Arc<Instance>>) {
+    pub(crate) fn update(&mut self, instances: &OrdMap<TaskId, Arc<Instance>>) {
         let counted = std::mem::replace(&mut self.counted, instances.clone());
         for change in counted.diff(instances) {
             match change {
@@ -73,7 +73,7 @@ impl Tally {
             return;
         }
         let own = instance.config_version == self.config_version && instance.is_wanted() && !instance.is_leaving();
-        let place = Place::from(instance);
+        let place = AgentView::from(instance);
         if there {
             self.placed.add(&self.rules, &place, own);
         } else {
@@ -119,7 +119,7 @@ mod tests {
         ) {
             let constraints = json!([["hostname", "UNIQUE"], ["rack", "GROUP_BY"]]);
             let spec = app_spec(json!({"id": "/a", "cmd": "x", "constraints": constraints}));
-            let mut tally = Tally::new(&spec);
+            let mut tally = InstanceCounts::new(&spec);
             let mut instances = OrdMap::new();
             for (index, (launch, id, agent, own, state)) in changes.into_iter().enumerate() {
                 let one = instance(id, agent, own, state);
@@ -132,12 +132,12 @@ mod tests {
                     instances.insert(one.id.clone(), Arc::new(one));
                 }
                 if index % 3 == 0 {
-                    tally.follow(&instances);
+                    tally.update(&instances);
                 }
             }
-            tally.follow(&instances);
-            let mut anew = Tally::new(&spec);
-            anew.follow(&instances);
+            tally.update(&instances);
+            let mut anew = InstanceCounts::new(&spec);
+            anew.update(&instances);
             prop_assert_eq!(&tally.on_agents, &anew.on_agents);
             prop_assert_eq!(&tally.placed, &anew.placed);
         }

@@ -32,7 +32,7 @@ pub struct QueueItem {
     /// The last offers that were of no use, one for each agent, at most [`UNUSED_OFFERS_MAX`].
     pub last_unused_offers: OrdMap<AgentId, Arc<UnusedOffer>>,
     /// All offers since this item began to wait, by the reason that took each out.
-    pub(crate) all_offers: Funnel,
+    pub(crate) all_offers: RejectSummary,
 }
 
 /// How many offers one reason took out.
@@ -108,12 +108,12 @@ impl RejectReason {
 
 /// Offers, by the first reason that took each out.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Funnel {
+pub(crate) struct RejectSummary {
     processed: u64,
     declined: [u64; RejectReason::ALL.len()],
 }
 
-impl Funnel {
+impl RejectSummary {
     /// Offers that were used.
     pub(crate) fn used(&mut self, offers: u64) {
         self.processed += offers;
@@ -154,7 +154,7 @@ impl QueueItem {
             last_unused_at: None,
             last_used_at: None,
             last_unused_offers: OrdMap::new(),
-            all_offers: Funnel::default(),
+            all_offers: RejectSummary::default(),
         }
     }
 
@@ -168,7 +168,7 @@ impl QueueItem {
     /// order: `rejectSummaryLastOffers`.
     #[must_use]
     pub fn rejects_of_last_offers(&self) -> Vec<RejectCount> {
-        let mut funnel = Funnel::default();
+        let mut funnel = RejectSummary::default();
         self.last_unused_offers.values().for_each(|unused| funnel.unused(1, &unused.shortages));
         funnel.steps()
     }

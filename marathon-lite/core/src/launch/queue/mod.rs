@@ -18,7 +18,7 @@ use crate::{
 use backoff::Backoffs;
 use demand::Demand;
 use imbl::OrdMap;
-use instance_counts::Tally;
+use instance_counts::InstanceCounts;
 use proto_types::AgentId;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -48,14 +48,14 @@ pub struct LaunchQueue {
     /// One for each item.
     pub(super) demands: BTreeMap<PathId, Demand>,
     /// Their instances, counted; also of those that want nothing now.
-    pub(super) tallies: BTreeMap<PathId, Tally>,
+    pub(super) tallies: BTreeMap<PathId, InstanceCounts>,
     backoffs: Backoffs,
     /// The ends of delays of items.
     delays: BTreeSet<(Timestamp, PathId)>,
     pub(super) agents: KnownAgents,
     pub(super) ports: SeenPorts,
     /// What the master was told last; none: it has to be told.
-    told: Option<Interest>,
+    sent: Option<Interest>,
     /// Whether something is wanted that earlier refusals did not know of.
     pub(super) news: bool,
     /// Whether refusals may keep offers away.
@@ -80,7 +80,7 @@ impl LaunchQueue {
             delays: BTreeSet::new(),
             agents: KnownAgents::default(),
             ports: SeenPorts::default(),
-            told: None,
+            sent: None,
             news: false,
             refused: false,
             offered_since: Timestamp::default(),
@@ -163,7 +163,7 @@ impl LaunchQueue {
     }
 
     /// Data of an app is gone, for which it waited: it may be anywhere now.
-    pub fn home_gone(&mut self, id: &PathId) {
+    pub fn reservation_gone(&mut self, id: &PathId) {
         self.news |= self.items.contains_key(id);
     }
 
@@ -199,7 +199,7 @@ impl LaunchQueue {
 
     /// A new subscription: the master knows nothing of what it was told.
     pub fn subscribed(&mut self) {
-        (self.told, self.refused) = (None, false);
+        (self.sent, self.refused) = (None, false);
     }
 
     /// Offers can come again, and those of all agents from this time on.
@@ -212,13 +212,13 @@ impl LaunchQueue {
         self.end_delays(now);
         let interest = if self.items.is_empty() { Interest::Unwanted } else { Interest::Wanted };
         self.news &= self.refused && interest == Interest::Wanted;
-        if self.told == Some(interest) {
+        if self.sent == Some(interest) {
             let lately = self.revived_at <= now && now.since(self.revived_at) < REVIVE_INTERVAL;
             if !self.news || lately {
                 return None;
             }
         }
-        self.told = Some(interest);
+        self.sent = Some(interest);
         self.news = false;
         if interest == Interest::Wanted {
             (self.refused, self.revived_at) = (false, now);
@@ -257,7 +257,8 @@ impl LaunchQueue {
 
     /// When somebody who cannot use an offer now can: after a delay, or when it has waited for a better one for long.
     pub(super) fn wakes(&self) -> impl Iterator<Item = Timestamp> {
-        let settling = self.demands.values().filter_map(|demand| demand.settles_at(self.settings.patience));
+        let settling =
+            self.demands.values().filter_map(|demand| demand.accepts_worse_at(self.settings.preference_timeout));
         self.next_wake().into_iter().chain(settling)
     }
 

@@ -1,12 +1,12 @@
 //! The task of an app's instance.
 
 use super::{
-    Circumstances, LaunchError,
+    LaunchContext, LaunchError,
     command::{self, Run},
     container, health, port, secrets, task_labels,
 };
 use crate::{
-    app::{AppDefinition, Place},
+    app::{AppDefinition, TaskLocation},
     instances::Instance,
 };
 use proto_types::{
@@ -22,14 +22,14 @@ pub(super) fn task(
     instance: &Instance,
     host_ports: &[Option<u16>],
     resources: Resources,
-    circumstances: &Circumstances<'_>,
+    context: &LaunchContext<'_>,
 ) -> Result<TaskInfo, LaunchError> {
     let id = instance.id.as_str();
     let ports = app.task_ports(host_ports);
-    let prefix = &circumstances.settings.environment_prefix;
-    let environment = app.task_environment(&Place { task_id: id, host: &instance.host, host_ports, prefix });
+    let prefix = &context.settings.environment_prefix;
+    let environment = app.task_environment(&TaskLocation { task_id: id, host: &instance.host, host_ports, prefix });
     let run = app.cmd.as_deref().map_or(Run::Arguments(&app.args), Run::Line);
-    let (ran, container) = match container::of_app(app, id, &ports, circumstances.secrets)? {
+    let (ran, container) = match container::of_app(app, id, &ports, context.secrets)? {
         None => (command::process(run), None),
         Some((image, docker)) => {
             let (ran, entrypoint) = command::in_image(run, container::parameters(docker, "entrypoint").next_back());
@@ -37,13 +37,13 @@ pub(super) fn task(
         }
     };
     let mut command = Command {
-        environment: secrets::resolve(environment, &app.secrets, circumstances.secrets)?,
+        environment: secrets::resolve(environment, &app.secrets, context.secrets)?,
         uris: command::uris(&app.fetch),
         user: app.user.clone(),
         directories: container::directories(app, instance)?,
         ..ran
     };
-    command.uris.extend(secrets::files_of_app(app, circumstances.secrets)?);
+    command.uris.extend(secrets::files_of_app(app, context.secrets)?);
     if let Some(docker) = app.container.as_ref().and_then(|container| container.docker.as_ref()) {
         container::set_options(docker, &mut command);
     }

@@ -144,6 +144,6 @@ fn mount(app: &AppDefinition, volume: &Volume) -> Option<Mount> {
 /// The volume with this name in an instance's reservation.
 pub(super) fn persistent_volume(instance: &Instance, name: &str) -> Result<DirectorySource, LaunchError> {
     let index = instance.volumes.iter().position(|own| own == name);
-    let id = instance.home.as_ref().zip(index).and_then(|(home, index)| volume_id(home, index));
+    let id = instance.reservation.as_ref().zip(index).and_then(|(reservation, index)| volume_id(reservation, index));
     id.map(DirectorySource::Volume).ok_or_else(|| LaunchError::PersistentVolumeId(name.to_owned()))
 }

@@ -14,12 +14,12 @@ mod sharing;
 use super::{
     NewInstance, Settings,
     matching::{needs::Needs, ports},
-    offers::{offered_resources::Lot, take},
+    offers::{offered_resources::OfferedResources, take},
 };
 use crate::{
     app::{AppResources, PathId, Timestamp},
     instances::Instance,
-    reservations::Home,
+    reservations::Reservation,
     run_spec::RunSpec,
 };
 use access::tasks::{OWNER_LABEL, PATH_LABEL};
@@ -35,36 +35,36 @@ pub(super) use secrets::blocked;
 pub type Secrets<'a> = &'a dyn Fn(&str) -> Result<Arc<[u8]>, Unavailable>;
 
 /// What is the same for all launches of a batch.
-pub(crate) struct Circumstances<'a> {
+pub(crate) struct LaunchContext<'a> {
     pub(super) now: Timestamp,
     pub(super) settings: &'a Settings,
     pub(super) secrets: Secrets<'a>,
 }
 
-/// Makes an instance and its tasks of what is left of a lot, in its home if it has data.
+/// Makes an instance and its tasks of what is left of a candidate, in its reservation if it has data.
 pub(super) fn launch(
     spec: &RunSpec,
     needs: &Needs,
-    lot: &mut Lot,
-    home: Option<&Home>,
+    candidate: &mut OfferedResources,
+    reservation: Option<&Reservation>,
     id: TaskId,
-    circumstances: &Circumstances<'_>,
+    context: &LaunchContext<'_>,
 ) -> Result<NewInstance, LaunchError> {
-    let ports = match home {
-        Some(home) => lot.home_ports(home, needs),
-        None => lot.pick_ports(needs, ports::seed_of(id.as_str())),
+    let ports = match reservation {
+        Some(reservation) => candidate.reservation_ports(reservation, needs),
+        None => candidate.pick_ports(needs, ports::seed_of(id.as_str())),
     };
     let ports = ports.ok_or(LaunchError::PortsTaken)?;
-    let mut instance = instance(spec, lot, id, circumstances.now);
+    let mut instance = instance(spec, candidate, id, context.now);
     instance.host_ports = ports.iter().copied().flatten().collect();
-    let Some(home) = home else {
-        return with_tasks(spec, instance, &ports, circumstances, |amounts, ports| {
-            lot.take(amounts, ports, needs.accepted)
+    let Some(reservation) = reservation else {
+        return with_tasks(spec, instance, &ports, context, |amounts, ports| {
+            candidate.take(amounts, ports, needs.accepted)
         });
     };
-    instance.home = Some(home.id.clone());
-    let mut left = lot.take_home(&home.id).ok_or(LaunchError::ResourcesTaken)?;
-    with_tasks(spec, instance, &ports, circumstances, |amounts, ports| take::take_of_home(&mut left, amounts, ports))
+    instance.reservation = Some(reservation.id.clone());
+    let mut left = candidate.take_reservation(&reservation.id).ok_or(LaunchError::ResourcesTaken)?;
+    with_tasks(spec, instance, &ports, context, |amounts, ports| take::take_of_reservation(&mut left, amounts, ports))
 }
 
 /// Makes the tasks of an instance. `take` gives each task its resources.
@@ -72,7 +72,7 @@ fn with_tasks(
     spec: &RunSpec,
     mut instance: Instance,
     ports: &[Option<u16>],
-    circumstances: &Circumstances<'_>,
+    context: &LaunchContext<'_>,
     mut take: impl FnMut(&AppResources, &[u16]) -> Option<Resources>,
 ) -> Result<NewInstance, LaunchError> {
     instance.volumes = spec.persistent_volumes().into_iter().map(|(name, _)| name.to_owned()).collect();
@@ -80,13 +80,12 @@ fn with_tasks(
         RunSpec::App(app) => {
             let resources = take(&app.resources, &instance.host_ports).ok_or(LaunchError::ResourcesTaken)?;
             instance.health = vec![Default::default(); app.health_checks.len()];
-            let task = app::task(app, &instance, ports, resources, circumstances)?;
+            let task = app::task(app, &instance, ports, resources, context)?;
             Ok(NewInstance { instance, tasks: vec![Arc::new(task)], group: false })
         }
         RunSpec::Pod(pod) => {
-            let tasks = pod::tasks(pod, &mut instance, ports, circumstances, |container, ports| {
-                take(&container.resources, ports)
-            })?;
+            let tasks =
+                pod::tasks(pod, &mut instance, ports, context, |container, ports| take(&container.resources, ports))?;
             Ok(NewInstance { instance, tasks, group: true })
         }
     }
@@ -100,8 +99,8 @@ fn task_labels(mut labels: Labels, path: &PathId) -> Labels {
 }
 
 /// The instance, without its ports and tasks.
-pub(super) fn instance(spec: &RunSpec, lot: &Lot, id: TaskId, now: Timestamp) -> Instance {
-    let offer = lot.offer();
+pub(super) fn instance(spec: &RunSpec, candidate: &OfferedResources, id: TaskId, now: Timestamp) -> Instance {
+    let offer = candidate.offer();
     let agent = &offer.agent_info;
     Instance {
         config_version: spec.config_version(),

@@ -1,7 +1,7 @@
 //! The tasks of a pod's instance, one for each container.
 
 use super::{
-    Circumstances, LaunchError,
+    LaunchContext, LaunchError,
     command::{self, Run},
     container, health, port, secrets,
     sharing::{self, Shared},
@@ -25,7 +25,7 @@ pub(super) fn tasks(
     pod: &PodDefinition,
     instance: &mut Instance,
     host_ports: &[Option<u16>],
-    circumstances: &Circumstances<'_>,
+    context: &LaunchContext<'_>,
     mut take: impl FnMut(&PodContainer, &[u16]) -> Option<Resources>,
 ) -> Result<Vec<Arc<TaskInfo>>, LaunchError> {
     let mut rest = host_ports.iter().copied();
@@ -54,12 +54,12 @@ pub(super) fn tasks(
         let on_host: Vec<u16> = own.iter().flatten().filter_map(|port| port.on_host).collect();
         let resources = take(container, &on_host).ok_or(LaunchError::ResourcesTaken)?;
         let environment = pod.task_environment(container, id.as_str(), &instance.host, &by_name);
-        let environment = secrets::resolve(environment, &pod.secrets, circumstances.secrets)?;
+        let environment = secrets::resolve(environment, &pod.secrets, context.secrets)?;
         let pull_secret = container.image.as_ref().and_then(|image| image.pull_secret.as_ref());
-        let credentials = pull_secret.map(|secret| secrets::held(secret, &pod.secrets, circumstances.secrets));
+        let credentials = pull_secret.map(|secret| secrets::held(secret, &pod.secrets, context.secrets));
         let mut task = task(pod, container, id, ports, resources, environment);
         task.command.directories = directories(pod, container, instance)?;
-        task.command.uris.extend(secrets::files_of_pod(pod, container, circumstances.secrets)?);
+        task.command.uris.extend(secrets::files_of_pod(pod, container, context.secrets)?);
         if let Some(Container::Docker(docker)) = &mut task.container {
             docker.credentials = credentials.transpose()?;
             shared.apply(pod, container, &task.id, docker, &published);
@@ -68,7 +68,7 @@ pub(super) fn tasks(
         }
         tasks.push(Arc::new(task));
     }
-    let told = |(container, task): (&PodContainer, &Arc<TaskInfo>)| ContainerTask {
+    let container_task = |(container, task): (&PodContainer, &Arc<TaskInfo>)| ContainerTask {
         name: container.name.clone(),
         task: task.id.clone(),
         condition: Condition::Created,
@@ -76,7 +76,7 @@ pub(super) fn tasks(
         healthy: None,
         message: String::new(),
     };
-    instance.containers = pod.containers.iter().zip(&tasks).map(told).collect();
+    instance.containers = pod.containers.iter().zip(&tasks).map(container_task).collect();
     Ok(tasks)
 }
 

@@ -1,6 +1,6 @@
 //! The tasks of an instance that is never launched. They show at request time whether real ones could be.
 
-use super::{Circumstances, LaunchError, secrets::SOME_UUID, with_tasks};
+use super::{LaunchContext, LaunchError, secrets::SOME_UUID, with_tasks};
 use crate::{
     instances::{Instance, instance_id},
     launch::{Settings, matching::ports},
@@ -16,10 +16,11 @@ use std::sync::Arc;
 pub(crate) fn sample_tasks(spec: &RunSpec) -> Result<Vec<Arc<TaskInfo>>, LaunchError> {
     let id = instance_id(spec.id(), SOME_UUID)?;
     let agent = AgentId::new(SOME_UUID)?;
-    let home = ReservationId::new(id.as_str()).ok();
-    let instance = Instance { home, ..Instance::new(id, spec.id().clone(), agent, String::new(), spec.version()) };
-    let ports = vec![Some(u16::MAX); ports::wishes(spec).len()];
-    let circumstances =
-        Circumstances { now: spec.version(), settings: &Settings::default(), secrets: &|_| Ok(Arc::default()) };
-    Ok(with_tasks(spec, instance, &ports, &circumstances, |_, _| Some(Resources::default()))?.tasks)
+    let reservation = ReservationId::new(id.as_str()).ok();
+    let instance =
+        Instance { reservation, ..Instance::new(id, spec.id().clone(), agent, String::new(), spec.version()) };
+    let ports = vec![Some(u16::MAX); ports::requests(spec).len()];
+    let context =
+        LaunchContext { now: spec.version(), settings: &Settings::default(), secrets: &|_| Ok(Arc::default()) };
+    Ok(with_tasks(spec, instance, &ports, &context, |_, _| Some(Resources::default()))?.tasks)
 }

@@ -1,4 +1,4 @@
-//! The indexes of a batch give the same answers as a look at every lot.
+//! The indexes of a batch give the same answers as a look at every candidate.
 
 use super::{
     properties::{agents, apps, offers},
@@ -12,9 +12,9 @@ use crate::{
             Placing,
             ranking::{Rank, Ranking},
         },
-        offers::{batch::Batch, offered_resources::Lot},
-        queue::{demand::Demand, instance_counts::Tally, item::Funnel},
-        tasks::{self, Circumstances},
+        offers::{batch::Batch, offered_resources::OfferedResources},
+        queue::{demand::Demand, instance_counts::InstanceCounts, item::RejectSummary},
+        tasks::{self, LaunchContext},
     },
     run_spec::RunSpec,
 };
@@ -24,27 +24,31 @@ use serde_json::json;
 
 /// Places instances, and compares each choice and the final counts.
 fn place_and_compare(world: &World, batch: &mut Batch, spec: &RunSpec, count: u32) {
-    let circumstances = Circumstances {
+    let context = LaunchContext {
         now: world.now,
         settings: world.queue.settings(),
         secrets: &|_| Err(crate::launch::Unavailable::NotFound),
     };
-    let demand = Demand::new(spec, circumstances.settings, world.now);
-    let (needs, mut placing) = (&demand.needs, Placing::new(Tally::new(spec)));
+    let demand = Demand::new(spec, context.settings, world.now);
+    let (needs, mut placing) = (&demand.needs, Placing::new(InstanceCounts::new(spec)));
     let mut ranking = Ranking::new(batch, needs, &placing.tally);
     for number in 0..count {
-        let best = (0..batch.lots().len()).filter_map(|lot| Rank::of(batch.lots(), lot, needs, &placing.tally)).min();
+        let best = (0..batch.candidates().len())
+            .filter_map(|candidate| Rank::of(batch.candidates(), candidate, needs, &placing.tally))
+            .min();
         assert_eq!(ranking.best(batch, needs, &placing.tally), best);
         let Some(best) = best else { break };
         let id = TaskId::new(format!("a.{number}")).unwrap();
-        placing.launch(batch, best.lot, |lot| tasks::launch(spec, needs, lot, None, id, &circumstances)).unwrap();
+        placing
+            .launch(batch, best.candidate, |candidate| tasks::launch(spec, needs, candidate, None, id, &context))
+            .unwrap();
     }
-    let mut expected = Funnel::default();
-    placing.used.iter().for_each(|lot| expected.used(batch.lots()[*lot].offers.len() as u64));
-    for lot in batch.lots().iter().filter(|lot| lot.is_for(needs)) {
-        let shortages = shortages(&demand, &placing, lot);
+    let mut expected = RejectSummary::default();
+    placing.used.iter().for_each(|candidate| expected.used(batch.candidates()[*candidate].offers.len() as u64));
+    for candidate in batch.candidates().iter().filter(|candidate| candidate.is_for(needs)) {
+        let shortages = shortages(&demand, &placing, candidate);
         if !shortages.is_empty() {
-            expected.unused(lot.offers.len() as u64, &shortages);
+            expected.unused(candidate.offers.len() as u64, &shortages);
         }
     }
     let mut item = QueueItem::new(spec.clone(), 1, world.now);
@@ -62,8 +66,8 @@ proptest! {
         all.extend(offers(&mut world, &vec![agents; copies].concat()));
         all.extend([world.offer("h0", "cpus:1"), world.offer("other", "cpus:9;mem:999")]);
         all.last_mut().unwrap().role = Role::any();
-        let lots = Lot::gather(all, &world.homes, world.queue.settings(), world.now);
-        let mut batch = Batch::new(lots, (31_000..31_010).collect());
+        let candidates = OfferedResources::gather(all, &world.reservations, world.queue.settings(), world.now);
+        let mut batch = Batch::new(candidates, (31_000..31_010).collect());
         for (mut body, count) in apps {
             body["id"] = json!("/a");
             match count % 4 {

@@ -97,7 +97,7 @@ fn groups_fill_evenly_and_a_full_one_stops_nobody() {
 }
 
 #[test]
-fn wishes_come_first_where_they_can() {
+fn preferences_come_first_where_they_can() {
     let mut world = World::new();
     world.want(app(json!([["prefer:rack", "IS", "b"]])), 6);
     assert_eq!(world.offered(&[("h1;rack:a", ROOM), ("h2;rack:b", ROOM)]), "h1 h1 h2 h2 h2 h2");

@@ -79,7 +79,7 @@ fn counts(world: &World, app: usize, field: &str) -> BTreeMap<Option<String>, u3
     let mut counts = BTreeMap::new();
     let instances = world.instances.get(&super::world::path(&format!("/a{app}")));
     for instance in instances.into_iter().flat_map(imbl::OrdMap::values) {
-        let text = crate::constraints::Place::from(&**instance).text(field).map(|text| text.into_owned());
+        let text = crate::constraints::AgentView::from(&**instance).text(field).map(|text| text.into_owned());
         *counts.entry(text).or_default() += 1;
     }
     counts

@@ -165,8 +165,8 @@ fn a_pod_is_a_group_of_tasks() {
     assert!(launched.group);
     let ids: Vec<&str> = tasks.iter().map(|task| task.id.as_str()).collect();
     assert_eq!((instance.id.as_str(), ids), ("p.1", vec!["p.1.web", "p.1.log"]));
-    let told: Vec<&str> = instance.containers.iter().map(|container| container.task.as_str()).collect();
-    assert_eq!(told, ["p.1.web", "p.1.log"]);
+    let reported: Vec<&str> = instance.containers.iter().map(|container| container.task.as_str()).collect();
+    assert_eq!(reported, ["p.1.web", "p.1.log"]);
     let port = instance.host_ports[0];
     assert_eq!(tasks[0].resources.to_string(), format!("cpus:1;mem:64;ports:[{port}-{port}]"));
     assert_eq!(tasks[1].resources.to_string(), "cpus:0.5;mem:32");

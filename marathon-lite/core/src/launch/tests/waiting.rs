@@ -1,4 +1,4 @@
-//! Delays, patience, and whether offers are wanted.
+//! Delays, waiting for better agents, and whether offers are wanted.
 
 use super::world::{World, at, launched, path};
 use crate::launch::{Interest, RejectReason};

@@ -2,11 +2,11 @@
 
 use crate::{
     app::{self, PathId, Timestamp},
-    capabilities::Support,
+    capabilities::Capabilities,
     instances::{Condition, Instance},
-    launch::{LaunchQueue, NewInstance, OfferUse, QueueItem, Settings, Situation},
+    launch::{LaunchQueue, MatchInput, NewInstance, OfferUse, QueueItem, Settings},
     pods,
-    reservations::Homes,
+    reservations::Reservations,
     run_spec::RunSpec,
 };
 use imbl::OrdMap;
@@ -21,7 +21,7 @@ pub(super) struct World {
     pub(super) instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
     pub(super) now: Timestamp,
     pub(super) secrets: BTreeMap<String, String>,
-    pub(super) homes: Homes,
+    pub(super) reservations: Reservations,
     offers: u32,
     tasks: u32,
 }
@@ -34,16 +34,16 @@ pub(super) fn path(text: &str) -> PathId {
     PathId::parse(text).unwrap()
 }
 
-fn support() -> Support {
-    Support { role: "web".into(), ..Support::default() }
+fn capabilities() -> Capabilities {
+    Capabilities { role: "web".into(), ..Capabilities::default() }
 }
 
 pub(in crate::launch) fn app_spec(body: Value) -> RunSpec {
-    RunSpec::App(Arc::new(app::define(&body, &support()).unwrap()))
+    RunSpec::App(Arc::new(app::define(&body, &capabilities()).unwrap()))
 }
 
 pub(super) fn pod_spec(body: Value) -> RunSpec {
-    RunSpec::Pod(Arc::new(pods::define(&body, None, &support()).unwrap()))
+    RunSpec::Pod(Arc::new(pods::define(&body, None, &capabilities()).unwrap()))
 }
 
 impl World {
@@ -57,7 +57,7 @@ impl World {
             instances: OrdMap::new(),
             now: at(1000),
             secrets: BTreeMap::new(),
-            homes: Homes::default(),
+            reservations: Reservations::default(),
             offers: 0,
             tasks: 0,
         }
@@ -97,13 +97,18 @@ impl World {
         let secrets = |source: &str| {
             secrets.get(source).map(|text| text.as_bytes().into()).ok_or(crate::launch::Unavailable::NotFound)
         };
-        let situation = Situation { now: self.now, instances: &self.instances, homes: &self.homes, secrets: &secrets };
+        let input = MatchInput {
+            now: self.now,
+            instances: &self.instances,
+            reservations: &self.reservations,
+            secrets: &secrets,
+        };
         let tasks = &mut self.tasks;
         let mut next_id = |id: &PathId| {
             *tasks += 1;
             TaskId::new(format!("{}.{tasks}", id.safe_path())).unwrap()
         };
-        let uses = self.queue.use_offers(offers, &situation, &mut next_id);
+        let uses = self.queue.use_offers(offers, &input, &mut next_id);
         for launched in uses.iter().flat_map(|one| &one.launched) {
             let instance = Instance { condition: Condition::Task(TaskState::Running), ..launched.instance.clone() };
             self.add(instance);

@@ -5,7 +5,7 @@
 use crate::{
     app::PathId,
     deployment::{Action, ActionKind, Deployment},
-    group::{Moment, Root},
+    group::{Milestone, Root},
     json::Report,
     run_spec::RunSpec,
     scheduler::{Marathon, View},
@@ -117,10 +117,10 @@ impl View {
 
 /// The run-once apps that an app or pod depends on: directly, through its groups, or through other apps.
 fn run_once_dependencies(root: &Root, id: &PathId) -> Vec<RunSpec> {
-    let (mut open, mut seen, mut found) = (vec![Moment::Done(id.clone())], BTreeSet::new(), Vec::new());
+    let (mut open, mut seen, mut found) = (vec![Milestone::Done(id.clone())], BTreeSet::new(), Vec::new());
     while let Some(moment) = open.pop() {
         for earlier in moment.waits_for(root).into_iter().filter(|earlier| seen.insert(earlier.clone())) {
-            if let Moment::Done(other) = &earlier {
+            if let Milestone::Done(other) = &earlier {
                 found.extend(RunSpec::find(root, other).filter(|spec| spec.run_once().is_some() && other != id));
             }
             open.push(earlier);

@@ -17,7 +17,7 @@ use access::Identity;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 /// How often it is looked whether careful steps may go on and deadlines have passed.
-const LOOK_EVERY: Duration = Duration::from_secs(1);
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 impl Marathon {
     /// Makes `target` what is wanted, and begins to bring it about. Without `force` nothing is done if other deployments
@@ -53,9 +53,9 @@ impl Marathon {
             self.record_end(other);
         }
         let changes = Changes::between(&self.view.root, &target);
-        self.tell_checks(&changes);
+        self.publish_check_events(&changes);
         if !is_rollback {
-            self.give_up_homes_of_others(&changes);
+            self.give_up_reservations_of_others(&changes);
         }
         self.put_root(target, &changes);
         if deployment.is_over() {
@@ -137,7 +137,7 @@ impl Marathon {
 
     /// Looks after deployments that wait for time to pass, or have waited for too long.
     pub(crate) fn watch_deployments(&mut self) {
-        if self.now.monotonic < self.watched + LOOK_EVERY {
+        if self.now.monotonic < self.watched + CHECK_INTERVAL {
             return;
         }
         self.watched = self.now.monotonic;
@@ -205,9 +205,9 @@ impl Marathon {
     }
 
     /// Tells which health checks begin and end.
-    fn tell_checks(&mut self, changes: &Changes) {
+    fn publish_check_events(&mut self, changes: &Changes) {
         let now = self.wall();
-        let mut told = Vec::new();
+        let mut reported = Vec::new();
         for change in &changes.apps {
             let checks = |app: &Option<Arc<crate::app::AppDefinition>>| {
                 app.as_ref().map(|app| app.health_checks.clone()).unwrap_or_default()
@@ -217,12 +217,12 @@ impl Marathon {
                 continue;
             }
             if !before.is_empty() {
-                told.push(events::remove_health_check(now, &change.id));
+                reported.push(events::remove_health_check(now, &change.id));
             }
             if let Some(app) = &change.after {
-                told.extend(after.iter().map(|check| events::add_health_check(now, &app.id, app.version, check)));
+                reported.extend(after.iter().map(|check| events::add_health_check(now, &app.id, app.version, check)));
             }
         }
-        self.outbox.extend(told.into_iter().map(Body::Publish));
+        self.outbox.extend(reported.into_iter().map(Body::Publish));
     }
 }

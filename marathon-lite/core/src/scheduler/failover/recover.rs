@@ -8,7 +8,7 @@ use crate::{
     launch::{Delay, LaunchQueue},
     pods::PodDefinition,
     problems::Restore,
-    reservations::{Home, Homes},
+    reservations::{Reservation, Reservations},
     run_spec::RunSpec,
     scheduler::{
         Config, Marathon, View,
@@ -41,7 +41,7 @@ struct Found {
     delays: BTreeMap<PathId, Delay>,
     instances: Vec<Instance>,
     attempts: Vec<(TaskId, NonZeroU32)>,
-    homes: Homes,
+    reservations: Reservations,
 }
 
 impl Marathon {
@@ -69,7 +69,7 @@ impl Marathon {
         let lost = found.deployments(wall)?;
         let instances = found.instances(wall);
         let queue = LaunchQueue::new(config.launch.clone(), found.delays);
-        let mut marathon = Self::new(config, found.view, instances, queue, found.homes, seed, now);
+        let mut marathon = Self::new(config, found.view, instances, queue, found.reservations, seed, now);
         for (instance, attempt) in found.attempts {
             marathon.restore_attempt(instance, attempt);
         }
@@ -88,7 +88,7 @@ impl Found {
                 root: Root::new(Timestamp::default()),
                 framework: None,
                 instances: OrdMap::new(),
-                homes: Homes::default(),
+                reservations: Reservations::default(),
                 deployments: OrdMap::new(),
                 locks: OrdMap::new(),
                 ended: OrdMap::new(),
@@ -111,35 +111,35 @@ impl Found {
             delays: BTreeMap::new(),
             instances: Vec::new(),
             attempts: Vec::new(),
-            homes: Homes::default(),
+            reservations: Reservations::default(),
         }
     }
 
     fn take(&mut self, key: Key, bytes: &[u8], config: &Config) -> Result<(), Malformed> {
-        let support = &config.support;
+        let capabilities = &config.capabilities;
         match key {
             Key::Framework => {
                 let id = std::str::from_utf8(bytes).ok().and_then(|text| FrameworkId::new(text).ok());
                 self.view.framework = Some(id.ok_or(Malformed::Invalid("must be a framework id"))?);
             }
-            Key::Handover => self.view.restore.holds_balancers = true,
+            Key::RestoreGrace => self.view.restore.holds_balancers = true,
             Key::Restored => {
                 let at = serde_json::from_slice(bytes).map_err(Malformed::Json)?;
                 self.view.restore.restored = Some(Wall(at));
             }
-            Key::App(_) => self.apps.push(stored::read_app(bytes, support)?),
-            Key::Pod(_) => self.pods.push(stored::read_pod(bytes, support)?),
+            Key::App(_) => self.apps.push(stored::read_app(bytes, capabilities)?),
+            Key::Pod(_) => self.pods.push(stored::read_pod(bytes, capabilities)?),
             Key::Group(_) => self.groups.push(stored::read_group(bytes)?),
             Key::AppVersion(id, version) => {
-                let app = Arc::new(stored::read_app(bytes, support)?);
+                let app = Arc::new(stored::read_app(bytes, capabilities)?);
                 self.view.app_versions.entry(id).or_default().insert(version, app);
             }
             Key::PodVersion(id, version) => {
-                let pod = Arc::new(stored::read_pod(bytes, support)?);
+                let pod = Arc::new(stored::read_pod(bytes, capabilities)?);
                 self.view.pod_versions.entry(id).or_default().insert(version, pod);
             }
             Key::RootVersion(version) => {
-                self.undos.insert(version, stored::read_undo(bytes, support)?);
+                self.undos.insert(version, stored::read_undo(bytes, capabilities)?);
             }
             Key::Deployment(id) => {
                 self.plans.insert(id, bytes.to_vec());
@@ -153,9 +153,9 @@ impl Found {
             Key::Instance(id) => {
                 self.instances.push(read_instance(&id, bytes)?);
             }
-            Key::Home(id) => {
-                let home = Home::new(read_instance(&id, bytes)?);
-                self.homes.put(home.ok_or(Malformed::Invalid("its name is not a valid reservation"))?);
+            Key::Reservation(id) => {
+                let reservation = Reservation::new(read_instance(&id, bytes)?);
+                self.reservations.put(reservation.ok_or(Malformed::Invalid("its name is not a valid reservation"))?);
             }
             Key::Failure(id) => {
                 self.view.failures.insert(id, stored::read_failure(bytes)?);

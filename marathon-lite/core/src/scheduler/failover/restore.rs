@@ -17,7 +17,7 @@ use std::{
 };
 
 /// The longest time for which load balancers keep their configuration.
-const HANDOVER_MAX: Duration = Duration::from_secs(120);
+const GRACE_MAX: Duration = Duration::from_secs(120);
 
 /// The agents have reported their tasks this long after the subscription.
 const TASKS_KNOWN_WITHIN: Duration = Duration::from_secs(15);
@@ -25,9 +25,9 @@ const TASKS_KNOWN_WITHIN: Duration = Duration::from_secs(15);
 /// Load balancers have read the new instances after this time.
 const BALANCERS_FOLLOW_WITHIN: Duration = Duration::from_secs(10);
 
-/// The change from the tasks that the backup lacks to instances of the restored apps.
+/// The grace period after a restore, in which tasks that the backup lacks keep serving until restored instances do.
 #[derive(Debug)]
-pub(crate) struct Handover {
+pub(crate) struct RestoreGrace {
     /// The apps and pods that the load balancers wait for.
     pending: BTreeSet<PathId>,
     /// Running tasks that the backup lacks.
@@ -37,30 +37,31 @@ pub(crate) struct Handover {
 }
 
 impl Marathon {
-    /// A new leader begins a handover if the store was restored, or if the previous leader did not finish one.
-    pub(crate) fn begin_handover(&mut self) {
+    /// A new leader begins a grace period if the store was restored, or if the previous leader did not finish one.
+    pub(crate) fn begin_restore_grace(&mut self) {
         if self.view.restore.restored.is_none() && !self.view.restore.holds_balancers {
             return;
         }
         let services = self.view.specs().filter(|spec| !spec.is_exclusive() && spec.instances() > 0);
         let pending: BTreeSet<PathId> = services.map(|spec| spec.id().clone()).collect();
         self.view.restore.holds_balancers = !pending.is_empty();
-        let wait = if pending.is_empty() { Duration::ZERO } else { HANDOVER_MAX };
-        self.handover = Some(Handover { pending, spared: BTreeMap::new(), deadline: self.now.monotonic + wait });
-        self.outbox.put(&Key::Handover, b"true".to_vec());
+        let wait = if pending.is_empty() { Duration::ZERO } else { GRACE_MAX };
+        self.restore_grace =
+            Some(RestoreGrace { pending, spared: BTreeMap::new(), deadline: self.now.monotonic + wait });
+        self.outbox.put(&Key::RestoreGrace, b"true".to_vec());
     }
 
     /// Whether planned stops have to wait, because this leader or the load balancers don't know the instances yet.
     pub(crate) fn is_uninformed(&self, id: &PathId) -> bool {
-        self.unheard.has(id) || self.view.restore.holds_balancers
+        self.unconfirmed.has(id) || self.view.restore.holds_balancers
     }
 
     /// Whether the unknown task of this update may keep running for now.
     pub(crate) fn spare(&mut self, status: &TaskStatus) -> bool {
-        let Some(handover) = &mut self.handover else { return false };
+        let Some(restore_grace) = &mut self.restore_grace else { return false };
         let spec = app_of(&status.task).and_then(|id| RunSpec::find(&self.view.root, &id));
         let Some(spec) = spec.filter(|spec| !spec.is_exclusive()) else { return false };
-        let tasks = handover.spared.entry(spec.id().clone()).or_default();
+        let tasks = restore_grace.spared.entry(spec.id().clone()).or_default();
         let runs = status.state == TaskState::Running;
         if runs {
             // Reported now, because the operator may confirm the restore before the task is killed.
@@ -73,34 +74,34 @@ impl Marathon {
         runs
     }
 
-    pub(crate) fn watch_handover(&mut self) {
-        let Some(mut handover) = self.handover.take() else { return };
-        let is_due = self.now.monotonic >= handover.deadline;
-        if handover.pending.is_empty() && is_due {
-            let spared: Vec<TaskId> = std::mem::take(&mut handover.spared).into_values().flatten().collect();
+    pub(crate) fn watch_restore_grace(&mut self) {
+        let Some(mut restore_grace) = self.restore_grace.take() else { return };
+        let is_due = self.now.monotonic >= restore_grace.deadline;
+        if restore_grace.pending.is_empty() && is_due {
+            let spared: Vec<TaskId> = std::mem::take(&mut restore_grace.spared).into_values().flatten().collect();
             if spared.is_empty() {
-                return self.outbox.remove(&Key::Handover);
+                return self.outbox.remove(&Key::RestoreGrace);
             }
             // With their own drain time, for the connections that are still open.
             spared.iter().for_each(|task| self.kill_spared(task, KillPolicy::default()));
-            // The kills may get lost with this leader, so the handover stays stored a little longer.
-            handover.deadline = self.now.monotonic + BALANCERS_FOLLOW_WITHIN;
-        } else if !handover.pending.is_empty() {
-            let Handover { pending, spared, .. } = &mut handover;
-            pending.retain(|id| !is_due && self.is_handover_pending(id, spared.entry(id.clone()).or_default()));
+            // The kills may get lost with this leader, so the grace period stays stored a little longer.
+            restore_grace.deadline = self.now.monotonic + BALANCERS_FOLLOW_WITHIN;
+        } else if !restore_grace.pending.is_empty() {
+            let RestoreGrace { pending, spared, .. } = &mut restore_grace;
+            pending.retain(|id| !is_due && self.holds_balancers_for(id, spared.entry(id.clone()).or_default()));
             if pending.is_empty() {
                 self.view.restore.holds_balancers = false;
                 self.dirty.extend(self.instances.by_app().keys().cloned());
-                handover.deadline = self.now.monotonic + BALANCERS_FOLLOW_WITHIN;
+                restore_grace.deadline = self.now.monotonic + BALANCERS_FOLLOW_WITHIN;
             }
         }
-        self.handover = Some(handover);
+        self.restore_grace = Some(restore_grace);
     }
 
     /// Whether the load balancers have to wait for an app or pod. Kills a spared task if nothing can start beside them.
-    fn is_handover_pending(&mut self, id: &PathId, spared: &mut BTreeSet<TaskId>) -> bool {
+    fn holds_balancers_for(&mut self, id: &PathId, spared: &mut BTreeSet<TaskId>) -> bool {
         let Some(spec) = RunSpec::find(&self.view.root, id) else { return false };
-        let (counts, is_informed) = (self.instances.counts(id), !self.unheard.has(id));
+        let (counts, is_informed) = (self.instances.counts(id), !self.unconfirmed.has(id));
         if is_informed && counts.serving >= spec.instances() {
             return false;
         }

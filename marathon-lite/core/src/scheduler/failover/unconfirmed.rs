@@ -1,43 +1,43 @@
 //! Delays a new leader's kills until it has confirmed the state of the instances that stay.
 //!
-//! It begins with what was stored, and that may be long ago: who counted as healthy then may have died unheard. Killing old
-//! instances because of them would leave too few. So nobody goes before each of those that count was heard of once.
+//! The stored state may be old, and an instance that was healthy then may have died since. Killing old instances in its
+//! favour would leave too few.
 
 use crate::{app::PathId, instances::Instance};
 use proto_types::TaskId;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Who says how an instance does: the master, of one of its tasks; or it answers a health check, by its index.
+/// Confirms an instance's state: a status update of one of its tasks, or the result of a health check, by its index.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Word {
+pub(crate) enum Confirmation {
     /// Of this task.
     OfTask(TaskId),
     /// Of this instance.
     OfCheck(TaskId, usize),
 }
 
-/// The words that are waited for, by app or pod.
+/// The missing confirmations, by app or pod.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Unheard(BTreeMap<PathId, BTreeSet<Word>>);
+pub(crate) struct Unconfirmed(BTreeMap<PathId, BTreeSet<Confirmation>>);
 
-impl Unheard {
-    /// A word on an instance that a leader before this one knew is waited for.
-    pub(crate) fn await_word(&mut self, app: &PathId, word: Word) {
-        self.0.entry(app.clone()).or_default().insert(word);
+impl Unconfirmed {
+    /// Waits for a confirmation about an instance that an earlier leader stored.
+    pub(crate) fn await_confirmation(&mut self, app: &PathId, confirmation: Confirmation) {
+        self.0.entry(app.clone()).or_default().insert(confirmation);
     }
 
-    /// Whether anything is still to be heard of an app or pod.
+    /// Whether an app or pod still lacks a confirmation.
     pub(crate) fn has(&self, app: &PathId) -> bool {
         self.0.contains_key(app)
     }
 
-    /// These were heard. Whether they were the last ones that were missing of their app or pod.
-    pub(crate) fn heard(&mut self, app: &PathId, heard: impl IntoIterator<Item = Word>) -> bool {
-        let Some(words) = self.0.get_mut(app) else { return false };
-        for word in heard {
-            words.remove(&word);
+    /// Notes these confirmations. Returns whether they were the last ones that their app or pod lacked.
+    pub(crate) fn receive(&mut self, app: &PathId, receive: impl IntoIterator<Item = Confirmation>) -> bool {
+        let Some(confirmations) = self.0.get_mut(app) else { return false };
+        for confirmation in receive {
+            confirmations.remove(&confirmation);
         }
-        let is_all = words.is_empty();
+        let is_all = confirmations.is_empty();
         if is_all {
             self.0.remove(app);
         }
@@ -50,8 +50,8 @@ impl Unheard {
     }
 }
 
-/// Everything that may be heard of an instance.
-pub(crate) fn words(instance: &Instance) -> impl Iterator<Item = Word> + use<'_> {
-    let checks = (0..instance.health.len()).map(|check| Word::OfCheck(instance.id.clone(), check));
-    instance.tasks().cloned().map(Word::OfTask).chain(checks)
+/// All confirmations that an instance can get.
+pub(crate) fn confirmations(instance: &Instance) -> impl Iterator<Item = Confirmation> + use<'_> {
+    let checks = (0..instance.health.len()).map(|check| Confirmation::OfCheck(instance.id.clone(), check));
+    instance.tasks().cloned().map(Confirmation::OfTask).chain(checks)
 }

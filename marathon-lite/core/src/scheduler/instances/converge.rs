@@ -7,7 +7,7 @@ use crate::{
     events,
     instances::Instance,
     kill,
-    launch::Old,
+    launch::OldInstances,
     run_spec::RunSpec,
     scheduler::{Marathon, View, stored::Key},
 };
@@ -19,7 +19,7 @@ use std::{
 
 impl Marathon {
     /// Looks at one app or pod, and does what is missing to what it is to be.
-    pub(crate) fn tend(&mut self, id: &PathId) {
+    pub(crate) fn converge(&mut self, id: &PathId) {
         let Some(deployment) = self.view.deployment_of(id).cloned() else {
             return self.keep(id, RunSpec::find(&self.view.root, id));
         };
@@ -90,7 +90,7 @@ impl Marathon {
                 vacant.insert(spec);
             }
         }
-        let old = Old { order: &order, instances, specs: &specs };
+        let old = OldInstances { order: &order, instances, specs: &specs };
         let secrets = |source: &str| self.config.secrets.get(source);
         let in_the_way = self.queue.in_the_way(id, old, &secrets, now);
         if in_the_way.is_empty() || !self.is_cluster_full(id) {
@@ -174,7 +174,7 @@ impl Marathon {
         self.queue.forget(id);
         // The end of the deployment comes here again; until then it may be taken back.
         if !self.view.locks.contains_key(id) {
-            self.give_up_homes(id);
+            self.give_up_reservations(id);
         }
         if self.view.failures.remove(id).is_some() {
             self.outbox.remove(&Key::Failure(id.clone()));

@@ -6,7 +6,7 @@ use crate::{
     health::{Probe, ProbeResult, ReadinessResponse, probe, readiness_probe},
     instances::{Instance, TaskFailure},
     run_spec::RunSpec,
-    scheduler::{Body, Marathon, failover::unconfirmed::Word},
+    scheduler::{Body, Marathon, failover::unconfirmed::Confirmation},
 };
 use proto_types::{
     Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query, status::Reason, wording::count,
@@ -37,9 +37,9 @@ impl Marathon {
         if instance.is_none() && !transition.kills.is_empty() && !is_expected {
             self.view.restore.note_killed(&status.task, self.now.wall);
         }
-        self.follow(transition);
+        self.apply_transition(transition);
         if let Some(instance) = instance {
-            self.hear(&instance.app, [Word::OfTask(status.task.clone())]);
+            self.confirm(&instance.app, [Confirmation::OfTask(status.task.clone())]);
         }
     }
 
@@ -51,7 +51,7 @@ impl Marathon {
         }
         let spec = self.spec_of(&instance);
         let transition = self.instances.rejected(task, rejection, &rules(spec.as_ref()), self.wall());
-        self.follow(transition);
+        self.apply_transition(transition);
     }
 
     pub(crate) fn on_health(&mut self, id: &TaskId, index: usize, result: &ProbeResult) {
@@ -59,11 +59,11 @@ impl Marathon {
         else {
             return;
         };
-        self.hear(&app.id, [Word::OfCheck(id.clone(), index)]);
+        self.confirm(&app.id, [Confirmation::OfCheck(id.clone(), index)]);
         let Some(check) = app.health_checks.get(index) else { return };
         let transition = self.instances.checked(id, index, check, app.kill_grace, result, self.wall());
         let condemned = transition.after.clone().filter(|after| after.goal_stopped && !transition.kills.is_empty());
-        self.follow(transition);
+        self.apply_transition(transition);
         if let Some(instance) = condemned {
             self.run_failed(&instance);
             let health = instance.health.get(index).cloned().unwrap_or_default();
@@ -94,7 +94,7 @@ impl Marathon {
         let became_ready = transition.before.as_ref().is_some_and(|before| !before.readiness.ready)
             && transition.after.as_ref().is_some_and(|after| after.readiness.ready);
         let after = transition.after.clone().filter(|_| became_ready);
-        self.follow(transition);
+        self.apply_transition(transition);
         if let Some(instance) = after {
             // There is one stop for all checks, and those of its health go on.
             self.outbox.push(Body::StopProbes(id.clone()));
@@ -112,9 +112,9 @@ impl Marathon {
         checks.filter_map(|(index, check)| Some((index, due(probe(&app, check, instance).ok()??)))).collect()
     }
 
-    /// Something was heard. With the last word on an app or pod that this leader found, it may decide who goes.
-    pub(crate) fn hear(&mut self, id: &PathId, words: impl IntoIterator<Item = Word>) {
-        if self.unheard.heard(id, words) {
+    /// Notes confirmations. After the last one of an app or pod, this leader may kill its instances.
+    pub(crate) fn confirm(&mut self, id: &PathId, confirmations: impl IntoIterator<Item = Confirmation>) {
+        if self.unconfirmed.receive(id, confirmations) {
             self.dirty.insert(id.clone());
         }
     }

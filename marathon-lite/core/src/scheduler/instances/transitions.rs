@@ -6,7 +6,7 @@ use crate::{
     run_spec::RunSpec,
     scheduler::{
         Body, Marathon,
-        failover::unconfirmed::words,
+        failover::unconfirmed::confirmations,
         stored::{self, Key},
     },
 };
@@ -15,7 +15,7 @@ use std::time::Duration;
 
 impl Marathon {
     /// Does everything that follows from what happened to an instance.
-    pub(crate) fn follow(&mut self, transition: Transition) {
+    pub(crate) fn apply_transition(&mut self, transition: Transition) {
         if let Some(write) = transition.object() {
             self.outbox.write(write);
         }
@@ -34,7 +34,7 @@ impl Marathon {
             self.outbox.push(Body::StopProbes(instance.id.clone()));
         }
         if transition.is_gone() || transition.ceased_to_run() || goes {
-            self.hear(&instance.app, words(instance));
+            self.confirm(&instance.app, confirmations(instance));
         }
         if let Some(failure) = &transition.failure {
             self.outbox.put(&Key::Failure(instance.app.clone()), stored::failure(failure));
@@ -45,7 +45,7 @@ impl Marathon {
         }
         if transition.is_gone() {
             self.queue.instance_gone(&instance.app, self.wall());
-            self.left_home(instance);
+            self.on_reservation_vacated(instance);
             self.run_ended(instance);
         }
         if transition.delays_launch
@@ -62,7 +62,7 @@ impl Marathon {
             let needs_probes = before.host != info.hostname && before.runs() && !before.goal_stopped;
             let Some(transition) = self.instances.follow_agent(before, info, self.wall()) else { continue };
             let probed = transition.after.clone().filter(|_| needs_probes);
-            self.follow(transition);
+            self.apply_transition(transition);
             probed.into_iter().for_each(|instance| self.start_probes(&instance));
         }
     }
@@ -123,7 +123,7 @@ impl Marathon {
         let unreachable = if for_good { UnreachableStrategy::default() } else { own.unreachable };
         let rules = Rules { kill_policy: policy.or(own.kill_policy), unreachable, ..own };
         let transition = self.instances.stop(id, &rules, self.wall());
-        self.follow(transition);
+        self.apply_transition(transition);
     }
 
     /// What the app or pod said when an instance was launched from it; none: that version is not kept any more.

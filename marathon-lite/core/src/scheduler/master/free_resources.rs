@@ -5,7 +5,7 @@
 use crate::{
     app::{PathId, Timestamp},
     run_spec::RunSpec,
-    scheduler::{Body, Marathon, Rehearsal},
+    scheduler::{Body, DryRun, Marathon},
 };
 use durable_core::dry_run::Scenario;
 use proto_types::time::Monotonic;
@@ -16,7 +16,7 @@ const ASK_EVERY: Duration = Duration::from_secs(1);
 
 /// The open question about free resources.
 #[derive(Debug, Default)]
-pub(crate) struct Question {
+pub(crate) struct FreeResourcesQuery {
     /// The apps and pods that wait for an answer.
     waiting: BTreeSet<PathId>,
     next_at: Monotonic,
@@ -28,7 +28,7 @@ impl Marathon {
     pub(crate) fn is_cluster_full(&mut self, id: &PathId) -> bool {
         let is_full = self.queue.is_full(id, self.wall());
         if is_full.is_none() {
-            self.question.waiting.insert(id.clone());
+            self.free_query.waiting.insert(id.clone());
         }
         is_full == Some(true)
     }
@@ -38,29 +38,29 @@ impl Marathon {
         self.subscribed && self.queue.finds_no_room(id, self.wall()) && self.is_cluster_full(id)
     }
 
-    pub(crate) fn ask_for_vacancies(&mut self) {
-        if self.question.waiting.is_empty() || self.now.monotonic < self.question.next_at {
+    pub(crate) fn ask_for_free_resources(&mut self) {
+        if self.free_query.waiting.is_empty() || self.now.monotonic < self.free_query.next_at {
             return;
         }
-        self.question.next_at = self.now.monotonic + ASK_EVERY;
+        self.free_query.next_at = self.now.monotonic + ASK_EVERY;
         let asked = self.wall();
-        self.question.waiting.retain(|id| self.queue.awaits_answer(id, asked));
-        let items = self.question.waiting.iter().filter_map(|id| self.queue.items().get(id));
+        self.free_query.waiting.retain(|id| self.queue.awaits_answer(id, asked));
+        let items = self.free_query.waiting.iter().filter_map(|id| self.queue.items().get(id));
         let roles: BTreeSet<_> = items.map(|item| self.config.launch.role_of(&item.spec)).collect();
         if !roles.is_empty() {
-            self.outbox.push(Body::ListVacancies { asked, roles });
+            self.outbox.push(Body::ListFreeResources { asked, roles });
         }
     }
 
-    pub(crate) fn on_vacancies(&mut self, asked: Timestamp, scenario: Scenario) {
+    pub(crate) fn on_free_resources(&mut self, asked: Timestamp, scenario: Scenario) {
         let now = self.wall();
-        let answered = self.question.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
+        let answered = self.free_query.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
         let specs: Vec<RunSpec> = answered.filter_map(|id| Some(self.queue.items().get(id)?.spec.clone())).collect();
         let misses_agent = self.queue.misses_agent(|agent| scenario.agents.contains_key(agent));
-        let with_room = Rehearsal { view: &self.view, config: &self.config, now }.with_room(&specs, scenario);
+        let with_room = DryRun { view: &self.view, config: &self.config, now }.with_room(&specs, scenario);
         for id in specs.iter().map(RunSpec::id) {
             self.queue.note_room(id, with_room.contains(id), misses_agent, now);
-            self.question.waiting.remove(id);
+            self.free_query.waiting.remove(id);
             self.dirty.insert(id.clone());
         }
     }

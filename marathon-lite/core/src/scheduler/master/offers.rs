@@ -1,7 +1,7 @@
 //! Launches queued instances on offers, and declines the rest.
 
 use crate::{
-    launch::{Interest, NewInstance, Situation},
+    launch::{Interest, MatchInput, NewInstance},
     run_spec::RunSpec,
     scheduler::{Body, Marathon, instances::transitions::rules},
 };
@@ -11,11 +11,11 @@ impl Marathon {
     pub(crate) fn on_offers(&mut self, offers: Vec<Offer>) {
         // A master of an earlier release sends no notice when a drain ends.
         offers.iter().for_each(|offer| self.end_agent_drain(&offer.agent));
-        let Self { queue, instances, homes, ids, config, .. } = self;
+        let Self { queue, instances, reservations, ids, config, .. } = self;
         let secrets = |source: &str| config.secrets.get(source);
         let now = crate::app::Timestamp::from_millis(self.now.wall.0);
-        let situation = Situation { now, instances: instances.by_app(), homes, secrets: &secrets };
-        let uses = queue.use_offers(offers, &situation, &mut |app| ids.instance(app));
+        let input = MatchInput { now, instances: instances.by_app(), reservations, secrets: &secrets };
+        let uses = queue.use_offers(offers, &input, &mut |app| ids.instance(app));
         for one in uses {
             if let Some(claim) = one.claim {
                 self.claim(claim, one.offers);
@@ -29,8 +29,8 @@ impl Marathon {
             for NewInstance { instance, .. } in &one.launched {
                 let spec = self.spec_of(instance).or_else(|| RunSpec::find(&self.view.root, &instance.app));
                 let transition = self.instances.launched(instance.clone(), &rules(spec.as_ref()), now);
-                self.follow(transition);
-                self.moved_in(instance);
+                self.apply_transition(transition);
+                self.mark_reservation_used(instance);
                 if let Some(spec) = &spec {
                     self.run_began(instance, spec);
                 }
@@ -44,7 +44,7 @@ impl Marathon {
     }
 
     /// Tells the master whether offers are wanted, if that changed.
-    pub(crate) fn tell_interest(&mut self) {
+    pub(crate) fn send_interest(&mut self) {
         if !self.subscribed {
             return;
         }

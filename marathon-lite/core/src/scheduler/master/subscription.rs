@@ -32,7 +32,7 @@ impl Marathon {
         }
         self.queue.subscribed();
         self.reconcile();
-        self.keep_homes();
+        self.check_reservations();
         // And about everything that runs: what was given up and came back meanwhile is killed.
         self.outbox.push(Body::Reconcile(Vec::new()));
     }

@@ -1,7 +1,7 @@
 //! Applies a set of app, pod and group documents: all of them or none.
 
 use super::{
-    duplicates::refuse_doubles,
+    duplicates::refuse_duplicates,
     edit::{Edited, Editor},
 };
 use crate::{
@@ -39,33 +39,33 @@ impl Editor<'_> {
         let mut root = self.view.root.clone();
         if let Some(documents) = Item::body(&body, &report).object() {
             let list = |key| documents.read(key, Item::list).unwrap_or_default();
-            let group = |item: &Item<'_>| group::read(item, &PathId::root(), None, self.support);
+            let group = |item: &Item<'_>| group::read(item, &PathId::root(), None, self.capabilities);
             let groups: Vec<GroupUpdate> = list("groups").iter().filter_map(group).collect();
             let (apps, pods) = (list("apps"), list("pods"));
-            refuse_doubles(&groups, &apps, &pods, &report);
+            refuse_duplicates(&groups, &apps, &pods, &report);
             for group in groups {
-                group.apply(&mut root, self.version, self.support, &report);
+                group.apply(&mut root, self.version, self.capabilities, &report);
             }
             apps.iter().for_each(|item| self.apply_app(item, &mut root));
             for item in pods {
-                match pods::define_strictly(item.value, self.support) {
+                match pods::define_strictly(item.value, self.capabilities) {
                     Ok(pod) => drop(root.put_pod(Arc::new(pod), self.version)),
                     Err(refusal) => report.include(&item.path, &refusal),
                 }
             }
         }
         report.finish().map_err(Refused::Request)?;
-        self.settled(root)
+        self.finalized(root)
     }
 
     fn apply_app(&self, item: &Item<'_>, root: &mut Root) {
-        let update = app::read(item, &PathId::root(), None, Purpose::Definition, self.support);
+        let update = app::read(item, &PathId::root(), None, Purpose::Definition, self.capabilities);
         // An app without an id was reported when it was read.
         let Some(id) = update.id().cloned() else { return };
-        let support = self.support.within(root);
-        let app = update.apply(&id, None, &support);
-        let role = self.view.root.app(&id).map(|before| before.role.as_deref().unwrap_or(&support.role));
-        validate::app(&app, role, &item.path, &support, item.report);
+        let capabilities = self.capabilities.within(root);
+        let app = update.apply(&id, None, &capabilities);
+        let role = self.view.root.app(&id).map(|before| before.role.as_deref().unwrap_or(&capabilities.role));
+        validate::app(&app, role, &item.path, &capabilities, item.report);
         root.put_app(Arc::new(app), self.version);
     }
 }

@@ -3,7 +3,7 @@
 use super::{authorise::Intent, edit::Editor};
 use crate::{
     app::PathId,
-    capabilities::Support,
+    capabilities::Capabilities,
     deployment::{DeploymentId, plan, revert},
     events,
     instances::Instance,
@@ -43,8 +43,8 @@ impl Marathon {
         }
         let version = self.next_version();
         let user = caller.map(|caller| caller.unix_user.as_deref().unwrap_or(NOBODY).to_owned());
-        let support = Support { user, ..self.config.support.within(&self.view.root) };
-        let editor = Editor { view: &self.view, support: &support, version };
+        let capabilities = Capabilities { user, ..self.config.capabilities.within(&self.view.root) };
+        let editor = Editor { view: &self.view, capabilities: &capabilities, version };
         let edited = editor.edit(edit)?;
         self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
         if dry_run {
@@ -89,7 +89,7 @@ impl Marathon {
             };
             let counts: Vec<(PathId, u32)> = counts.into_iter().map(left).collect();
             let version = self.next_version();
-            let editor = Editor { view: &self.view, support: &self.config.support, version };
+            let editor = Editor { view: &self.view, capabilities: &self.config.capabilities, version };
             let root = editor.scaled(counts)?;
             self.authorise(caller, Intent::Deploy { target: &root, force })?;
             Answer::Deployed { deployment: self.deploy(caller, root, force, false)?, version, created: None }
@@ -97,8 +97,8 @@ impl Marathon {
             Answer::Killed(found.clone())
         };
         for instance in &found {
-            if let Some(home) = instance.home.as_ref().filter(|_| wipe) {
-                self.give_up_home(home);
+            if let Some(reservation) = instance.reservation.as_ref().filter(|_| wipe) {
+                self.give_up_reservation(reservation);
             }
             match (wipe, force) {
                 (true, _) => self.wipe(&instance.id),

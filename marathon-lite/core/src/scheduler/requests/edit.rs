@@ -2,7 +2,7 @@
 
 use crate::{
     app::{self, AppDefinition, Change, PathId, Timestamp},
-    capabilities::Support,
+    capabilities::Capabilities,
     group::{self, GroupChange, Root},
     pods,
     scheduler::{Edit, Refused, View},
@@ -23,7 +23,7 @@ pub(crate) struct Edited {
 /// What edits are made from.
 pub(crate) struct Editor<'a> {
     pub(crate) view: &'a View,
-    pub(crate) support: &'a Support,
+    pub(crate) capabilities: &'a Capabilities,
     /// The version that the tree gets.
     pub(crate) version: Timestamp,
 }
@@ -39,7 +39,7 @@ impl Editor<'_> {
                 self.app(id)?;
                 let mut root = self.view.root.clone();
                 root.remove_app(id, self.version);
-                self.settled(root)
+                self.finalized(root)
             }
             Edit::RestartApp(id) => {
                 let app = group::restarted(self.app(id)?, self.version);
@@ -51,10 +51,10 @@ impl Editor<'_> {
                 self.view.root.group(id).ok_or_else(|| no_group(id))?;
                 let mut root = self.view.root.clone();
                 root.remove_group(id, self.version);
-                Ok(Edited { group: Some(id.clone()), ..self.settled(root)? })
+                Ok(Edited { group: Some(id.clone()), ..self.finalized(root)? })
             }
             Edit::CreatePod(body) => {
-                let pod = pods::define(body, None, self.support).map_err(Refused::Request)?;
+                let pod = pods::define(body, None, self.capabilities).map_err(Refused::Request)?;
                 if self.view.root.pod(&pod.id).is_some() {
                     return Err(Refused::Conflict(format!("A pod with id [{}] already exists.", pod.id)));
                 }
@@ -62,13 +62,13 @@ impl Editor<'_> {
             }
             Edit::UpdatePod { id, body } => {
                 let before = self.view.root.pod(id).ok_or_else(|| no_pod(id))?;
-                self.with_pod(pods::define(body, Some(before), self.support).map_err(Refused::Request)?)
+                self.with_pod(pods::define(body, Some(before), self.capabilities).map_err(Refused::Request)?)
             }
             Edit::DeletePod(id) => {
                 self.view.root.pod(id).ok_or_else(|| no_pod(id))?;
                 let mut root = self.view.root.clone();
                 root.remove_pod(id, self.version);
-                self.settled(root)
+                self.finalized(root)
             }
             Edit::Apply(body) => self.apply(body),
         }
@@ -86,12 +86,12 @@ impl Editor<'_> {
                 root.put_pod(Arc::new(pod), self.version);
             }
         }
-        self.settled(root).map(|edited| edited.root)
+        self.finalized(root).map(|edited| edited.root)
     }
 
     /// The tree, with ports and versions, if it is well formed.
-    pub(crate) fn settled(&self, root: Root) -> Result<Edited, Refused> {
-        let root = group::settle(&self.view.root, root, self.version, self.support).map_err(Refused::Request)?;
+    pub(crate) fn finalized(&self, root: Root) -> Result<Edited, Refused> {
+        let root = group::finalize(&self.view.root, root, self.version, self.capabilities).map_err(Refused::Request)?;
         Ok(Edited { root, created: None, group: None })
     }
 
@@ -102,17 +102,17 @@ impl Editor<'_> {
     fn with_app(&self, app: AppDefinition) -> Result<Edited, Refused> {
         let mut root = self.view.root.clone();
         root.put_app(Arc::new(app), self.version);
-        self.settled(root)
+        self.finalized(root)
     }
 
     fn with_pod(&self, pod: pods::PodDefinition) -> Result<Edited, Refused> {
         let mut root = self.view.root.clone();
         root.put_pod(Arc::new(pod), self.version);
-        self.settled(root)
+        self.finalized(root)
     }
 
     fn create_app(&self, body: &Value) -> Result<Edited, Refused> {
-        let app = app::define(body, self.support).map_err(Refused::Request)?;
+        let app = app::define(body, self.capabilities).map_err(Refused::Request)?;
         if self.view.root.app(&app.id).is_some() {
             return Err(Refused::Conflict(format!("An app with id [{}] already exists.", app.id)));
         }
@@ -122,10 +122,10 @@ impl Editor<'_> {
 
     /// The app as its sender knows it, with the versions and the user that it got: Marathon answers before ports are given out.
     fn as_sent(&self, app: AppDefinition, root: &Root) -> Arc<AppDefinition> {
-        let settled = root.app(&app.id);
-        let version = settled.map_or(self.version, |settled| settled.version);
-        let version_info = settled.map_or(app.version_info, |settled| settled.version_info);
-        let user = settled.and_then(|settled| settled.user.clone());
+        let finalized = root.app(&app.id);
+        let version = finalized.map_or(self.version, |finalized| finalized.version);
+        let version_info = finalized.map_or(app.version_info, |finalized| finalized.version_info);
+        let user = finalized.and_then(|finalized| finalized.user.clone());
         Arc::new(AppDefinition { user, version, version_info, ..app })
     }
 
@@ -134,7 +134,7 @@ impl Editor<'_> {
         if existing.is_none() && !create {
             return Err(no_app(id));
         }
-        let change = app::change(body, id, existing.map(Arc::as_ref), partial, self.support);
+        let change = app::change(body, id, existing.map(Arc::as_ref), partial, self.capabilities);
         let app = self.resolved(id, change.map_err(Refused::Request)?)?;
         let edited = self.with_app(app.clone())?;
         let created = existing.is_none().then(|| self.as_sent(app, &edited.root));
@@ -143,7 +143,7 @@ impl Editor<'_> {
 
     fn update_apps(&self, body: &Value, partial: bool, create: bool) -> Result<Edited, Refused> {
         let existing = |id: &PathId| self.view.root.app(id).map(Arc::as_ref);
-        let changes = app::changes(body, existing, partial, self.support).map_err(Refused::Request)?;
+        let changes = app::changes(body, existing, partial, self.capabilities).map_err(Refused::Request)?;
         let mut root = self.view.root.clone();
         for (id, change) in changes {
             if !create {
@@ -151,7 +151,7 @@ impl Editor<'_> {
             }
             root.put_app(Arc::new(self.resolved(&id, change)?), self.version);
         }
-        self.settled(root)
+        self.finalized(root)
     }
 
     /// The app that a change wants, from the kept versions if it wants one of them.
@@ -172,7 +172,7 @@ impl Editor<'_> {
         if let Some(id) = id.filter(|id| self.view.root.app(id).is_some()) {
             return Err(Refused::Conflict(format!("An app with the path {id} already exists.")));
         }
-        let change = group::change(body, base, &self.view.root, self.version, self.support);
+        let change = group::change(body, base, &self.view.root, self.version, self.capabilities);
         match change.map_err(Refused::Request)? {
             GroupChange::To { id, root } => {
                 // A request that names the root is meant to change it, though Marathon refuses that too.
@@ -188,7 +188,7 @@ impl Editor<'_> {
 
     /// The body may name a group below the one in the address, or another one.
     fn update_group(&self, base: &PathId, body: &Value) -> Result<Edited, Refused> {
-        let change = group::change(body, base, &self.view.root, self.version, self.support);
+        let change = group::change(body, base, &self.view.root, self.version, self.capabilities);
         match change.map_err(Refused::Request)? {
             GroupChange::To { id, root } => Ok(Edited { root, created: None, group: Some(id) }),
             GroupChange::Back { id, version } => self.group_back(&id, version),
@@ -211,7 +211,7 @@ impl Editor<'_> {
         for one in was.groups_below(id).chain([group]) {
             root.put_group(group::Group { version: self.version, ..group::Group::clone(one) });
         }
-        Ok(Edited { group: Some(id.clone()), ..self.settled(root)? })
+        Ok(Edited { group: Some(id.clone()), ..self.finalized(root)? })
     }
 }
 

@@ -3,7 +3,7 @@
 use super::definition::{app_of, app_value, group_of, group_value, pod_of, pod_value};
 use crate::{
     app::{AppDefinition, PathId},
-    capabilities::Support,
+    capabilities::Capabilities,
     group::{Changed, Group, Root},
     pods::PodDefinition,
     stored::{Read, Stored, bytes, parse, path},
@@ -78,12 +78,12 @@ pub(crate) fn undo(changes: &Changes) -> Vec<u8> {
     }))
 }
 
-pub(crate) fn read_undo(bytes: &[u8], support: &Support) -> Read<Undo> {
+pub(crate) fn read_undo(bytes: &[u8], capabilities: &Capabilities) -> Read<Undo> {
     let value = parse(bytes)?;
     let stored = Stored::of(&value)?;
     Ok(Undo {
-        apps: stored.each("apps", |value| before_of(value, |value| app_of(value, support)))?,
-        pods: stored.each("pods", |value| before_of(value, |value| pod_of(value, support)))?,
+        apps: stored.each("apps", |value| before_of(value, |value| app_of(value, capabilities)))?,
+        pods: stored.each("pods", |value| before_of(value, |value| pod_of(value, capabilities)))?,
         groups: stored.each("groups", |value| before_of(value, group_of))?,
     })
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     app::{self, AppDefinition, PathId, VersionInfo},
-    capabilities::Support,
+    capabilities::Capabilities,
     group::Group,
     pods::{self, PodDefinition},
     stored::{Malformed, Read, Stored, bytes, moment, parse, path, sound},
@@ -13,16 +13,16 @@ pub(crate) fn app(app: &AppDefinition) -> Vec<u8> {
     bytes(&app_value(app))
 }
 
-pub(crate) fn read_app(bytes: &[u8], support: &Support) -> Read<AppDefinition> {
-    app_of(&parse(bytes)?, support)
+pub(crate) fn read_app(bytes: &[u8], capabilities: &Capabilities) -> Read<AppDefinition> {
+    app_of(&parse(bytes)?, capabilities)
 }
 
 pub(crate) fn pod(pod: &PodDefinition) -> Vec<u8> {
     bytes(&pod_value(pod))
 }
 
-pub(crate) fn read_pod(bytes: &[u8], support: &Support) -> Read<PodDefinition> {
-    pod_of(&parse(bytes)?, support)
+pub(crate) fn read_pod(bytes: &[u8], capabilities: &Capabilities) -> Read<PodDefinition> {
+    pod_of(&parse(bytes)?, capabilities)
 }
 
 pub(crate) fn group(group: &Group) -> Vec<u8> {
@@ -37,8 +37,8 @@ pub(super) fn app_value(app: &AppDefinition) -> Value {
     Value::Object(app.render())
 }
 
-pub(super) fn app_of(value: &Value, support: &Support) -> Read<AppDefinition> {
-    app::restore(value, support).map_err(Malformed::Definition)
+pub(super) fn app_of(value: &Value, capabilities: &Capabilities) -> Read<AppDefinition> {
+    app::restore(value, capabilities).map_err(Malformed::Definition)
 }
 
 /// A pod does not show when what of it changed, so that stands beside it.
@@ -51,9 +51,9 @@ pub(super) fn pod_value(pod: &PodDefinition) -> Value {
     })
 }
 
-pub(super) fn pod_of(value: &Value, support: &Support) -> Read<PodDefinition> {
+pub(super) fn pod_of(value: &Value, capabilities: &Capabilities) -> Read<PodDefinition> {
     let stored = Stored::of(value)?;
-    let pod = pods::restore(stored.need("pod", Some)?, support).map_err(Malformed::Definition)?;
+    let pod = pods::restore(stored.need("pod", Some)?, capabilities).map_err(Malformed::Definition)?;
     let version_info = VersionInfo {
         last_scaling_at: stored.need("lastScalingAt", moment)?,
         last_config_change_at: stored.need("lastConfigChangeAt", moment)?,

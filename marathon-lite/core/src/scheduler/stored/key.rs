@@ -14,7 +14,7 @@ pub(crate) enum Key {
     Framework,
     Restored,
     /// Exists while tasks that a backup lacks may still serve, also after the operator has confirmed the restore.
-    Handover,
+    RestoreGrace,
     App(PathId),
     Pod(PathId),
     Group(PathId),
@@ -25,7 +25,7 @@ pub(crate) enum Key {
     DeploymentStep(DeploymentId),
     Ended(DeploymentId),
     Instance(TaskId),
-    Home(TaskId),
+    Reservation(TaskId),
     Failure(PathId),
     Delay(PathId),
     Restarts(PathId),
@@ -38,7 +38,7 @@ impl fmt::Display for Key {
         match self {
             Self::Framework => f.write_str("framework"),
             Self::Restored => f.write_str(RESTORED_KEY),
-            Self::Handover => f.write_str("handover"),
+            Self::RestoreGrace => f.write_str("handover"),
             Self::App(id) => write!(f, "apps{id}"),
             Self::Pod(id) => write!(f, "pods{id}"),
             Self::Group(id) => write!(f, "groups{id}"),
@@ -49,7 +49,7 @@ impl fmt::Display for Key {
             Self::DeploymentStep(id) => write!(f, "deployment-steps/{id}"),
             Self::Ended(id) => write!(f, "ended-deployments/{id}"),
             Self::Instance(id) => write!(f, "instances/{id}"),
-            Self::Home(id) => write!(f, "homes/{id}"),
+            Self::Reservation(id) => write!(f, "homes/{id}"),
             Self::Failure(id) => write!(f, "failures{id}"),
             Self::Delay(id) => write!(f, "delays{id}"),
             Self::Restarts(id) => write!(f, "restarts{id}"),
@@ -66,7 +66,7 @@ impl Key {
             return Some(Self::Framework);
         }
         if text == "handover" {
-            return Some(Self::Handover);
+            return Some(Self::RestoreGrace);
         }
         if text == RESTORED_KEY {
             return Some(Self::Restored);
@@ -90,7 +90,7 @@ impl Key {
             "deployment-steps" => Some(Self::DeploymentStep(DeploymentId(name.to_owned()))),
             "ended-deployments" => Some(Self::Ended(DeploymentId(name.to_owned()))),
             "instances" => TaskId::new(name).ok().map(Self::Instance),
-            "homes" => TaskId::new(name).ok().map(Self::Home),
+            "homes" => TaskId::new(name).ok().map(Self::Reservation),
             "failures" => path().map(Self::Failure),
             "delays" => path().map(Self::Delay),
             "restarts" => path().map(Self::Restarts),
@@ -122,7 +122,7 @@ mod tests {
             Key::DeploymentStep(id()),
             Key::Ended(id()),
             Key::Instance(TaskId::new("shop_web.v1.x").unwrap()),
-            Key::Home(TaskId::new("shop_web.v1.x").unwrap()),
+            Key::Reservation(TaskId::new("shop_web.v1.x").unwrap()),
             Key::Failure(path()),
             Key::Delay(path()),
             Key::Restarts(path()),

@@ -10,7 +10,7 @@
 //! | `deployment-steps/<id>` | how far it is |
 //! | `ended-deployments/<id>` | what became of it |
 //! | `instances/<task id>` | an instance |
-//! | `homes/<reservation id>` | where instances with data live: the one for which it was made |
+//! | `homes/<reservation id>` | a reservation, stored as the instance for which it was made |
 //! | `failures/a/b` | the last failure of an app |
 //! | `delays/a/b` | how long an app waits after failures |
 //! | `restarts/a/b` | how often instances of an app had to be started again, and why last |

@@ -3,9 +3,9 @@
 use anyhow::{Result, bail};
 use durable_core::{Effect, Machine};
 use marathon_lite_core::{
-    capabilities::Support,
+    capabilities::Capabilities,
     launch::Settings,
-    reservations::Word,
+    reservations::ReservationOutcome,
     scheduler::{Body, Command, Config, Edit, Input, Marathon, RequestId, View},
 };
 use proto_types::{
@@ -35,9 +35,9 @@ pub(super) struct World {
 impl World {
     pub(super) fn new() -> Result<Self> {
         let now = Now { monotonic: Monotonic(Duration::ZERO), wall: Wall(1_800_000_000_000) };
-        let support = Support { persistent_volumes: true, role: ROLE.into(), ..Support::default() };
+        let capabilities = Capabilities { persistent_volumes: true, role: ROLE.into(), ..Capabilities::default() };
         let config =
-            Config { support, launch: Settings { role: ROLE.into(), ..Settings::default() }, ..Config::default() };
+            Config { capabilities, launch: Settings { role: ROLE.into(), ..Settings::default() }, ..Config::default() };
         let marathon = Marathon::recover(config, std::iter::empty::<(&str, &[u8])>(), 1, now)?;
         let mut world = Self {
             marathon,
@@ -89,9 +89,13 @@ impl World {
                 let tasks = acceptance.launches.iter().flat_map(|launch| &launch.tasks);
                 self.launched.extend(tasks.map(|task| task.id.clone()));
             }
-            Body::Claim(agent, reservation) => {
+            Body::Reserve(agent, reservation) => {
                 self.reserved.insert(agent.clone(), reservation.makes());
-                self.handle(Input::Home { agent, home: reservation.id, word: Word::Made });
+                self.handle(Input::Reservation {
+                    agent,
+                    reservation: reservation.id,
+                    outcome: ReservationOutcome::Made,
+                });
             }
             Body::Publish(event) => self.event_bytes += event.json.len(),
             Body::Reply(_, Err(refused)) => self.refusal = Some(format!("{refused:?}")),

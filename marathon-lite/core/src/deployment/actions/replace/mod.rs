@@ -11,7 +11,7 @@
 //! An old instance is killed when more than the minimum are healthy without it, or when a new one has taken its place;
 //! those that are not healthy first. This differs from Marathon where Marathon is stuck or does harm: it counts old
 //! instances, not kills, so that one that dies by itself is no loss; a leader that takes over in the middle kills nothing
-//! for that; and where only sick old instances take all the room, one of them makes room.
+//! for that; and where only unhealthy old instances take all the room, one of them makes room.
 //!
 //! The same holds for agents. Where no agent has room for a new instance because the old ones hold it (each host once, a
 //! port, the memory), Marathon waits forever. Here as many old ones as necessary end first, and a new one follows them: see

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 mod rolling;
 
-/// Instances, one a letter: old ones that are healthy `H`, sick `u`, staged `s`, being killed `k`, unreachable for good
-/// `i`; new ones that have taken over `N`, are healthy but not ready `w`, are staged `n`, are being killed `K`.
+/// Instances, one a letter: old ones that are healthy `H`, unhealthy `u`, staged `s`, being killed `k`, unreachable for
+/// good `i`; new ones that have taken over `N`, are healthy but not ready `w`, are staged `n`, are being killed `K`.
 fn views(letters: &str) -> Vec<InstanceView> {
     letters.chars().enumerate().map(|(index, letter)| view(letter, index)).collect()
 }
@@ -48,7 +48,7 @@ fn input<'a>(strategy: &'a UpgradeStrategy, instances: u32, views: &'a [Instance
 }
 
 /// Who is killed, how many are launched, and whether that was all.
-fn told(decision: &Decision) -> String {
+fn reported(decision: &Decision) -> String {
     let Kill::These(kill) = &decision.kill else { unreachable!() };
     let kill: Vec<&str> = kill.iter().map(TaskId::as_str).collect();
     let end = if decision.is_finished() { " finished" } else { "" };
@@ -56,12 +56,12 @@ fn told(decision: &Decision) -> String {
 }
 
 fn step(minimum: f64, over: f64, instances: u32, letters: &str) -> String {
-    told(&replace(&input(&UpgradeStrategy::new(minimum, over), instances, &views(letters))))
+    reported(&replace(&input(&UpgradeStrategy::new(minimum, over), instances, &views(letters))))
 }
 
 fn resident(minimum: f64, instances: u32, letters: &str) -> String {
     let (strategy, views) = (UpgradeStrategy::new(minimum, 0.0), views(letters));
-    told(&replace(&Replace { resident: true, ..input(&strategy, instances, &views) }))
+    reported(&replace(&Replace { resident: true, ..input(&strategy, instances, &views) }))
 }
 
 #[test]
@@ -123,7 +123,7 @@ fn residents_have_one_less_instead() {
 }
 
 #[test]
-fn sick_ones_go_first_and_do_not_count() {
+fn unhealthy_ones_go_first_and_do_not_count() {
     // 8 healthy, minimum 5: 3 go.
     assert_eq!(step(0.5, 0.0, 10, "HHHHHHHHuu"), "kill [u9 u8 H7] launch 0");
     assert_eq!(step(1.0, 1.0, 4, "HuHH"), "kill [] launch 4");
@@ -132,7 +132,7 @@ fn sick_ones_go_first_and_do_not_count() {
 }
 
 #[test]
-fn sick_ones_that_take_all_the_room_make_some() {
+fn unhealthy_ones_that_take_all_the_room_make_some() {
     assert_eq!(step(1.0, 0.0, 4, "HuHu"), "kill [u3] launch 0");
     assert_eq!(step(1.0, 0.0, 4, "HuHk"), "kill [] launch 0");
     assert_eq!(step(1.0, 0.0, 4, "HuH"), "kill [] launch 1");
@@ -182,15 +182,15 @@ fn nothing_is_waited_for_where_no_instance_is_wanted() {
 #[test]
 fn runs_that_ended_are_not_replaced() {
     let (strategy, views) = (UpgradeStrategy::new(1.0, 1.0), views("N"));
-    assert_eq!(told(&replace(&Replace { ended: 2, ..input(&strategy, 3, &views) })), "kill [] launch 0 finished");
-    assert_eq!(told(&replace(&Replace { ended: 1, ..input(&strategy, 3, &views) })), "kill [] launch 1");
+    assert_eq!(reported(&replace(&Replace { ended: 2, ..input(&strategy, 3, &views) })), "kill [] launch 0 finished");
+    assert_eq!(reported(&replace(&Replace { ended: 1, ..input(&strategy, 3, &views) })), "kill [] launch 1");
 }
 
 #[test]
 fn the_order_of_killing_follows_the_kill_selection() {
     let (strategy, views) = (UpgradeStrategy::new(0.5, 0.0), views("HHHH"));
     let oldest = Replace { kill_selection: KillSelection::OldestFirst, ..input(&strategy, 4, &views) };
-    assert_eq!(told(&replace(&oldest)), "kill [H0 H1] launch 0");
+    assert_eq!(reported(&replace(&oldest)), "kill [H0 H1] launch 0");
 }
 
 #[test]
@@ -205,7 +205,7 @@ fn careful_steps_hold_the_rest_back() {
         let views = views(letters);
         let now = Timestamp::from_millis(seconds * 1000);
         let decision = replace(&Replace { canary, now, ..input(&strategy, 4, &views) });
-        (told(&decision), decision.canary)
+        (reported(&decision), decision.canary)
     };
     // The minimum would let two go; one is enough for one new one.
     let (first, canary) = at("HHHH", Canary::default(), 0);
@@ -227,7 +227,7 @@ fn careful_steps_hold_back_what_is_added_too() {
     let step = CanaryStep { size: CanarySize::Instances(1), pause: Duration::from_secs(60) };
     let strategy = UpgradeStrategy { canary_steps: vec![step], ..UpgradeStrategy::new(1.0, 1.0) };
     let views = views("HH");
-    assert_eq!(told(&replace(&Replace { instances_before: 2, ..input(&strategy, 6, &views) })), "kill [] launch 1");
+    assert_eq!(reported(&replace(&Replace { instances_before: 2, ..input(&strategy, 6, &views) })), "kill [] launch 1");
 }
 
 #[test]
@@ -267,6 +267,6 @@ fn those_that_end_for_room_end_beside_the_others() {
     let (strategy, views) = (UpgradeStrategy::new(1.0, 1.0), views("HHi"));
     let decision = replace(&input(&strategy, 2, &views));
     let made = decision.clone().making_room(vec![views[0].id.clone()]);
-    assert_eq!((told(&made).as_str(), made.room), ("kill [i2 H0] launch 2", Room::Made(0)));
+    assert_eq!((reported(&made).as_str(), made.room), ("kill [i2 H0] launch 2", Room::Made(0)));
     assert_eq!(decision.clone().making_room(Vec::new()), decision);
 }
