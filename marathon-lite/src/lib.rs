@@ -61,9 +61,6 @@ impl Error {
 }
 
 /// Runs marathon-lite until it is asked to stop. `ready` gets the address once it leads, or at once if others may lead.
-///
-/// # Errors
-/// If it cannot join or listen, its store cannot be used, or the framework cannot run.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     let secrets =
         secrets::store(options.secrets_dir.as_deref(), options.secrets_env.as_deref()).map_err(Error::Secrets)?;

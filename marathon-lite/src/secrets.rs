@@ -29,9 +29,6 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// What apps may look up: `file:NAME`, `file:/DIRECTORY/NAME` or only the path; and `env:NAME`. Files are read in the
 /// background, as often as they may have changed.
-///
-/// # Errors
-/// If the directory cannot be read.
 pub(crate) fn store(directory: Option<&Path>, prefix: Option<&str>) -> io::Result<SecretStore> {
     let prefix = prefix.map(str::to_owned);
     let files = directory.map(watch).transpose()?;

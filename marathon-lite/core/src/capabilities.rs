@@ -7,7 +7,6 @@ use std::time::Duration;
 /// What this server can do for apps.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Capabilities {
-    /// The framework's role.
     pub role: String,
     /// The network of apps that name none (`--default_network_name`).
     pub default_network_name: Option<String>,

@@ -28,7 +28,6 @@ pub struct Reservation {
 /// A reservation that the master is to make, or to change.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Claim {
-    /// Which.
     pub reservation: Reservation,
     /// What is set aside.
     pub info: ReservationInfo,
@@ -62,7 +61,6 @@ impl Reservation {
         Some(Self { id: ReservationId::new(placeholder.id.as_str()).ok()?, placeholder: Arc::new(placeholder) })
     }
 
-    /// On which agent.
     #[must_use]
     pub fn agent(&self) -> &AgentId {
         &self.placeholder.agent
@@ -137,7 +135,6 @@ impl Reservations {
         self.by_app.get(app).into_iter().flat_map(OrdMap::values)
     }
 
-    /// All of them.
     pub fn iter(&self) -> impl Iterator<Item = &Reservation> {
         self.by_app.values().flat_map(OrdMap::values)
     }

@@ -18,9 +18,7 @@ use std::{
 /// An app or a pod. Cheap to clone.
 #[derive(Debug, Clone, PartialEq)]
 pub enum RunSpec {
-    /// An app.
     App(Arc<AppDefinition>),
-    /// A pod.
     Pod(Arc<PodDefinition>),
 }
 
@@ -64,7 +62,6 @@ impl RunSpec {
         }
     }
 
-    /// Its path.
     #[must_use]
     pub fn id(&self) -> &PathId {
         match self {
@@ -154,7 +151,6 @@ impl RunSpec {
         }
     }
 
-    /// Free-form.
     #[must_use]
     pub fn labels(&self) -> &Labels {
         match self {

@@ -56,11 +56,8 @@ pub(crate) const LEADER: HeaderName = HeaderName::from_static("x-marathon-leader
 /// What the server says of its own settings.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ServerSettings {
-    /// The framework's name.
     pub(crate) framework_name: String,
-    /// The framework's role.
     pub(crate) role: String,
-    /// Where it listens.
     pub(crate) http_port: u16,
     /// `marathon_config` of `/v2/info`.
     pub(crate) marathon_config: Value,
@@ -77,11 +74,8 @@ pub(crate) struct ServerSettings {
 /// What answers are made from. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Api {
-    /// Who leads.
     pub(crate) leadership: Arc<Leadership<Term>>,
-    /// The settings.
     pub(crate) shown: Arc<ServerSettings>,
-    /// What is measured.
     pub(crate) metrics: Arc<Registry>,
     /// What is counted here.
     pub(crate) counts: Arc<Metrics>,

@@ -49,7 +49,6 @@ struct World {
     caller: Caller,
 }
 
-/// An answer.
 struct Got {
     status: StatusCode,
     headers: HeaderMap,

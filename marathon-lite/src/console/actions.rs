@@ -66,9 +66,6 @@ pub(super) fn of_deployment(context: &PageContext<'_>, deployment: &Deployment) 
 }
 
 /// Answers `POST /ui/actions/{name}` with the way to the page that shows the result.
-///
-/// # Errors
-/// Why nothing was done.
 pub(super) async fn carry_out(term: &Term, call: &Call, name: &str, fields: &Fields) -> Result<Response, Failure> {
     if name == "rollback-deployment" {
         let id = DeploymentId(fields.required("deployment", "a deployment's id")?);

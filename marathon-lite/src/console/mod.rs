@@ -51,7 +51,6 @@ const TABS: [(&str, &str); 2] = [("Apps and pods", "/ui/"), ("Deployments", "/ui
 /// What the pages are made from. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Console {
-    /// Who leads.
     pub(crate) leadership: Arc<Leadership<Term>>,
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
@@ -184,9 +183,6 @@ impl PageContext<'_> {
     }
 
     /// The latest events of an object, without those that also name an app that the viewer may not see.
-    ///
-    /// # Errors
-    /// Why the master does not tell.
     async fn events(&self, subject: &Subject) -> Result<Vec<v1::HistoryEvent>, String> {
         let mut events = self.cluster.events(Section::timeline_request(subject)).await?;
         events.retain(|event| event.subjects.iter().all(|subject| self.shows(subject)));

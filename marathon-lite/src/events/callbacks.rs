@@ -47,15 +47,11 @@ impl Callbacks {
         callbacks
     }
 
-    /// All addresses.
     pub(crate) fn urls(&self) -> Vec<String> {
         self.lock().keys().cloned().collect()
     }
 
     /// All addresses and this one.
-    ///
-    /// # Errors
-    /// Why it cannot be one.
     pub(crate) fn with(&self, url: &str) -> Result<Vec<String>, Refusal> {
         let parsed = Url::parse(url).map_err(|error| Refusal::Wrong(format!("callbackUrl: {url:?}: {error}")))?;
         if !matches!(parsed.scheme(), "http" | "https") {

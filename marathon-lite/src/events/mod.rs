@@ -33,7 +33,6 @@ impl Events {
         Self { log: Mutex::new(EventLog::new(epoch, limits)), newest: watch::Sender::new(0) }
     }
 
-    /// Tells an event.
     pub(crate) fn publish(&self, event: &Event) {
         let number = self.lock().push(event).number;
         // Two that publish at once may come here in either order.
@@ -58,9 +57,6 @@ impl Events {
 
 impl Reader {
     /// Goes back to the event of this id, which was the last that somebody saw.
-    ///
-    /// # Errors
-    /// What came after it cannot be had.
     pub(crate) fn resume(&mut self, last: &str) -> Result<(), Lost> {
         self.seen = self.events.lock().resume(last)?;
         Ok(())

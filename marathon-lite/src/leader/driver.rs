@@ -32,9 +32,7 @@ pub(crate) const CALLBACKS_KEY: &str = "shell/callbacks";
 pub(crate) enum Message {
     /// A client wants something.
     Command {
-        /// Who.
         caller: Arc<Identity>,
-        /// What.
         command: Box<Command>,
         /// What is told if it is done.
         notice: Option<Notice>,
@@ -47,7 +45,6 @@ pub(crate) enum Message {
     Input(Input),
     /// This is to be kept. The core never sees it.
     Keep {
-        /// Under which key.
         key: &'static str,
         /// As JSON.
         value: Value,

@@ -24,11 +24,9 @@ use std::sync::Arc;
 
 /// All that terms have in common.
 pub(crate) struct MarathonLeaderFactory {
-    /// The settings.
     pub(crate) options: Options,
     /// What apps may look up.
     pub(crate) secrets: SecretStore,
-    /// What is measured.
     pub(crate) metrics: Arc<Metrics>,
 }
 

@@ -22,7 +22,6 @@ use proto_types::problem::Problem;
 use serde_json::Value;
 use std::{ops::Deref, sync::Arc};
 
-/// A term.
 pub(crate) struct Term {
     common: framework_durable::Term<View, Message>,
     events: Arc<Events>,
@@ -56,7 +55,6 @@ impl Term {
         }
     }
 
-    /// The current problems.
     pub(crate) fn problems(&self, now: Timestamp) -> Vec<Problem> {
         let view = self.view();
         let unrouted = view.unrouted(self.balancers.absent_from(), now);
@@ -87,9 +85,6 @@ impl Term {
     }
 
     /// Posts events to this address from now on, also after the next election.
-    ///
-    /// # Errors
-    /// Why not.
     pub(crate) async fn subscribe(&self, url: &str) -> Result<(), Refusal> {
         let _turn = self.changing_callbacks.lock().await;
         let urls = self.callbacks.with(url)?;
@@ -99,9 +94,6 @@ impl Term {
     }
 
     /// Posts no more events to this address.
-    ///
-    /// # Errors
-    /// Why not.
     pub(crate) async fn unsubscribe(&self, url: &str) -> Result<(), Refusal> {
         let _turn = self.changing_callbacks.lock().await;
         let mut urls = self.callbacks.urls();
@@ -112,9 +104,6 @@ impl Term {
     }
 
     /// Has the next leader write or restore a backup.
-    ///
-    /// # Errors
-    /// This could not be stored.
     pub(crate) async fn request_backup(&self, orders: &BackupRequest) -> Result<(), Failure> {
         let kept = self.keep(REQUEST_KEY, serde_json::json!(orders)).await;
         kept.then_some(()).ok_or_else(|| Failure::unavailable("cannot store the request for the next leader"))

@@ -25,7 +25,6 @@ use std::{
 /// The bounds of what takes time, in seconds.
 const SECONDS: [f64; 10] = [0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 1.0, 3.0];
 
-/// What is counted.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     /// When this process began.

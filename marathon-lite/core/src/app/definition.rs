@@ -14,7 +14,6 @@ use std::{
 /// An app: what is to run, how often, and how it is kept running.
 #[derive(Debug, Clone, PartialEq)]
 pub struct AppDefinition {
-    /// Its path.
     pub id: PathId,
     /// A line for the shell; not with `args`.
     pub cmd: Option<String>,
@@ -83,7 +82,6 @@ pub struct AppDefinition {
 /// When an app was last scaled, and when anything else of it changed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct VersionInfo {
-    /// `lastScalingAt`.
     pub last_scaling_at: Timestamp,
     /// `lastConfigChangeAt`: the version that tells old instances from new ones.
     pub last_config_change_at: Timestamp,

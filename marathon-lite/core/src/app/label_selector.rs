@@ -48,9 +48,6 @@ enum SyntaxError {
 
 impl LabelSelector {
     /// The selector that `text` spells. A backslash takes the next letter as it is.
-    ///
-    /// # Errors
-    /// Where the text leaves the grammar.
     pub fn parse(text: &str) -> Result<Self, InvalidSelector> {
         let mut parser = Parser { letters: text.chars().peekable() };
         parser.selector().map(Self).map_err(|reason| InvalidSelector { selector: text.to_owned(), reason })

@@ -28,25 +28,18 @@ pub enum InvalidPathId {
 }
 
 impl PathId {
-    /// The root group.
     #[must_use]
     pub fn root() -> Self {
         Self(Arc::from("/"))
     }
 
     /// The path that `text` spells, seen from the root.
-    ///
-    /// # Errors
-    /// The rule that it breaks.
     pub fn parse(text: &str) -> Result<Self, InvalidPathId> {
         Self::resolve(text, &Self::root())
     }
 
     /// The path that `text` spells, seen from `base` if it has no leading slash. `.` and `..` are resolved, `..` at the root
     /// to the root; empty parts (doubled and trailing slashes) are left out.
-    ///
-    /// # Errors
-    /// The rule that it breaks.
     pub fn resolve(text: &str, base: &Self) -> Result<Self, InvalidPathId> {
         if text.is_empty() {
             return Err(InvalidPathId::Empty);
@@ -124,9 +117,6 @@ impl PathId {
     }
 
     /// What `segment` names in this group.
-    ///
-    /// # Errors
-    /// The rule that `segment` breaks.
     pub fn child(&self, segment: &str) -> Result<Self, InvalidPathId> {
         if is_segment(segment) { Self::resolve(segment, self) } else { Err(InvalidPathId::Segment(segment.to_owned())) }
     }
@@ -138,9 +128,6 @@ impl PathId {
     }
 
     /// The path whose [`PathId::safe_path`] this is.
-    ///
-    /// # Errors
-    /// The rule that it breaks.
     pub fn from_safe_path(text: &str) -> Result<Self, InvalidPathId> {
         Self::parse(&text.replace('_', "/"))
     }

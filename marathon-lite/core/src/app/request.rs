@@ -19,9 +19,6 @@ pub enum Change {
 }
 
 /// A new app.
-///
-/// # Errors
-/// Everything that is wrong with the body.
 pub fn define(body: &Value, capabilities: &Capabilities) -> Result<AppDefinition, Refusal> {
     let report = Report::default();
     let update = read(&Item::body(body, &report), &PathId::root(), None, Purpose::Definition, capabilities);
@@ -33,9 +30,6 @@ pub fn define(body: &Value, capabilities: &Capabilities) -> Result<AppDefinition
 
 /// A change of the app with this id, or the app itself if it is new. If not `partial`, what is not in the body gets its
 /// default. As in Marathon, an id in the body means nothing.
-///
-/// # Errors
-/// Everything that is wrong with the body.
 pub fn change(
     body: &Value,
     id: &PathId,
@@ -51,9 +45,6 @@ pub fn change(
 }
 
 /// Changes of several apps, each of which names itself.
-///
-/// # Errors
-/// Everything that is wrong with the body.
 pub fn changes<'a>(
     body: &Value,
     existing: impl Fn(&PathId) -> Option<&'a AppDefinition>,
@@ -78,9 +69,6 @@ pub fn changes<'a>(
 }
 
 /// An app as [`AppDefinition::render`] wrote it, with its versions. Nothing is checked again: it was once accepted.
-///
-/// # Errors
-/// What cannot be read.
 pub fn restore(body: &Value, capabilities: &Capabilities) -> Result<AppDefinition, Refusal> {
     let report = Report::default();
     let item = Item::body(body, &report);

@@ -11,9 +11,7 @@ pub struct AgentView<'a> {
     pub host: &'a str,
     /// Every other field.
     pub attributes: &'a Attributes,
-    /// `@region`.
     pub region: Option<&'a str>,
-    /// `@zone`.
     pub zone: Option<&'a str>,
 }
 

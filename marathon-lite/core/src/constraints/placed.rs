@@ -20,7 +20,6 @@ pub(super) struct ValueCounts {
 }
 
 impl Placed {
-    /// None yet.
     #[must_use]
     pub fn new(rules: &Rules) -> Self {
         Self { tallies: vec![ValueCounts::default(); rules.len()] }

@@ -6,13 +6,11 @@ use crate::app::{PathId, Timestamp};
 /// A deployment that is over.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Ended {
-    /// Which.
     pub id: DeploymentId,
     /// The version of the root that it led to.
     pub version: Timestamp,
     /// The longest path that has all its apps and pods. It decides who sees this.
     pub group: PathId,
-    /// When it ended.
     pub at: Timestamp,
     /// Why it did not come to its end; none: all is as it wanted it.
     pub failure: Option<String>,
@@ -25,7 +23,6 @@ pub struct Ended {
 /// The deployment that took the place of another.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Successor {
-    /// Which.
     pub id: DeploymentId,
     /// Whether it sets back what the other changed.
     pub is_rollback: bool,

@@ -18,7 +18,6 @@ pub struct Progress {
 /// An action that is not finished.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct OpenAction {
-    /// What is done.
     pub kind: ActionKind,
     /// The least work that was ever left; none: nobody looked yet.
     pub least_remaining: Option<u32>,
@@ -34,7 +33,6 @@ pub struct OpenAction {
 /// An app or pod that made no progress for longer than its `progressDeadlineSeconds`: its deployment has failed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Overdue {
-    /// Which.
     pub id: PathId,
     /// Whether what the deployment changed is to be set back.
     pub rollback: bool,

@@ -15,7 +15,6 @@ use proptest::prelude::*;
 use proto_types::TaskState;
 use std::{collections::BTreeMap, sync::Arc};
 
-/// Something that happens.
 #[derive(Debug, Clone, Copy)]
 enum Happening {
     /// An instance goes on: one that is staged runs, one that is being killed ends.

@@ -6,11 +6,8 @@ use std::{collections::VecDeque, sync::Arc};
 /// An event in the log. Made once, however many subscribers there are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoggedEvent {
-    /// Its id.
     pub id: EventId,
-    /// Its type.
     pub kind: &'static str,
-    /// All of it.
     pub frame: Frame,
 }
 
@@ -87,9 +84,6 @@ impl EventLog {
     }
 
     /// Where a subscriber goes on that names the last event that it saw.
-    ///
-    /// # Errors
-    /// What came after it cannot be had.
     pub fn resume(&self, last: &str) -> Result<EventId, Lost> {
         let seen = last.parse().map_err(|_| Lost(None))?;
         self.after(seen, 0).map(|_| seen)

@@ -12,11 +12,9 @@ use std::collections::BTreeSet;
 pub struct Record {
     /// Every leader gives the same entry the same id, so the history keeps it once.
     pub id: String,
-    /// When it happened.
     pub at: Timestamp,
     /// A fixed word, such as `deployment_started`.
     pub kind: &'static str,
-    /// The deployment.
     pub deployment: DeploymentId,
     /// The apps and pods of its outline.
     pub apps: BTreeSet<PathId>,

@@ -55,7 +55,6 @@ pub fn scheduler_reregistered(now: Timestamp, master: &str) -> Event {
     Event::new("scheduler_reregistered_event", now, [("master", master.into())])
 }
 
-/// The subscription broke.
 #[must_use]
 pub fn scheduler_disconnected(now: Timestamp) -> Event {
     Event::new("scheduler_disconnected_event", now, [])

@@ -7,7 +7,6 @@ use std::sync::Arc;
 /// Something that one root has otherwise than another.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Changed<T> {
-    /// Which.
     pub id: PathId,
     /// As it was; none: it is new.
     pub before: Option<Arc<T>>,

@@ -11,9 +11,6 @@ use crate::{
 };
 
 /// Gives changed apps their service ports, users and versions, and checks the tree.
-///
-/// # Errors
-/// What is against the rules.
 pub fn finalize(
     before: &Root,
     mut after: Root,

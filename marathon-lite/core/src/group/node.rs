@@ -6,7 +6,6 @@ use std::collections::BTreeSet;
 /// A group's own properties. What is in it is found in [`super::Root`] by its path.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Group {
-    /// Its path.
     pub id: PathId,
     /// Apps and groups that are deployed before everything in this one.
     pub dependencies: BTreeSet<PathId>,

@@ -11,11 +11,8 @@ use std::collections::BTreeMap;
 /// What of a group is written (`embed=group.groups` and so on).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Embed {
-    /// Its groups.
     pub groups: bool,
-    /// Its apps.
     pub apps: bool,
-    /// Its pods.
     pub pods: bool,
 }
 

@@ -22,15 +22,11 @@ pub enum GroupChange {
     Back {
         /// The group that was named.
         id: PathId,
-        /// The version.
         version: Timestamp,
     },
 }
 
 /// Reads what is wanted of a group: of the one that the body names, seen from `base`, or of `base` itself.
-///
-/// # Errors
-/// Everything that is wrong with the body, or with the tree that it wants.
 pub fn change(
     body: &Value,
     base: &PathId,

@@ -12,7 +12,6 @@ use std::{collections::BTreeSet, sync::Arc};
 /// A group as a client sent it. What is absent stays as it is; lists that are present replace what was there.
 #[derive(Debug, Clone, PartialEq)]
 pub struct GroupUpdate {
-    /// Which group.
     pub id: PathId,
     /// The apps directly in it, with where each stands in the body.
     pub apps: Option<Vec<(AppUpdate, String)>>,
@@ -159,7 +158,6 @@ impl GroupUpdate {
 struct AppPosition<'a> {
     /// Where in the body.
     at: &'a str,
-    /// Its group.
     group: &'a PathId,
     /// The role that it has already.
     role: Option<&'a str>,

@@ -10,7 +10,6 @@ use proto_types::TaskState;
 /// What a judgement needs to know of an instance.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subject {
-    /// How it does.
     pub condition: Condition,
     /// When it first ran.
     pub started_at: Option<Timestamp>,
@@ -29,7 +28,6 @@ pub enum Outcome {
     Kill(String),
 }
 
-/// A judgement.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Evaluation {
     /// What is known now.

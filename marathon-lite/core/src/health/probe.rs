@@ -16,7 +16,6 @@ const FIRST_AFTER_MAX: Duration = Duration::from_secs(5);
 /// What a probe came to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeResult {
-    /// Healthy.
     Passed,
     /// Not healthy, and why.
     Failed(String),
@@ -51,7 +50,6 @@ pub enum ProbeTarget {
     Tcp {
         /// Name or address.
         host: String,
-        /// The port.
         port: u16,
     },
 }
@@ -75,9 +73,6 @@ pub fn first_after(interval: Duration) -> Duration {
 }
 
 /// The probe of a health check for an instance, which runs; none: its executor makes the check.
-///
-/// # Errors
-/// Why the instance cannot be asked, or not yet.
 pub fn probe(app: &AppDefinition, check: &HealthCheck, instance: &Instance) -> Result<Option<Probe>, NoAddress> {
     if check.protocol.is_executor_level() {
         return Ok(None);

@@ -26,9 +26,6 @@ pub enum ReadinessError {
 }
 
 /// The probe of a readiness check for an instance, which runs.
-///
-/// # Errors
-/// Why the instance cannot be asked, or not yet.
 pub fn readiness_probe(app: &AppDefinition, check: &ReadinessCheck, instance: &Instance) -> Result<Probe, NoAddress> {
     let named = |name: &Option<&str>| *name == Some(check.port_name.as_str());
     let index = app.port_names().iter().position(named).ok_or(NoAddress::NoSuchName)?;

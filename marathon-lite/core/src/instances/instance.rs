@@ -10,27 +10,22 @@ use std::sync::Arc;
 pub struct Instance {
     /// Its task's id, `<safe path of the app>.<uuid>`: the form of Marathon before 1.4, which clients cut at the last dot.
     pub id: TaskId,
-    /// Of which app.
     pub app: PathId,
     /// The `lastConfigChangeAt` of the app that it was launched from: tells old instances from new ones.
     pub config_version: Timestamp,
     /// The `version` of the app that it was launched from.
     pub version: Timestamp,
-    /// On which agent.
     pub agent: AgentId,
-    /// The agent's hostname.
     pub host: String,
     /// The agent's attributes, for constraints.
     pub attributes: Arc<Attributes>,
     /// The agent's region and zone, where it has them.
     pub region: Option<String>,
-    /// See there.
     pub zone: Option<String>,
     /// Its ports on the agent, in the order of the app's ports.
     pub host_ports: Vec<u16>,
     /// Its own addresses, where it has any.
     pub ip_addresses: Vec<String>,
-    /// How it does.
     pub condition: Condition,
     /// When it was launched.
     pub staged_at: Timestamp,
@@ -62,7 +57,6 @@ pub struct ContainerTask {
     pub name: String,
     /// Its task: see [`super::container_task_id`].
     pub task: TaskId,
-    /// How it does.
     pub condition: Condition,
     /// When it first ran.
     pub started_at: Option<Timestamp>,
@@ -85,7 +79,6 @@ pub struct CheckHealth {
     pub last_success: Option<Timestamp>,
     /// When it last failed.
     pub last_failure: Option<Timestamp>,
-    /// Why.
     pub last_failure_cause: Option<String>,
 }
 
@@ -101,17 +94,11 @@ pub struct Readiness {
 /// The last failure of an app: `lastTaskFailure`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskFailure {
-    /// Which task.
     pub task: TaskId,
-    /// How it ended.
     pub state: TaskState,
-    /// Why.
     pub message: String,
-    /// On which machine.
     pub host: String,
-    /// On which agent.
     pub agent: Option<AgentId>,
-    /// When.
     pub timestamp: Timestamp,
     /// From which version of the app.
     pub version: Timestamp,

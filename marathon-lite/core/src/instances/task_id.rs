@@ -11,17 +11,11 @@ use proto_types::{TaskId, ids::InvalidId};
 const UUID_LENGTH: usize = 36;
 
 /// The id of a new instance. The UUID is drawn by the caller.
-///
-/// # Errors
-/// The rule of ids that the UUID breaks.
 pub fn instance_id(app: &PathId, uuid: &str) -> Result<TaskId, InvalidId> {
     TaskId::new(format!("{}.{uuid}", app.safe_path()))
 }
 
 /// The id of the task of one container of a pod's instance.
-///
-/// # Errors
-/// The rule of ids that the name breaks.
 pub fn container_task_id(instance: &TaskId, container: &str) -> Result<TaskId, InvalidId> {
     TaskId::new(format!("{instance}.{container}"))
 }

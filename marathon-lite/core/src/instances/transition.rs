@@ -54,7 +54,6 @@ pub enum Write {
     Keep,
     /// It is written anew.
     Put,
-    /// It is removed.
     Remove,
 }
 

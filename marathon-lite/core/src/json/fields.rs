@@ -32,7 +32,6 @@ impl<'a> Fields<'a> {
         format!("{}/{key}", self.path)
     }
 
-    /// Where errors go.
     #[must_use]
     pub fn report(&self) -> &'a Report {
         self.report

@@ -9,11 +9,8 @@ use std::{fmt::Display, ops::RangeInclusive, time::Duration};
 /// A value that is not null. Reading it in the wrong way is reported, and gives nothing.
 #[derive(Debug, Clone)]
 pub struct Item<'a> {
-    /// The value.
     pub value: &'a Value,
-    /// Where it is.
     pub path: String,
-    /// Where errors go.
     pub report: &'a Report,
 }
 
@@ -35,7 +32,6 @@ impl<'a> Item<'a> {
         self.report.refuse(&self.path, error);
     }
 
-    /// A text.
     #[must_use]
     pub fn text(&self) -> Option<&'a str> {
         self.value.as_str().or_else(|| self.misshapen("error.expected.jsstring"))
@@ -119,7 +115,6 @@ impl<'a> Item<'a> {
         found
     }
 
-    /// A moment.
     #[must_use]
     pub fn timestamp(&self) -> Option<Timestamp> {
         let text = self.text()?;
@@ -133,7 +128,6 @@ impl<'a> Item<'a> {
         PathId::resolve(text, base).map_err(|error| self.refuse(error.to_string())).ok()
     }
 
-    /// An object.
     #[must_use]
     pub fn object(&self) -> Option<Fields<'a>> {
         match self.value {

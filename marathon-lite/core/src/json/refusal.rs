@@ -21,7 +21,6 @@ pub enum Refusal {
 pub struct Detail {
     /// Where, such as `/container/volumes(0)/mode`.
     pub path: String,
-    /// What.
     pub errors: Vec<String>,
     /// The allowed values, if the field takes only certain words. Marathon does not list them.
     #[serde(skip_serializing_if = "Vec::is_empty")]

@@ -79,9 +79,6 @@ impl Report {
 
     /// The refusal that the findings make, if there are any. What has the wrong shape comes first: rules mean little
     /// while a part is missing.
-    ///
-    /// # Errors
-    /// The refusal.
     pub fn finish(&self) -> Result<(), Refusal> {
         for (path, keys) in self.unread.iter().flat_map(RefCell::take) {
             keys.iter().for_each(|key| self.refuse(&format!("{path}/{key}"), "there is no such field"));

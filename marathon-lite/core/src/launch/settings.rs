@@ -7,7 +7,6 @@ use std::{collections::BTreeSet, time::Duration};
 /// How launches are made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// The framework's role.
     pub role: String,
     /// Whose resources are used by apps that say nothing (`--default_accepted_resource_roles`); empty: everybody's and
     /// those of the framework's role.

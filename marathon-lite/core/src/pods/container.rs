@@ -13,9 +13,7 @@ pub struct PodContainer {
     pub command: Option<PodCommand>,
     /// `exec.overrideEntrypoint`: whether the command replaces the image's entrypoint; none: not said.
     pub override_entrypoint: Option<bool>,
-    /// What it gets.
     pub resources: AppResources,
-    /// Its ports.
     pub endpoints: Vec<Endpoint>,
     /// Its image; none: a process of the agent.
     pub image: Option<Image>,
@@ -29,13 +27,11 @@ pub struct PodContainer {
     pub volume_mounts: Vec<VolumeMount>,
     /// What is fetched into the sandbox.
     pub artifacts: Vec<Artifact>,
-    /// Free-form.
     pub labels: Labels,
     /// `lifecycle.killGracePeriodSeconds`; none: the agent's.
     pub kill_grace: Option<Duration>,
     /// Whether a terminal is attached; none: not said.
     pub tty: Option<bool>,
-    /// `linuxInfo`.
     pub linux_info: Option<LinuxInfo>,
 }
 
@@ -48,14 +44,12 @@ pub enum PodCommand {
     Argv(Vec<String>),
 }
 
-/// An image.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Image {
     /// Its name with its tag.
     pub id: String,
     /// Whether it is pulled although it is there; none: not said.
     pub force_pull: Option<bool>,
-    /// Free-form.
     pub labels: Labels,
     /// `pullConfig`: the secret with credentials of registries, as Docker's `config.json` has them.
     pub pull_secret: Option<String>,
@@ -72,7 +66,6 @@ pub struct Endpoint {
     pub host_port: Option<u16>,
     /// How, by names such as `tcp` or `http`; empty: TCP.
     pub protocol: Vec<String>,
-    /// Free-form.
     pub labels: Labels,
     /// The networks that it is for; empty: all.
     pub network_names: Vec<String>,
@@ -81,7 +74,6 @@ pub struct Endpoint {
 /// A mount of a volume of the pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeMount {
-    /// Which volume.
     pub name: String,
     /// Where in the container.
     pub mount_path: String,
@@ -92,7 +84,6 @@ pub struct VolumeMount {
 /// How a container's health is found out. The executor does it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodHealthCheck {
-    /// What is asked.
     pub probe: PodProbe,
     /// `gracePeriodSeconds`.
     pub grace_period: Duration,
@@ -109,7 +100,6 @@ pub struct PodHealthCheck {
 /// What a pod's health check asks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PodProbe {
-    /// HTTP.
     Http {
         /// The name of an endpoint of the container.
         endpoint: String,

@@ -14,9 +14,7 @@ use std::{
 /// A pod: a task group, how often it is wanted, and how it is kept running.
 #[derive(Debug, Clone, PartialEq)]
 pub struct PodDefinition {
-    /// Its path.
     pub id: PathId,
-    /// Free-form.
     pub labels: Labels,
     /// As whom its containers run, where they say nothing else.
     pub user: Option<String>,

@@ -13,9 +13,6 @@ use serde_json::Value;
 use std::{collections::BTreeSet, time::Duration};
 
 /// A pod from a body. `before` is the pod that it changes; then the body may leave the id out.
-///
-/// # Errors
-/// Everything that is wrong with the body.
 pub fn define(
     body: &Value,
     before: Option<&PodDefinition>,
@@ -25,9 +22,6 @@ pub fn define(
 }
 
 /// A pod from a document; fields that mean nothing here are refused too.
-///
-/// # Errors
-/// Everything that is wrong with the body.
 pub fn define_strictly(body: &Value, capabilities: &Capabilities) -> Result<PodDefinition, Refusal> {
     define_with(&Report::strict(), body, None, capabilities)
 }
@@ -53,9 +47,6 @@ fn define_with(
 }
 
 /// A pod as [`PodDefinition::render`] wrote it, with its version. Nothing is checked again: it was once accepted.
-///
-/// # Errors
-/// What cannot be read.
 pub fn restore(body: &Value, capabilities: &Capabilities) -> Result<PodDefinition, Refusal> {
     let report = Report::default();
     let item = Item::body(body, &report);

@@ -25,7 +25,6 @@ pub struct Config {
     pub reconcile_every: Duration,
     /// Where the master is found, for events.
     pub master: String,
-    /// What secrets hold.
     pub secrets: SecretStore,
 }
 
@@ -43,9 +42,6 @@ impl SecretStore {
     }
 
     /// What the secret holds.
-    ///
-    /// # Errors
-    /// Why the source gives none.
     pub fn get(&self, source: &str) -> Result<Arc<[u8]>, Unavailable> {
         self.0(source)
     }
@@ -58,7 +54,6 @@ impl fmt::Debug for SecretStore {
 }
 
 impl Default for SecretStore {
-    /// An empty one.
     fn default() -> Self {
         Self::new(|_| Err(Unavailable::NotFound))
     }

@@ -23,9 +23,7 @@ const INSTANCES_MAX: u32 = 20_000;
 pub struct DryRun<'a> {
     /// The state, with all apps and pods.
     pub view: &'a View,
-    /// The settings.
     pub config: &'a Config,
-    /// The time.
     pub now: Timestamp,
 }
 

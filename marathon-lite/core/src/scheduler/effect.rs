@@ -20,7 +20,6 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 /// What is to be done.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Body {
-    /// Use offers.
     Accept(Acceptance),
     /// Have the master make or change a reservation; it is answered with [`super::Input::Reservation`].
     Reserve(AgentId, Box<ReservationInfo>),
@@ -53,9 +52,7 @@ pub enum Body {
     StartReadinessProbe(TaskId, Probe),
     /// Ask it no more, with any check.
     StopProbes(TaskId),
-    /// Answer a request.
     Reply(RequestId, Result<Answer, Refused>),
-    /// Tell subscribers.
     Publish(Event),
     /// Add an entry to the cluster's history.
     Record(Box<Record>),
@@ -66,7 +63,6 @@ pub enum Body {
 pub enum Answer {
     /// A deployment was begun; or there was nothing to do, and it is over already.
     Deployed {
-        /// Which.
         deployment: DeploymentId,
         /// The version of the root that it leads to.
         version: Timestamp,
@@ -77,7 +73,6 @@ pub enum Answer {
     Planned(Box<Deployment>),
     /// These are being killed.
     Killed(Vec<Arc<Instance>>),
-    /// It is done.
     Done,
 }
 

@@ -16,41 +16,20 @@ use std::sync::Arc;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
-/// What happens.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
     /// A client that needs no credential wants something; it is answered with [`super::Body::Reply`].
-    Command {
-        /// Which request.
-        request: RequestId,
-        /// What.
-        command: Command,
-    },
+    Command { request: RequestId, command: Command },
     /// The same from a client whose permissions count.
-    CommandOf {
-        /// Who.
-        caller: Arc<Identity>,
-        /// Which request.
-        request: RequestId,
-        /// What.
-        command: Command,
-    },
+    CommandOf { caller: Arc<Identity>, request: RequestId, command: Command },
     /// An event from the master.
     Scheduler(SchedulerEvent),
     /// An operator has seen the report about a restore.
     ConfirmRestore,
     /// The master answered about the reservation of instances with data.
-    Reservation {
-        /// On which agent.
-        agent: AgentId,
-        /// Which.
-        reservation: ReservationId,
-        /// What.
-        outcome: ReservationOutcome,
-    },
+    Reservation { agent: AgentId, reservation: ReservationId, outcome: ReservationOutcome },
     /// A health check of an instance was answered.
     Health {
-        /// Which instance.
         instance: TaskId,
         /// Which of the app's health checks.
         check: usize,
@@ -58,12 +37,7 @@ pub enum Input {
         result: ProbeResult,
     },
     /// A readiness check of an instance was answered: HTTP status, content type and body; or why there is no answer.
-    Readiness {
-        /// Which instance.
-        instance: TaskId,
-        /// The answer.
-        response: ReadinessResponse,
-    },
+    Readiness { instance: TaskId, response: ReadinessResponse },
     /// The master has answered [`super::Body::ListFreeResources`].
     FreeResources {
         /// When it was asked.
@@ -80,7 +54,6 @@ pub enum Input {
 pub enum Command {
     /// Change what is wanted.
     Edit {
-        /// How.
         edit: Edit,
         /// Cancel deployments that are in the way.
         force: bool,
@@ -89,7 +62,6 @@ pub enum Command {
     },
     /// Kill instances, of one app or of several.
     KillInstances {
-        /// Which.
         instances: Vec<TaskId>,
         /// Whether the apps want so many fewer afterwards.
         scale: bool,
@@ -109,7 +81,6 @@ pub enum Command {
     },
     /// End a deployment: with `revert` by another one back, else leaving everything as it is.
     EndDeployment {
-        /// Which.
         id: DeploymentId,
         /// Whether what it changed is changed back.
         revert: bool,
@@ -125,9 +96,7 @@ pub enum Edit {
     CreateApp(Value),
     /// `PUT` and `PATCH /v2/apps/{id}`.
     UpdateApp {
-        /// Which.
         id: PathId,
-        /// The body.
         body: Value,
         /// Whether fields that are not named stay as they are.
         partial: bool,
@@ -151,27 +120,16 @@ pub enum Edit {
     CreateGroup {
         /// Below which.
         id: PathId,
-        /// The body.
         body: Value,
     },
     /// `PUT /v2/groups[/{id}]`.
-    UpdateGroup {
-        /// Which.
-        id: PathId,
-        /// The body.
-        body: Value,
-    },
+    UpdateGroup { id: PathId, body: Value },
     /// `DELETE /v2/groups[/{id}]`.
     DeleteGroup(PathId),
     /// `POST /v2/pods`.
     CreatePod(Value),
     /// `PUT /v2/pods/{id}`.
-    UpdatePod {
-        /// Which.
-        id: PathId,
-        /// The body.
-        body: Value,
-    },
+    UpdatePod { id: PathId, body: Value },
     /// `DELETE /v2/pods/{id}`.
     DeletePod(PathId),
     /// `PUT /v2/apply`: the `apps`, `groups` and `pods` of the body become what it says, all at once.

@@ -91,7 +91,6 @@ pub(crate) fn group() -> Value {
     })
 }
 
-/// A pod.
 pub(crate) fn pod() -> Value {
     json!({
         "id": "/p", "executorResources": {"cpus": 0.1, "mem": 32, "disk": 10}, "labels": {"l": "1"}, "user": "root", "environment": {"A": "1", "B": {"secret": "s"}},

@@ -6,17 +6,13 @@ use std::{fs, path::Path};
 /// What a file holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
-    /// An app.
     App,
     /// Apps, or changes of apps.
     Apps,
-    /// A group.
     Group,
-    /// A pod.
     Pod,
     /// What the server answers or tells, not what it is sent.
     Answer,
-    /// A schema.
     Schema,
 }
 

@@ -138,7 +138,6 @@ fn whoever_failed_before_waits_as_long_whoever_leads() {
     assert!(crash_after > 30, "{crash_after} effects are few");
 }
 
-/// Something that happens.
 #[derive(Debug, Clone)]
 enum Event {
     Scale(usize, u32),

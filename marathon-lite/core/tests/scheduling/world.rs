@@ -309,7 +309,6 @@ impl World {
         }
     }
 
-    /// All instances.
     pub(crate) fn instances(&self) -> Vec<Arc<Instance>> {
         self.marathon
             .view()

@@ -7,7 +7,6 @@ use marathon_lite_core::group;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 #[expect(clippy::struct_excessive_bools, reason = "each is a parameter of its own")]
 pub(crate) struct AppEmbed {
-    /// Its instances.
     pub(crate) tasks: bool,
     /// How many of them do how.
     pub(crate) counts: bool,

@@ -19,11 +19,9 @@ use std::sync::Arc;
 
 /// An app, written as Marathon's `AppInfo`.
 pub(crate) struct AppInfo<'a> {
-    /// Which.
     pub(crate) app: &'a AppDefinition,
     /// Where the rest is looked up.
     pub(crate) view: &'a VisibleView,
-    /// What is told.
     pub(crate) embed: AppEmbed,
     /// The role of apps that name none.
     pub(crate) role: &'a str,

@@ -29,7 +29,6 @@ pub(crate) struct InstanceProgress {
 }
 
 impl InstanceProgress {
-    /// Counts them.
     pub(crate) fn of(deployment: &Deployment, id: &PathId, view: &View) -> Self {
         let spec = RunSpec::find(&deployment.target, id);
         let mut advance = Self { wanted: spec.as_ref().map_or(0, RunSpec::instances), ..Self::default() };

@@ -34,7 +34,6 @@ pub(crate) const DEPLOYMENT_ID: HeaderName = HeaderName::from_static("marathon-d
 /// What a request comes to.
 pub(crate) type Answered = Result<Response, Failure>;
 
-/// A request.
 #[derive(Debug)]
 pub(crate) struct Call {
     /// What is to be done; a HEAD is a GET, for the server leaves the body out.
@@ -45,7 +44,6 @@ pub(crate) struct Call {
     pub(crate) query: Query,
     /// Path and query as they were sent.
     pub(crate) uri: String,
-    /// The headers.
     pub(crate) headers: HeaderMap,
     /// The body; a GET may have one, and nobody reads it.
     pub(crate) body: Bytes,

@@ -20,9 +20,7 @@ const LOCKED: &str = "App is locked by one or more deployments. Override with th
 /// A refusal as it is answered.
 #[derive(Debug)]
 pub(crate) struct Failure {
-    /// The status.
     pub(crate) status: StatusCode,
-    /// The body.
     pub(crate) body: ErrorBody,
     headers: Vec<(HeaderName, String)>,
 }

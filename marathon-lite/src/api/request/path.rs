@@ -22,9 +22,6 @@ pub(crate) fn of_request(path: &str) -> Vec<String> {
 }
 
 /// The id that parts of an address spell.
-///
-/// # Errors
-/// What is wrong with it, as validation says it.
 pub(crate) fn path_id(segments: &[&str]) -> Result<PathId, Failure> {
     let text = format!("/{}", segments.join("/"));
     PathId::parse(&text).map_err(|error| Failure::invalid("/id", &error.to_string()))

@@ -17,7 +17,6 @@ pub struct ReadinessCheck {
     pub interval: Duration,
     /// `timeoutSeconds`; shorter than the interval.
     pub timeout: Duration,
-    /// `httpStatusCodesForReady`.
     pub http_status_codes_for_ready: BTreeSet<u16>,
     /// Whether the last answer is kept and shown.
     pub preserve_last_response: bool,
@@ -26,7 +25,6 @@ pub struct ReadinessCheck {
 /// `HTTP` or `HTTPS`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Scheme {
-    /// Plain.
     #[default]
     Http,
     /// With TLS; certificates are not checked.

@@ -28,7 +28,6 @@ pub struct LinuxInfo {
 /// `linuxInfo.seccomp`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Seccomp {
-    /// `profileName`.
     pub profile_name: Option<String>,
     /// Whether all system calls are allowed.
     pub unconfined: bool,

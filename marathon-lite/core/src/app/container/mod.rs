@@ -15,7 +15,6 @@ pub struct Container {
     pub engine: Engine,
     /// The image; none: a process of the agent.
     pub docker: Option<Docker>,
-    /// `linuxInfo`.
     pub linux_info: Option<LinuxInfo>,
     /// What is mounted.
     pub volumes: Vec<Volume>,
@@ -52,7 +51,6 @@ pub struct Docker {
 pub struct Parameter {
     /// Its name, without dashes.
     pub key: String,
-    /// Its value.
     pub value: String,
 }
 

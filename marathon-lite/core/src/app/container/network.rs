@@ -8,17 +8,9 @@ pub enum Network {
     /// `host`: the agent's own.
     Host,
     /// `container/bridge`: the engine's bridge.
-    Bridge {
-        /// Free-form.
-        labels: Labels,
-    },
+    Bridge { labels: Labels },
     /// `container`: one of the engine's networks.
-    Container {
-        /// Its name.
-        name: String,
-        /// Free-form.
-        labels: Labels,
-    },
+    Container { name: String, labels: Labels },
 }
 
 impl Network {

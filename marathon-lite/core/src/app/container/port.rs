@@ -7,11 +7,9 @@ use proto_types::Labels;
 pub struct PortDefinition {
     /// The service port, and with `requirePorts` the port on the agent; 0: any.
     pub port: u16,
-    /// How.
     pub protocol: Protocol,
     /// What it is called in the app.
     pub name: Option<String>,
-    /// Free-form.
     pub labels: Labels,
 }
 
@@ -24,23 +22,18 @@ pub struct PortMapping {
     pub host_port: Option<u16>,
     /// The port under which a load balancer serves the app; 0: any.
     pub service_port: u16,
-    /// How.
     pub protocol: Protocol,
     /// What it is called in the app.
     pub name: Option<String>,
-    /// Free-form.
     pub labels: Labels,
     /// The networks that it is for; empty: all.
     pub network_names: Vec<String>,
 }
 
-/// A transport.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, PartialOrd, Ord)]
 pub enum Protocol {
-    /// `tcp`.
     #[default]
     Tcp,
-    /// `udp`.
     Udp,
     /// `udp,tcp`: both on the same number.
     UdpTcp,

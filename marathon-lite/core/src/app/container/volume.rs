@@ -44,7 +44,6 @@ pub struct PersistentDisk {
     pub size: u64,
     /// `maxSize`, MiB.
     pub max_size: Option<u64>,
-    /// `profileName`.
     pub profile_name: Option<String>,
     /// Constraints on the disk, as written.
     pub constraints: Vec<Vec<String>>,

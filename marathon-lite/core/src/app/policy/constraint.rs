@@ -28,7 +28,6 @@ pub enum Operator {
     GroupBy,
     /// The value matches a regular expression as a whole.
     Like,
-    /// It does not.
     Unlike,
     /// No more than so many instances have the same value.
     MaxPer,

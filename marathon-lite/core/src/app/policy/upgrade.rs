@@ -29,7 +29,6 @@ pub struct CanaryStep {
 /// How many of the instances are new.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum CanarySize {
-    /// `instances`.
     Instances(u32),
     /// `share`: above 0, at most 1.
     Share(f64),

@@ -12,9 +12,7 @@ const LABEL_PREFIX: &str = "MARATHON_APP_LABEL_";
 /// Where an instance is started.
 #[derive(Debug, Clone, Copy)]
 pub struct TaskLocation<'a> {
-    /// Its task's id.
     pub task_id: &'a str,
-    /// The agent's host.
     pub host: &'a str,
     /// For each of the app's ports the one on the agent, if it has one there.
     pub host_ports: &'a [Option<u16>],

@@ -3,7 +3,6 @@
 /// An element of `fetch`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Artifact {
-    /// Where from.
     pub uri: String,
     /// Whether an archive is unpacked.
     pub extract: bool,

@@ -5,7 +5,6 @@ use proto_types::Scalar;
 /// What one instance gets, besides ports.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AppResources {
-    /// Processors.
     pub cpus: Scalar,
     /// Memory, MiB.
     pub mem: Scalar,

@@ -24,7 +24,6 @@ pub struct Decision {
 /// Which instances are to be killed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Kill {
-    /// These.
     These(Vec<TaskId>),
     /// So many, whichever the app's kill selection and constraints choose.
     Any(u32),

@@ -10,7 +10,6 @@ use proto_types::{TaskId, TaskState};
 /// What of an instance matters to deployments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceView {
-    /// Which.
     pub id: TaskId,
     /// Whether it was launched from the wanted configuration, and may stay where it is.
     pub is_new: bool,
@@ -27,7 +26,6 @@ pub struct InstanceView {
     pub goal_stopped: bool,
     /// Whether it has to move off a draining agent.
     pub leaving: bool,
-    /// How it does.
     pub condition: Condition,
     /// When it first ran.
     pub started_at: Option<Timestamp>,

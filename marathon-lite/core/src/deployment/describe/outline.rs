@@ -39,7 +39,6 @@ pub struct Described {
 }
 
 impl Deployment {
-    /// Its outline.
     #[must_use]
     pub fn outline(&self) -> Outline {
         let numbered =

@@ -8,7 +8,6 @@ use crate::{
 /// The hold of a deployment on an app or pod. Each has at most one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Lock {
-    /// The deployment.
     pub deployment: DeploymentId,
     /// The last step with an action for the app or pod, from 0.
     pub last_step: usize,

@@ -33,13 +33,10 @@ impl fmt::Display for DeploymentId {
 /// A way from one root to another.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Deployment {
-    /// Its id.
     pub id: DeploymentId,
     /// When it was made: the version of the root that it leads to.
     pub version: Timestamp,
-    /// From where.
     pub original: Root,
-    /// To where.
     pub target: Root,
     /// One after the other; the actions of one step go on side by side. Shared, for a deployment is copied whenever
     /// something in it moves on.
@@ -58,22 +55,18 @@ pub struct Deployment {
 /// Actions that go on side by side.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Step {
-    /// Which.
     pub actions: Vec<Action>,
 }
 
 /// What is done to one app or pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Action {
-    /// What.
     pub kind: ActionKind,
-    /// To which.
     pub id: PathId,
     /// Whether that is a pod.
     pub pod: bool,
 }
 
-/// What is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ActionKind {
     /// A new one begins, with no instances.
@@ -82,7 +75,6 @@ pub enum ActionKind {
     ScaleApplication,
     /// All its instances become those of the new version.
     RestartApplication,
-    /// It ends.
     StopApplication,
 }
 

@@ -19,7 +19,6 @@ pub(crate) const HOSTS_MAX: usize = 10;
 /// Early failures in a row.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Streak {
-    /// Their number.
     pub count: u32,
     /// Whether an instance failed that was launched after the first failure. Only then is it a loop.
     pub repeats: bool,

@@ -14,7 +14,6 @@ use serde_json::{Value, json};
 /// The results of health checks are left out while nothing is known: load balancers take an empty list for unhealthy, and
 /// remember what they knew if there is none.
 pub struct TaskInfo<'a> {
-    /// Which.
     pub instance: &'a Instance,
     /// The app's service ports, in lists of tasks; among the app's own tasks there are none.
     pub service_ports: &'a [u16],

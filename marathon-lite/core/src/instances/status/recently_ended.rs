@@ -15,7 +15,6 @@ pub(crate) struct Ended {
 }
 
 impl Ended {
-    /// Remembers a task.
     pub(crate) fn remember(&mut self, task: &TaskId) {
         if self.tasks.insert(task.clone()) {
             self.oldest_first.push_back(task.clone());

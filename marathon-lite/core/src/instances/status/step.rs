@@ -10,7 +10,6 @@ pub(crate) enum Step {
     Stay,
     /// The condition is this one now; maybe the one that it was.
     Be(Condition),
-    /// It is over.
     End(TaskState),
 }
 

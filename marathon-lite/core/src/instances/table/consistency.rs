@@ -8,9 +8,6 @@ use std::collections::BTreeMap;
 
 impl Instances {
     /// Counts everything anew and compares; for tests and simulations. Costs as much as there are instances.
-    ///
-    /// # Errors
-    /// What does not agree.
     pub fn audit(&self) -> Result<(), String> {
         let mut counts: BTreeMap<PathId, Counts> = BTreeMap::new();
         let mut tasks = 0;

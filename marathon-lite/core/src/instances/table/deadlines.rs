@@ -19,7 +19,6 @@ impl Deadlines {
         self.due.insert((at, task.clone()));
     }
 
-    /// Forgets a task.
     pub(crate) fn clear(&mut self, task: &TaskId) {
         if let Some(at) = self.of.remove(task) {
             self.due.remove(&(at, task.clone()));

@@ -70,7 +70,6 @@ impl Instances {
         self.put(Arc::new(Instance { on_draining_agent, ..instance.clone() }));
     }
 
-    /// An instance.
     #[must_use]
     pub fn get(&self, id: &TaskId) -> Option<&Arc<Instance>> {
         self.of_task(id).filter(|instance| instance.id == *id)

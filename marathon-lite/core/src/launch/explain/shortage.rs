@@ -25,13 +25,9 @@ pub enum Shortage {
     /// The app's data is elsewhere, and waited for.
     Reservation,
     /// Its agent goes into maintenance.
-    Maintenance {
-        /// When.
-        from: Timestamp,
-    },
+    Maintenance { from: Timestamp },
     /// There is too little of something.
     Amount {
-        /// Of what.
         name: ResourceName,
         /// How much an instance needs.
         needed: Scalar,
@@ -49,7 +45,6 @@ pub enum Shortage {
     PortTaken(u16),
     /// A port that has to be this one was never seen among the agent's ports.
     NoSuchPort {
-        /// The port.
         port: u16,
         /// The ports that were seen there, free or used.
         ports: Ranges,

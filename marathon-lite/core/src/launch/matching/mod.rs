@@ -37,13 +37,11 @@ use std::{
 /// What else matters for launches.
 #[derive(Clone, Copy)]
 pub struct MatchInput<'a> {
-    /// Now.
     pub now: Timestamp,
     /// The instances that there are.
     pub instances: &'a OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
     /// The reservations of resident instances.
     pub reservations: &'a Reservations,
-    /// What secrets hold.
     pub secrets: Secrets<'a>,
 }
 

@@ -9,9 +9,7 @@ use std::collections::BTreeSet;
 pub(crate) enum PortRequest {
     /// None: the container is reached under its own address.
     Nothing,
-    /// Any.
     Any,
-    /// This one.
     Fixed(u16),
 }
 

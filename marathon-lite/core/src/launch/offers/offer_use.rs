@@ -10,7 +10,6 @@ pub(crate) const LEAST_REFUSAL: Duration = Duration::from_millis(100);
 /// What is done with the offers of one agent: all of them are used here, or refused.
 #[derive(Debug, Clone, PartialEq)]
 pub struct OfferUse {
-    /// The offers.
     pub offers: Vec<OfferId>,
     /// What is launched; none: they are refused, if no reservation is made of them.
     pub launched: Vec<NewInstance>,
@@ -24,7 +23,6 @@ pub struct OfferUse {
 /// An instance that is to be stored and then launched.
 #[derive(Debug, Clone, PartialEq)]
 pub struct NewInstance {
-    /// The instance.
     pub instance: Instance,
     /// Its task; or those of a pod's containers.
     pub tasks: Vec<Arc<TaskInfo>>,

@@ -20,7 +20,6 @@ pub(crate) struct InstanceCounts {
     pub(crate) on_agents: BTreeMap<AgentId, (u32, u32)>,
     constraints: Vec<Constraint>,
     config_version: Timestamp,
-    /// What is counted.
     counted: OrdMap<TaskId, Arc<Instance>>,
 }
 

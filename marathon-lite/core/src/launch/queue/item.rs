@@ -11,11 +11,9 @@ pub const UNUSED_OFFERS_MAX: usize = 100;
 /// An app or a pod that wants instances.
 #[derive(Debug, Clone, PartialEq)]
 pub struct QueueItem {
-    /// Which.
     pub spec: RunSpec,
     /// How many instances are wanted and not launched.
     pub count: u32,
-    /// Since when.
     pub since: Timestamp,
     /// Until when it waits after failures; none: not at all.
     pub delayed_until: Option<Timestamp>,
@@ -38,9 +36,7 @@ pub struct QueueItem {
 /// How many offers one reason took out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RejectCount {
-    /// Why.
     pub reason: RejectReason,
-    /// So many.
     pub declined: u64,
     /// Of so many that were left.
     pub processed: u64,
@@ -49,11 +45,9 @@ pub struct RejectCount {
 /// An offer that was of no use.
 #[derive(Debug, Clone, PartialEq)]
 pub struct UnusedOffer {
-    /// The offer.
     pub offer: Arc<Offer>,
     /// What it lacks, everything.
     pub shortages: Vec<Shortage>,
-    /// When.
     pub timestamp: Timestamp,
 }
 

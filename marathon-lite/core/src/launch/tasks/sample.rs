@@ -10,9 +10,6 @@ use proto_types::{AgentId, ReservationId, Resources, TaskInfo};
 use std::sync::Arc;
 
 /// The tasks of one instance, without resources, host name and the contents of secrets.
-///
-/// # Errors
-/// Why no instance can be launched on any agent.
 pub(crate) fn sample_tasks(spec: &RunSpec) -> Result<Vec<Arc<TaskInfo>>, LaunchError> {
     let id = instance_id(spec.id(), SOME_UUID)?;
     let agent = AgentId::new(SOME_UUID)?;

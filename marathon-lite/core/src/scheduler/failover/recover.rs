@@ -46,9 +46,6 @@ struct Found {
 
 impl Marathon {
     /// Goes on where the leader before was, from everything that is stored. `seed` is drawn at random.
-    ///
-    /// # Errors
-    /// An object that cannot be read.
     pub fn recover<K: AsRef<str>, V: AsRef<[u8]>>(
         config: Config,
         objects: impl IntoIterator<Item = (K, V)>,

@@ -26,7 +26,6 @@ pub(crate) enum Intent<'a> {
     Send(&'a Command),
     /// Make this tree what is wanted.
     Deploy {
-        /// The tree.
         target: &'a Root,
         /// Whether deployments in the way are cancelled.
         force: bool,
@@ -90,9 +89,6 @@ impl Marathon {
 }
 
 /// Checks that a caller may change an app, a pod, or all of a group.
-///
-/// # Errors
-/// The permission that is missing.
 pub fn deploys(caller: &Identity, id: &PathId) -> Result<(), Forbidden> {
     caller.require(&Permission::Deploy(id.to_string()))
 }

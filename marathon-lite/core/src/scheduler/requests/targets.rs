@@ -8,7 +8,6 @@ use serde_json::Value;
 pub struct Named {
     /// Apps and pods.
     pub specs: Vec<PathId>,
-    /// Groups.
     pub groups: Vec<PathId>,
 }
 

@@ -46,7 +46,6 @@ pub struct Replace<'a> {
     pub canary: Canary,
     /// How many new ones were in service when old ones last ended to make room for others.
     pub room_made: Option<u32>,
-    /// The time.
     pub now: Timestamp,
 }
 
