@@ -613,7 +613,7 @@ fn judged(wire: v1::AcceptRequest) -> (Vec<String>, Vec<(String, String)>) {
     let tasks: Vec<_> = launches.flat_map(|launch| launch.tasks).map(|task| task.id.to_string()).collect();
     let verdict = |id: &String| v1::TaskVerdict { task_id: id.clone(), rejection: None };
     let mut response = v1::AcceptResponse { verdicts: tasks.iter().map(verdict).collect() };
-    response.tell(left_out);
+    response.add_left_out(left_out);
     let field = |rejection: Option<v1::Rejection>| rejection.map(|rejection| rejection.field).unwrap_or_default();
     (tasks, response.verdicts.into_iter().map(|verdict| (verdict.task_id, field(verdict.rejection))).collect())
 }
@@ -657,7 +657,7 @@ fn items_of_lists_are_read_for_themselves() {
     let (_, call, left_out) = kill(&["a", "", "b"]).read().unwrap();
     assert!(matches!(call, Call::Kill { tasks, .. } if tasks.len() == 2));
     let mut response = v1::KillResponse::default();
-    response.tell(left_out);
+    response.add_left_out(left_out);
     assert_eq!(response.invalid.len(), 1);
     assert_eq!(response.invalid[0].field, "task_ids[1]");
     refuses(kill(&["", "x/y"]).read(), "task_ids[0]", "must not be empty");

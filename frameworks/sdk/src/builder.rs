@@ -2,10 +2,10 @@
 
 use crate::{
     Error, Handle, MasterAddress, Scheduler,
-    checking::mistakes,
     driver::Driver,
     handle::Command,
-    identity::{IdFile, Identity, Keeper},
+    identity::{IdFile, IdStore, Identity},
+    validate::invalid_tasks,
 };
 use framework_core::{Config, TASKS_MAX};
 use proto_types::{
@@ -26,7 +26,7 @@ use tokio::sync::mpsc;
 #[derive(Debug)]
 pub struct Framework {
     config: Config,
-    keeper: Option<Keeper>,
+    id_store: Option<IdStore>,
     /// The incarnation was chosen, and not by the clock.
     chosen: bool,
     handle: Handle,
@@ -92,8 +92,8 @@ impl Framework {
     /// # Errors
     /// The driver cannot continue, for example because another scheduler has taken over.
     pub async fn run<S: Scheduler>(mut self, scheduler: &mut S) -> Result<(), Error> {
-        if let Some(keeper) = &self.keeper
-            && let Some(Identity { framework, cluster, incarnation }) = keeper.ask().await?
+        if let Some(id_store) = &self.id_store
+            && let Some(Identity { framework, cluster, incarnation }) = id_store.read_remote().await?
         {
             self.config.framework.id = Some(framework);
             self.config.cluster = Some(cluster);
@@ -101,7 +101,7 @@ impl Framework {
                 self.config.incarnation = self.config.incarnation.max(incarnation + 1);
             }
         }
-        Box::pin(Driver::run(self.config, self.keeper, self.handle, self.commands, scheduler)).await
+        Box::pin(Driver::run(self.config, self.id_store, self.handle, self.commands, scheduler)).await
     }
 }
 
@@ -242,9 +242,9 @@ impl Builder {
         let suppressed = self.suppressed.iter().map(role).collect::<Result<_, _>>()?;
         let constraints = self.constraints.iter().map(|(name, wanted)| Ok((role(name)?, wanted.clone())));
         let constraints = constraints.collect::<Result<_, Error>>()?;
-        let keeper = self.keeper()?;
-        let identity = match &keeper {
-            Some(Keeper::File(file)) => file.read()?,
+        let id_store = self.id_store()?;
+        let identity = match &id_store {
+            Some(IdStore::File(file)) => file.read()?,
             _ => None,
         };
         let chosen = self.incarnation.is_some();
@@ -271,13 +271,13 @@ impl Builder {
             drain_policy: self.drain_policy,
             masters,
             request_prefix: format!("{now:x}-{:x}", rand::random::<u64>()),
-            check: mistakes,
+            check: invalid_tasks,
             explicit_acknowledgements: self.explicit_acknowledgements,
             tasks_max: self.tasks_max,
             connect_timeout: self.connect_timeout,
         };
         let (handle, commands) = Handle::new();
-        Ok(Framework { config, keeper, chosen, handle, commands })
+        Ok(Framework { config, id_store, chosen, handle, commands })
     }
 
     /// Builds the framework and runs the scheduler.
@@ -288,12 +288,12 @@ impl Builder {
         self.build()?.run(scheduler).await
     }
 
-    fn keeper(&self) -> Result<Option<Keeper>, Error> {
+    fn id_store(&self) -> Result<Option<IdStore>, Error> {
         #[cfg(feature = "zookeeper")]
         if let Some(address) = &self.id_address {
-            return crate::identity::IdNode::new(address).map(Keeper::Node).map(Some);
+            return crate::identity::IdNode::new(address).map(IdStore::Node).map(Some);
         }
-        Ok(self.id_file.clone().map(|path| Keeper::File(IdFile::new(path))))
+        Ok(self.id_file.clone().map(|path| IdStore::File(IdFile::new(path))))
     }
 
     fn masters(&self) -> Result<Vec<String>, Error> {

@@ -3,7 +3,7 @@
 use crate::{
     Context, Error, Handle, MasterAddress, Scheduler, connect,
     handle::Command,
-    identity::{Identity, Keeper},
+    identity::{IdStore, Identity},
     transport,
 };
 use framework_core::{
@@ -30,7 +30,7 @@ use tonic::transport::Channel;
 /// Inputs taken at once. What they cause leaves together: larger batches make fewer and larger calls.
 const BATCH_MAX: usize = 256;
 /// How long a stream waits for somebody to lead; less than the session waits for the stream.
-const DETECTION_PATIENCE: Duration = Duration::from_secs(8);
+const DETECTION_TIMEOUT: Duration = Duration::from_secs(8);
 /// Inputs that may wait; then the event stream waits, and the master sees a slow reader.
 const INPUTS_MAX: usize = 1024;
 
@@ -70,7 +70,7 @@ pub(crate) struct Driver<'a, S> {
     session: Session,
     scheduler: &'a mut S,
     masters: String,
-    keeper: Option<Keeper>,
+    id_store: Option<IdStore>,
     incarnation: u64,
     handle: Handle,
     started: Instant,
@@ -95,7 +95,7 @@ pub(crate) struct Driver<'a, S> {
 impl<'a, S: Scheduler> Driver<'a, S> {
     pub(crate) async fn run(
         config: Config,
-        keeper: Option<Keeper>,
+        id_store: Option<IdStore>,
         handle: Handle,
         mut commands: mpsc::Receiver<Command>,
         scheduler: &'a mut S,
@@ -103,9 +103,9 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let (sender, mut inputs) = mpsc::channel(INPUTS_MAX);
         let (found, mut findings) = mpsc::channel(1);
         let incarnation = config.incarnation;
-        if let (Some(keeper), Some(framework), Some(cluster)) = (&keeper, &config.framework.id, &config.cluster) {
+        if let (Some(id_store), Some(framework), Some(cluster)) = (&id_store, &config.framework.id, &config.cluster) {
             // Before anybody hears of this scheduler: the next one has to be of a higher incarnation.
-            keeper.keep(&Identity { framework: framework.clone(), cluster: cluster.clone(), incarnation }).await?;
+            id_store.write(&Identity { framework: framework.clone(), cluster: cluster.clone(), incarnation }).await?;
         }
         let given: Vec<MasterAddress> = config.masters.iter().map(|master| master.parse()).collect::<Result<_, _>>()?;
         let mut driver = Self {
@@ -114,7 +114,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             masters: given.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
             session: Session::new(config),
             scheduler,
-            keeper,
+            id_store,
             incarnation,
             handle,
             started: Instant::now(),
@@ -145,7 +145,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                 Some(found) = findings.recv() => driver.on_found(found),
                 _ = inputs.recv_many(&mut batch, BATCH_MAX) => {}
                 _ = commands.recv_many(&mut asked, BATCH_MAX) => {}
-                () = tokio::time::sleep_until(due.unwrap_or_else(far)), if due.is_some() => {}
+                () = tokio::time::sleep_until(due.unwrap_or_else(far_future)), if due.is_some() => {}
             }
             driver.on_timers();
             batch.push(Input::Tick);
@@ -210,13 +210,13 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                     }
                 }
                 Effect::Keep { framework, cluster } => {
-                    if let Some(keeper) = &self.keeper {
-                        keeper.keep(&Identity { framework, cluster, incarnation: self.incarnation }).await?;
+                    if let Some(id_store) = &self.id_store {
+                        id_store.write(&Identity { framework, cluster, incarnation: self.incarnation }).await?;
                     }
                 }
                 Effect::Forget => {
-                    if let Some(keeper) = &self.keeper {
-                        keeper.forget().await?;
+                    if let Some(id_store) = &self.id_store {
+                        id_store.remove().await?;
                     }
                 }
                 Effect::Stop(outcome) => return Ok(Some(self.end(outcome))),
@@ -267,7 +267,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     fn on_command(&mut self, command: Command) {
         match command {
             Command::Call(call) => self.calls.push(call),
-            Command::Wake => self.tell(|scheduler, context| scheduler.woken(context)),
+            Command::Wake => self.call_handler(|scheduler, context| scheduler.woken(context)),
             Command::Ask { question, answer } => {
                 self.next_ticket += 1;
                 let ticket = Ticket(self.next_ticket);
@@ -280,13 +280,13 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     fn on_timers(&mut self) {
         let now = Instant::now();
         while let Some(token) = self.timers.take_due(now) {
-            self.tell(|scheduler, context| scheduler.timer(context, token));
+            self.call_handler(|scheduler, context| scheduler.timer(context, token));
         }
     }
 
-    fn tell(&mut self, told: impl FnOnce(&mut S, &mut Context<'_>)) {
+    fn call_handler(&mut self, handler: impl FnOnce(&mut S, &mut Context<'_>)) {
         let mut context = Context { calls: &mut self.calls, timers: &mut self.timers, handle: &self.handle };
-        told(self.scheduler, &mut context);
+        handler(self.scheduler, &mut context);
     }
 
     fn deliver(&mut self, notice: SchedulerEvent) {
@@ -297,7 +297,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             _ => {}
         }
         let masters = if was_subscribed { String::new() } else { format!("no master at {}: ", self.masters) };
-        self.tell(|scheduler, context| match notice {
+        self.call_handler(|scheduler, context| match notice {
             SchedulerEvent::Subscribed { framework, resumed } => scheduler.subscribed(context, &framework, resumed),
             SchedulerEvent::Disconnected { message } => scheduler.disconnected(context, &format!("{masters}{message}")),
             SchedulerEvent::Offers(offers) => scheduler.offers(context, offers),
@@ -328,25 +328,25 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     }
 }
 
-/// Looks for the leader until the masters have elected one. The scheduler hears of the first failure.
+/// Looks for the leader until the masters have elected one. The scheduler is notified of the first failure.
 async fn find(discovery: &Discovery, stream: StreamId, inputs: &mpsc::Sender<Input>) -> Result<Leader, String> {
-    let (mut retry, mut is_told) = (Retry::new(None), false);
+    let (mut retry, mut is_notified) = (Retry::new(None), false);
     loop {
         let missing = match discovery.connect().await {
             Ok(leader) => return Ok(leader),
             Err(missing) => missing,
         };
         let message = missing.why();
-        if !retry.pause(missing.retry_for.min(DETECTION_PATIENCE), &message).await {
+        if !retry.pause(missing.retry_for.min(DETECTION_TIMEOUT), &message).await {
             return Err(message);
         }
-        if !std::mem::replace(&mut is_told, true) {
-            let _ = inputs.send(Input::Trouble { stream, message }).await;
+        if !std::mem::replace(&mut is_notified, true) {
+            let _ = inputs.send(Input::StreamDelayed { stream, message }).await;
         }
     }
 }
 
 /// A time that does not come.
-fn far() -> Instant {
+fn far_future() -> Instant {
     Instant::now() + Duration::from_secs(3600)
 }

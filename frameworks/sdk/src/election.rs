@@ -11,13 +11,13 @@ pub(crate) fn of(address: &MasterAddress) -> Option<Election> {
         time::Duration,
     };
     /// How long ZooKeeper may take before the reason is reported.
-    const PATIENCE: Duration = Duration::from_secs(2);
+    const REPORT_AFTER: Duration = Duration::from_secs(2);
     let address: coordination::Address = address.as_str().parse().ok().filter(|_| address.is_elected())?;
     // A detector needs a runtime, which a client may not have yet.
     let shared = OnceLock::new();
     Some(Arc::new(move || {
         let detector = Arc::clone(shared.get_or_init(|| coordination::Detector::shared(address.clone())));
-        Box::pin(async move { Ok(detector.leader(PATIENCE).await?.address) })
+        Box::pin(async move { Ok(detector.leader(REPORT_AFTER).await?.address) })
     }))
 }
 

@@ -1,4 +1,4 @@
-//! Why a scheduler ended otherwise than by its own wish.
+//! Why a scheduler could not start or had to stop.
 
 use proto_types::{ids::InvalidRole, scheduling::Refusal};
 use std::{io, path::PathBuf};
@@ -79,16 +79,10 @@ pub enum Error {
 
 /// Displays an error and its causes on one line.
 #[derive(Debug)]
-pub struct Trouble<'a>(pub &'a dyn std::error::Error);
+pub struct ErrorChain<'a>(pub &'a dyn std::error::Error);
 
-impl std::fmt::Display for Trouble<'_> {
+impl std::fmt::Display for ErrorChain<'_> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}", self.0)?;
-        let mut cause = self.0.source();
-        while let Some(error) = cause {
-            write!(f, ": {error}")?;
-            cause = error.source();
-        }
-        Ok(())
+        f.write_str(&proffer_client::exit::chain(self.0))
     }
 }

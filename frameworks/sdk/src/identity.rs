@@ -22,17 +22,17 @@ pub(crate) struct Identity {
     pub(crate) incarnation: u64,
 }
 
-/// What keeps it.
+/// Where the identity is stored.
 #[derive(Debug, Clone)]
-pub(crate) enum Keeper {
+pub(crate) enum IdStore {
     File(IdFile),
     #[cfg(feature = "zookeeper")]
     Node(IdNode),
 }
 
-impl Keeper {
+impl IdStore {
     /// Who the framework is, where only asking over the network tells; none: it is not kept, or was read before.
-    pub(crate) async fn ask(&self) -> Result<Option<Identity>, Error> {
+    pub(crate) async fn read_remote(&self) -> Result<Option<Identity>, Error> {
         match self {
             Self::File(_) => Ok(None),
             #[cfg(feature = "zookeeper")]
@@ -41,7 +41,7 @@ impl Keeper {
     }
 
     /// Keeps it; after this it outlives the machine.
-    pub(crate) async fn keep(&self, identity: &Identity) -> Result<(), Error> {
+    pub(crate) async fn write(&self, identity: &Identity) -> Result<(), Error> {
         match self {
             Self::File(file) => file.write(identity),
             #[cfg(feature = "zookeeper")]
@@ -49,8 +49,7 @@ impl Keeper {
         }
     }
 
-    /// Forgets it.
-    pub(crate) async fn forget(&self) -> Result<(), Error> {
+    pub(crate) async fn remove(&self) -> Result<(), Error> {
         match self {
             Self::File(file) => file.remove(),
             #[cfg(feature = "zookeeper")]
@@ -104,7 +103,6 @@ impl IdFile {
         replace(&self.path, &encode(identity)).map_err(|source| Error::IdFile { path: self.path.clone(), source })
     }
 
-    /// Forgets it.
     pub(crate) fn remove(&self) -> Result<(), Error> {
         match fs::remove_file(&self.path) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => {

@@ -17,7 +17,6 @@
 #![warn(missing_docs)]
 
 mod builder;
-mod checking;
 mod connect;
 mod context;
 mod driver;
@@ -30,11 +29,12 @@ pub mod operator;
 mod scheduler;
 mod task;
 mod transport;
+mod validate;
 
 pub use builder::{Builder, Framework};
 pub use connect::{MasterAddress, channel};
 pub use context::Context;
-pub use error::{Error, Trouble, Unanswered};
+pub use error::{Error, ErrorChain, Unanswered};
 pub use framework_core::{Packing, usable};
 pub use handle::Handle;
 pub use scheduler::Scheduler;
@@ -53,6 +53,10 @@ pub use proto_types::{
     status::{Reason, Source},
     task::{Command, Directory, DirectorySource, ExecutorInfo, Launch, Uri},
 };
+
+// The name in 0.2.
+#[doc(hidden)]
+pub use ErrorChain as Trouble;
 
 /// The example of the manual is compiled like those of the documentation.
 #[cfg(doctest)]

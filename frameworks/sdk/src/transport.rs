@@ -19,7 +19,7 @@ use tokio::{sync::mpsc, time::timeout};
 use tonic::{Code, Status, transport::Channel};
 
 /// How long an answer may take before the call counts as lost. The master writes to its log before some answers.
-const CALL_PATIENCE: Duration = Duration::from_secs(30);
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 /// The largest message taken. The master sends at most 1 MiB; the rest is for what it may not be able to split.
 const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
@@ -67,8 +67,8 @@ pub(crate) async fn call(
     request: (SessionId, Call),
     inputs: mpsc::Sender<Input>,
 ) {
-    let end = match timeout(CALL_PATIENCE, make(client, request.into())).await {
-        Err(_) => CallEnd::Lost(format!("no answer within {} s", CALL_PATIENCE.as_secs())),
+    let end = match timeout(CALL_TIMEOUT, make(client, request.into())).await {
+        Err(_) => CallEnd::Lost(format!("no answer within {} s", CALL_TIMEOUT.as_secs())),
         Ok(Err(status)) => call_end(&status),
         Ok(Ok(Err(invalid))) => CallEnd::Lost(format!("the master sent an invalid answer: {invalid}")),
         Ok(Ok(Ok(reply))) => CallEnd::Reply(reply),

@@ -1,5 +1,6 @@
 //! The driver against a master made for the test: real connections, scripted answers.
 
+mod example_0_2;
 mod master;
 
 use master::{Master, subscribed};

@@ -102,7 +102,7 @@ impl SchedulerHandler {
         self.check(&caller, &session, &mut call, &mut left_out)?;
         let reply = self.handle.call(principal, session, call).await?;
         let mut response = A::try_from(reply)?;
-        response.tell(left_out);
+        response.add_left_out(left_out);
         Ok(Response::new(response))
     }
 }

@@ -77,7 +77,7 @@ impl StoreLocation {
 struct Backups<T> {
     leadership: Arc<Leadership<T>>,
     proxy: Arc<Proxy>,
-    place: StoreLocation,
+    location: StoreLocation,
     role: &'static str,
     name: String,
 }
@@ -88,7 +88,7 @@ impl<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release> Instance<T
         let backups = Backups {
             leadership: Arc::clone(&self.leadership),
             proxy: self.proxy(),
-            place: options
+            location: options
                 .zk
                 .clone()
                 .map_or_else(|| StoreLocation::Directory(options.dir.clone()), StoreLocation::ZooKeeper),
@@ -137,7 +137,7 @@ async fn read<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release>(
         name: backups.name.clone(),
         store_id: export.store.to_string(),
         epoch: export.epoch.0,
-        identity: Box::pin(backups.place.read_identity()).await.map_err(unavailable)?,
+        identity: Box::pin(backups.location.read_identity()).await.map_err(unavailable)?,
         objects: Vec::new(),
         version: release::VERSION.to_owned(),
     };

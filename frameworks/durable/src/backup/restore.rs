@@ -32,7 +32,7 @@ pub enum RestoreError {
 
 /// A restore of a framework's state. No instance can lead until it is closed.
 pub struct FrameworkRestore {
-    place: StoreLocation,
+    location: StoreLocation,
     identity: Vec<u8>,
     objects: Vec<ObjectChange>,
     log: Restore<ObjectChange>,
@@ -43,10 +43,10 @@ impl FrameworkRestore {
     ///
     /// # Errors
     /// The backup cannot be restored there.
-    pub async fn begin(backup: FrameworkBackup, place: StoreLocation) -> Result<Self, RestoreError> {
+    pub async fn begin(backup: FrameworkBackup, location: StoreLocation) -> Result<Self, RestoreError> {
         let id = ClusterId::new(&backup.store_id).map_err(|error| RestoreError::Unreadable(error.to_string()))?;
         let objects = restore::decode(&backup.objects).map_err(RestoreError::Unreadable)?;
-        let store: Box<dyn Store<ObjectChange>> = match &place {
+        let store: Box<dyn Store<ObjectChange>> = match &location {
             StoreLocation::Directory(directory) => {
                 let id_file = IdFile::of_framework(directory);
                 if id_file.read()?.is_some_and(|known| known != id) {
@@ -57,7 +57,7 @@ impl FrameworkRestore {
             StoreLocation::ZooKeeper(address) => Box::new(ZooKeeper::objects(address.clone())),
         };
         let log = Restore::begin(&*store, &id, Epoch(backup.epoch)).await?;
-        Ok(Self { place, identity: backup.identity, objects, log })
+        Ok(Self { location, identity: backup.identity, objects, log })
     }
 
     /// Writes the framework's id, and replaces its objects.
@@ -66,7 +66,7 @@ impl FrameworkRestore {
     /// The objects are either unchanged or restored.
     pub async fn replace(&mut self) -> Result<(), RestoreError> {
         let identity = std::mem::take(&mut self.identity);
-        let written = match &self.place {
+        let written = match &self.location {
             _ if identity.is_empty() => Ok(()),
             StoreLocation::Directory(directory) => {
                 proffer_client::secrets::write(&directory.join(ID_NAME), &identity).map_err(|error| error.to_string())

@@ -60,7 +60,7 @@ pub(crate) async fn lead_terms<O: LeaderFactory>(
     let mut is_restored = false;
     while let Some(begun) = stop.run_until_cancelled(Objects::begin(store, candidate.clone())).await {
         let first = candidate.cluster.is_none();
-        let (mut objects, tenure) = match begun {
+        let (mut objects, lease) = match begun {
             Err(error) if !first && error.is_passing() => {
                 tracing::error!(why = %proffer_client::exit::chain(&error), "the store is unavailable; tasks keep running");
                 stop.run_until_cancelled(tokio::time::sleep(PAUSE)).await;
@@ -89,7 +89,7 @@ pub(crate) async fn lead_terms<O: LeaderFactory>(
             ready();
         }
         let handle = framework.handle();
-        let (driver, ended) = lead(driver, framework, tenure, stop.clone()).await;
+        let (driver, ended) = lead(driver, framework, lease, stop.clone()).await;
         if let Some(term) = leadership.end() {
             term.end();
             factory.end_term(&term);
@@ -165,14 +165,14 @@ fn after_end(ended: Ended, elected: bool) -> Result<After, Error> {
 async fn lead<S: Shell>(
     mut driver: Driver<S>,
     framework: Framework,
-    mut tenure: LeaderLease,
+    mut lease: LeaderLease,
     stop: CancellationToken,
 ) -> (Driver<S>, Ended) {
     let leading = Box::pin(async move {
         let ended = {
             let store_failure = driver.store_failure();
             let abdicated = driver.term().abdicated();
-            work(framework.run(&mut driver), &mut tenure, store_failure, &abdicated, &stop).await
+            work(framework.run(&mut driver), &mut lease, store_failure, &abdicated, &stop).await
         };
         (driver, ended)
     });
@@ -184,7 +184,7 @@ async fn lead<S: Shell>(
 
 async fn work(
     running: impl Future<Output = Result<(), proffer_framework::Error>>,
-    tenure: &mut LeaderLease,
+    lease: &mut LeaderLease,
     store_failure: oneshot::Receiver<CommitError>,
     abdicated: &CancellationToken,
     stop: &CancellationToken,
@@ -193,14 +193,14 @@ async fn work(
     let (mut stopped, mut abdicated) = (pin!(stop.cancelled()), pin!(abdicated.cancelled()));
     poll_fn(|context| {
         // A process that stood still may be here before it is told that its term is over, so this comes first.
-        if !tenure.holds() {
+        if !lease.holds() {
             let why = "the lease was not renewed in time: ZooKeeper did not answer, or this process was paused";
             return Poll::Ready(Ended::Deposed(TermError::Lost(why.into())));
         }
         if stopped.as_mut().poll(context).is_ready() {
             return Poll::Ready(Ended::Stopped);
         }
-        if let Poll::Ready(fate) = pin!(tenure.ended()).poll(context) {
+        if let Poll::Ready(fate) = pin!(lease.ended()).poll(context) {
             return Poll::Ready(Ended::Deposed(fate));
         }
         if abdicated.as_mut().poll(context).is_ready() {

@@ -54,7 +54,7 @@ impl<T> Leadership<T> {
 
     /// Waits until somebody else leads than this one did.
     pub async fn replaced(&self, leader: &str) {
-        let is_other = |sighting: &LeaderState| sighting.leader.as_ref().is_some_and(|known| known.address != leader);
+        let is_other = |state: &LeaderState| state.leader.as_ref().is_some_and(|known| known.address != leader);
         let seen = match self.elected.clone() {
             Some(mut elected) => elected.wait_for(is_other).await.is_ok(),
             None => false,

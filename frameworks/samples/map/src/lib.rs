@@ -14,7 +14,7 @@ use scheduler::MapScheduler;
 use std::{collections::BTreeMap, pin::pin, time::Duration};
 
 /// Timeout for the first connection to a master.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long tasks keep running while the scheduler is disconnected. This leaves time for a master to restart.
 const FAILOVER: Duration = Duration::from_secs(15);
@@ -104,7 +104,7 @@ pub async fn run(
     if scheduler.is_done() {
         return Ok(scheduler.progress());
     }
-    let mut builder = Framework::builder(scheduler.name()).failover_timeout(FAILOVER).connect_timeout(CONNECT_PATIENCE);
+    let mut builder = Framework::builder(scheduler.name()).failover_timeout(FAILOVER).connect_timeout(CONNECT_TIMEOUT);
     for master in masters {
         builder = builder.master(master.as_str());
     }

@@ -19,7 +19,7 @@ const FETCHES_MAX: usize = 16;
 const OUTPUT_BYTES_MAX: usize = 256 << 20;
 
 /// How long to retry while the agent or the master is unreachable.
-const PATIENCE: Duration = Duration::from_secs(60);
+const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_millis(200);
 
 /// A task's standard output and standard error.
@@ -31,7 +31,7 @@ pub(crate) struct Output {
 
 /// A message to the scheduler from background work.
 #[derive(Debug)]
-pub(crate) enum News<T> {
+pub(crate) enum Message<T> {
     /// A task's output, or why it could not be fetched.
     Output(T, Result<Output, String>),
     /// Why no offer fits.
@@ -43,7 +43,7 @@ pub(crate) enum News<T> {
 pub(crate) struct Outputs<T> {
     operator: Operator,
     room: Arc<Semaphore>,
-    news: mpsc::Sender<News<T>>,
+    messages: mpsc::Sender<Message<T>>,
     handle: Arc<OnceLock<Handle>>,
 }
 
@@ -58,38 +58,38 @@ impl Waker {
 }
 
 impl<T: Send + 'static> Outputs<T> {
-    pub(crate) fn new(masters: Vec<MasterAddress>) -> (Self, Waker, mpsc::Receiver<News<T>>) {
-        let (news, received) = mpsc::channel(FETCHES_MAX);
+    pub(crate) fn new(masters: Vec<MasterAddress>) -> (Self, Waker, mpsc::Receiver<Message<T>>) {
+        let (messages, received) = mpsc::channel(FETCHES_MAX);
         let handle = Arc::new(OnceLock::new());
         let room = Arc::new(Semaphore::new(FETCHES_MAX));
         let operator = Operator::of(masters);
-        (Self { operator, room, news, handle: Arc::clone(&handle) }, Waker(handle), received)
+        (Self { operator, room, messages, handle: Arc::clone(&handle) }, Waker(handle), received)
     }
 
     /// Fetches a task's output in the background.
     pub(crate) fn fetch(&self, what: T, framework: String, task: String, agent: String) {
         let (mut operator, room) = (self.operator.clone(), Arc::clone(&self.room));
-        let (news, handle) = (self.news.clone(), Arc::clone(&self.handle));
+        let (messages, handle) = (self.messages.clone(), Arc::clone(&self.handle));
         tokio::spawn(async move {
             let Ok(_place) = room.acquire().await else { return };
             let output = read_both(&mut operator, framework, task, agent).await;
-            tell(&news, &handle, News::Output(what, output)).await;
+            notify(&messages, &handle, Message::Output(what, output)).await;
         });
     }
 
     /// Waits for an explanation in the background, and passes it to the scheduler.
     pub(crate) fn stalled(&self, asked: impl Future<Output = Option<proffer_framework::Explanation>> + Send + 'static) {
-        let (news, handle) = (self.news.clone(), Arc::clone(&self.handle));
+        let (messages, handle) = (self.messages.clone(), Arc::clone(&self.handle));
         tokio::spawn(async move {
             if let Some(explanation) = asked.await {
-                tell(&news, &handle, News::Stalled(explanation)).await;
+                notify(&messages, &handle, Message::Stalled(explanation)).await;
             }
         });
     }
 }
 
-async fn tell<T>(news: &mpsc::Sender<News<T>>, handle: &OnceLock<Handle>, what: News<T>) {
-    if news.send(what).await.is_ok()
+async fn notify<T>(messages: &mpsc::Sender<Message<T>>, handle: &OnceLock<Handle>, what: Message<T>) {
+    if messages.send(what).await.is_ok()
         && let Some(handle) = handle.get()
     {
         handle.wake();
@@ -111,7 +111,7 @@ async fn read_both(operator: &mut Operator, framework: String, task: String, age
 
 /// Reads a file, and retries while the agent or the master is unreachable.
 async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, String> {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + FETCH_TIMEOUT;
     loop {
         match read_once(operator, wanted).await {
             Err(error) if error.is_passing() && Instant::now() < deadline => sleep(RETRY).await,

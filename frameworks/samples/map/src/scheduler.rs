@@ -2,7 +2,7 @@
 
 use crate::{
     Error, Job, Observer, Outcome, Progress,
-    outputs::{News, Output, Outputs, Waker},
+    outputs::{Message, Output, Outputs, Waker},
 };
 use proffer_framework::{
     Context, FrameworkId, MasterAddress, Offer, Packing, Rejection, RejectionKind, Resources, Scheduler, Subject,
@@ -51,7 +51,7 @@ pub(crate) struct MapScheduler<'a> {
     needs: Resources,
     observer: &'a mut dyn Observer,
     outputs: Outputs<Ended>,
-    news: mpsc::Receiver<News<Ended>>,
+    messages: mpsc::Receiver<Message<Ended>>,
     framework: Option<FrameworkId>,
     queue: VecDeque<Attempt>,
     running: HashMap<TaskId, Attempt>,
@@ -73,7 +73,7 @@ impl<'a> MapScheduler<'a> {
             true => Resources::default(),
             false => job.task(0, 1)?.resources,
         };
-        let (outputs, waker, news) = Outputs::new(masters.to_vec());
+        let (outputs, waker, messages) = Outputs::new(masters.to_vec());
         let attempt = |index| Attempt { index, number: 1, losses: 0, agent: String::new(), running_since: None };
         let queue = (0..job.inputs.len()).map(attempt).collect();
         let progress = Progress { total: job.inputs.len(), ..Progress::default() };
@@ -82,7 +82,7 @@ impl<'a> MapScheduler<'a> {
             needs,
             observer,
             outputs,
-            news,
+            messages,
             framework: None,
             queue,
             running: HashMap::new(),
@@ -111,7 +111,7 @@ impl<'a> MapScheduler<'a> {
         self.progress
     }
 
-    fn tell_progress(&mut self) {
+    fn report_progress(&mut self) {
         self.progress.running = self.running.len();
         self.observer.progress(self.progress);
     }
@@ -231,7 +231,7 @@ impl<'a> MapScheduler<'a> {
     }
 
     fn settle(&mut self, context: &mut Context<'_>) {
-        self.tell_progress();
+        self.report_progress();
         self.want_offers(context);
         if self.is_done() {
             context.teardown();
@@ -302,10 +302,10 @@ impl Scheduler for MapScheduler<'_> {
     }
 
     fn woken(&mut self, context: &mut Context<'_>) {
-        while let Ok(news) = self.news.try_recv() {
-            match news {
-                News::Output(ended, output) => self.on_output(ended, output),
-                News::Stalled(explanation) => self.observer.stalled(&explanation),
+        while let Ok(message) = self.messages.try_recv() {
+            match message {
+                Message::Output(ended, output) => self.on_output(ended, output),
+                Message::Stalled(explanation) => self.observer.stalled(&explanation),
             }
         }
         self.settle(context);

@@ -1,6 +1,6 @@
 //! Calls waiting to leave and calls under way.
 
-use crate::{CallId, Effect, Question, Session, Ticket, reconcile::Asked};
+use crate::{CallId, Effect, Question, Session, Ticket, reconcile::SentQueries};
 use proto_types::{
     Epoch, Filters, FrameworkInfo, KillPolicy, OfferId, RequestId, Role, SessionId, TaskId,
     scheduling::{Accept, Acceptance, Call, Wants},
@@ -46,7 +46,7 @@ pub(crate) enum Outgoing {
     Ask { ticket: Ticket, question: Question },
     Teardown,
     Acknowledge(Vec<(TaskId, u64)>),
-    Reconcile(Asked),
+    Reconcile(SentQueries),
 }
 
 /// A call under way.
@@ -296,7 +296,7 @@ impl Session {
         }
         let held = self.calls.held_until;
         let asking = self.calls.count(|call| matches!(call, Outgoing::Reconcile(_)));
-        let asked = self.inquiries.next_due().filter(|_| asking < RECONCILES_IN_FLIGHT_MAX);
+        let asked = self.queries.next_due().filter(|_| asking < RECONCILES_IN_FLIGHT_MAX);
         match held {
             Some(held) => Some(held),
             None => [asked, self.acknowledge_due()].into_iter().flatten().min(),
@@ -332,16 +332,16 @@ impl Session {
             self.send(Outgoing::Acknowledge(batch));
         }
         while self.calls.count(|call| matches!(call, Outgoing::Reconcile(_))) < RECONCILES_IN_FLIGHT_MAX {
-            let Some(asked) = self.inquiries.take(self.now, ITEMS_MAX, &self.tasks) else { break };
+            let Some(asked) = self.queries.take(self.now, ITEMS_MAX, &self.tasks) else { break };
             self.send(Outgoing::Reconcile(asked));
         }
     }
 
     fn send(&mut self, call: Outgoing) {
-        let Some(standing) = &self.standing else { return };
+        let Some(subscription) = &self.subscription else { return };
         self.calls.next_call += 1;
         let id = CallId(self.calls.next_call);
-        let session = standing.session.clone();
+        let session = subscription.session.clone();
         self.out.push(Effect::Call { call: id, session: session.clone(), body: call.to_call() });
         self.calls.in_flight.insert(id, InFlight { call, session });
     }

@@ -1,6 +1,6 @@
 //! What the master says.
 
-use crate::{Effect, Outcome, Session, Standing, StreamId};
+use crate::{Effect, Outcome, Session, StreamId, Subscription};
 use proto_types::{
     ClusterId, FrameworkId, Offer, OfferId, SchedulerEvent, SessionId,
     scheduling::{CloseReason, Event, NumberedEvent},
@@ -16,7 +16,7 @@ impl Session {
                 format!("the master has epoch {}, but the newer epoch {} has already begun", event.epoch, self.epoch);
             return self.lose_link(&message);
         }
-        self.link.hear(self.now);
+        self.link.note_activity(self.now);
         let NumberedEvent { number, epoch, event } = event;
         match event {
             Event::Subscribed { framework, session, cluster, heartbeat_interval, resumed, .. } => {
@@ -42,24 +42,24 @@ impl Session {
 
     /// Whether this event is the next one. One seen before is dropped; if one is missing, the stream is resumed.
     fn is_next(&mut self, number: u64) -> bool {
-        let Some(standing) = &mut self.standing else { return false };
-        if number <= standing.last {
+        let Some(subscription) = &mut self.subscription else { return false };
+        if number <= subscription.last {
             return false;
         }
-        if number > standing.last + 1 {
-            let message = format!("event {} is missing", standing.last + 1);
+        if number > subscription.last + 1 {
+            let message = format!("event {} is missing", subscription.last + 1);
             self.lose_link(&message);
             return false;
         }
-        standing.last = number;
+        subscription.last = number;
         true
     }
 
     fn missed_any(&mut self, number: u64) {
-        if let Some(standing) = &self.standing
-            && number > standing.last
+        if let Some(subscription) = &self.subscription
+            && number > subscription.last
         {
-            let message = format!("event {} is missing", standing.last + 1);
+            let message = format!("event {} is missing", subscription.last + 1);
             self.lose_link(&message);
         }
     }
@@ -75,12 +75,12 @@ impl Session {
     }
 
     fn on_subscribed(&mut self, session: SessionId, number: u64, resumed: bool) {
-        let goes_on = resumed && self.standing.as_ref().is_some_and(|standing| standing.session == session);
+        let goes_on = resumed && self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
         if goes_on {
             return;
         }
-        let first = self.standing.is_none();
-        self.standing = Some(Standing { session, last: number, resumable: true });
+        let first = self.subscription.is_none();
+        self.subscription = Some(Subscription { session, last: number, resumable: true });
         self.begin_session(first);
     }
 
@@ -90,10 +90,10 @@ impl Session {
         if !offers.is_empty() {
             self.deliver(SchedulerEvent::Rescinded(offers));
         }
-        self.strand_accepts();
+        self.resolve_old_accepts();
         self.calls.release();
         if first && self.adopted {
-            self.inquiries.ask_everything(false);
+            self.queries.ask_all(false);
         }
         self.ask_about_tasks();
         self.kill_again();

@@ -50,7 +50,7 @@ pub enum Input {
         end: StreamEnd,
     },
     /// A stream is still being opened. This is the reason for the delay.
-    Trouble {
+    StreamDelayed {
         /// The stream.
         stream: StreamId,
         /// A human-readable reason.

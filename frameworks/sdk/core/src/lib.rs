@@ -12,7 +12,8 @@
 //! **Architecture invariant:** nothing here waits, reads a clock or draws a number. The same inputs at the same moments
 //! give the same effects.
 
-mod accepting;
+mod accept;
+mod accept_refusal;
 mod calls;
 mod config;
 mod effect;
@@ -21,11 +22,10 @@ mod input;
 mod link;
 mod packing;
 mod reconcile;
-mod refused;
 mod replies;
 mod tasks;
 mod updates;
-mod user;
+mod user_calls;
 
 pub use config::{Check, Config, TASKS_MAX};
 pub use effect::{Effect, Outcome, Unanswered};
@@ -35,17 +35,17 @@ pub use packing::{Packing, usable};
 use calls::Calls;
 use link::Link;
 use proto_types::{AgentId, Epoch, OfferId, SchedulerEvent, SessionId, time::Monotonic};
-use reconcile::Inquiries;
+use reconcile::PendingQueries;
 use std::{collections::BTreeMap, time::Duration};
 use tasks::Tasks;
 use updates::Acknowledgements;
 
 /// How long a scheduler that wants to stop waits for its last calls to be answered. Longer only delays an exit when the
 /// master is gone; shorter would drop acknowledgements on a loaded machine, which then come again.
-const STOP_PATIENCE: Duration = Duration::from_secs(5);
+const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How long a teardown may take. It is durable only once it is answered, so this is longer than [`STOP_PATIENCE`].
-const TEARDOWN_PATIENCE: Duration = Duration::from_secs(15);
+/// How long a teardown may take. It is durable only once it is answered, so this is longer than [`STOP_TIMEOUT`].
+const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The state of one scheduler's connection to the cluster.
 #[derive(Debug)]
@@ -56,12 +56,12 @@ pub struct Session {
     /// The highest epoch seen; events of lower ones are dropped.
     epoch: Epoch,
     link: Link,
-    standing: Option<Standing>,
+    subscription: Option<Subscription>,
     offers: BTreeMap<OfferId, AgentId>,
     tasks: Tasks,
     calls: Calls,
     acknowledgements: Acknowledgements,
-    inquiries: Inquiries,
+    queries: PendingQueries,
     /// Acceptances in a row of which this session refused every task.
     refusals: u32,
     stopping: Option<Stopping>,
@@ -71,9 +71,9 @@ pub struct Session {
     out: Vec<Effect>,
 }
 
-/// The subscription that stands, or stood when the stream broke.
+/// The current subscription, or the last one if the stream broke.
 #[derive(Debug)]
-struct Standing {
+struct Subscription {
     session: SessionId,
     /// The number of the last event that arrived.
     last: u64,
@@ -99,10 +99,10 @@ impl Session {
             config,
             epoch: Epoch::default(),
             link: Link::default(),
-            standing: None,
+            subscription: None,
             offers: BTreeMap::new(),
             acknowledgements: Acknowledgements::default(),
-            inquiries: Inquiries::default(),
+            queries: PendingQueries::default(),
             refusals: 0,
             stopping: None,
             started: None,
@@ -124,7 +124,7 @@ impl Session {
             Input::Tick => self.on_tick(),
             Input::Event { stream, event } => self.on_event(stream, event),
             Input::StreamEnded { stream, end } => self.on_stream_ended(stream, end),
-            Input::Trouble { stream, message } => self.on_trouble(stream, &message),
+            Input::StreamDelayed { stream, message } => self.on_stream_delayed(stream, &message),
             Input::CallEnded { call, end } => self.on_call_ended(call, end),
             Input::User(call) => {
                 self.on_user_call(call);
@@ -164,7 +164,7 @@ impl Session {
 
     fn on_tick(&mut self) {
         if self.connect_deadline().is_some_and(|deadline| deadline <= self.now) {
-            let message = self.link.trouble().to_owned();
+            let message = self.link.last_error().to_owned();
             return self.stop(Outcome::NeverConnected { message });
         }
         self.on_link_tick();
@@ -172,9 +172,9 @@ impl Session {
 
     /// Until when the first subscription must stand, if there is such a limit and it does not yet.
     fn connect_deadline(&self) -> Option<Monotonic> {
-        let patience = self.config.connect_timeout?;
+        let timeout = self.config.connect_timeout?;
         let started = self.started?;
-        self.standing.is_none().then(|| started + patience)
+        self.subscription.is_none().then(|| started + timeout)
     }
 
     fn deliver(&mut self, notice: SchedulerEvent) {
@@ -210,7 +210,7 @@ impl Session {
         let late = stopping.deadline <= self.now;
         if stopping.teardown {
             if late {
-                let message = self.link.trouble().to_owned();
+                let message = self.link.last_error().to_owned();
                 self.stop(Outcome::TeardownUnconfirmed { message });
             }
             return;

@@ -9,7 +9,7 @@ use proto_types::{
 use std::time::Duration;
 
 /// How long a master may take to answer a subscription. It writes to its log first, so less would fail under load.
-const SUBSCRIBE_PATIENCE: Duration = Duration::from_secs(10);
+const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The first wait after a failure, doubled with each further one. Less would hammer a master that restarts.
 const BACKOFF_FIRST: Duration = Duration::from_millis(50);
@@ -20,10 +20,10 @@ const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// So many heartbeats in a row missing, and the stream is dead.
 const HEARTBEATS_MISSED_MAX: u32 = 5;
 
-/// How long a master may take to answer before the scheduler hears of it.
+/// How long a master may take to answer before the scheduler is notified.
 const NOTICE_FIRST: Duration = Duration::from_secs(2);
 
-/// How often the scheduler hears that there still is no subscription.
+/// How often the scheduler is notified that there still is no subscription.
 const NOTICE_INTERVAL: Duration = Duration::from_secs(15);
 
 /// Other streams that took the place of the present one, in a row: this scheduler opened none of them, so there is another
@@ -48,8 +48,8 @@ pub(crate) struct Link {
     failures: u32,
     redirects: u32,
     replacements: u32,
-    trouble: String,
-    /// When the scheduler hears again that there is no subscription. None: it has not heard of it yet.
+    last_error: String,
+    /// When the scheduler is notified again that there is no subscription. None: it was not notified yet.
     notice_due: Option<Monotonic>,
 }
 
@@ -63,13 +63,13 @@ enum State {
     Opening {
         stream: StreamId,
         until: Monotonic,
-        /// When the scheduler hears that nobody has answered yet.
+        /// When the scheduler is notified that nobody has answered yet.
         notice: Monotonic,
     },
     Open {
         stream: StreamId,
         heartbeat: Duration,
-        heard: Monotonic,
+        last_seen: Monotonic,
     },
     Stopped,
 }
@@ -84,8 +84,8 @@ impl Link {
     }
 
     /// The last failure, for people.
-    pub(crate) fn trouble(&self) -> &str {
-        &self.trouble
+    pub(crate) fn last_error(&self) -> &str {
+        &self.last_error
     }
 
     pub(crate) fn deadline(&self) -> Option<Monotonic> {
@@ -93,7 +93,7 @@ impl Link {
             State::Idle | State::Stopped => None,
             State::Waiting { until } => Some(*until),
             State::Opening { until, notice, .. } => Some(*until.min(notice)),
-            State::Open { heartbeat, heard, .. } => Some(*heard + *heartbeat * HEARTBEATS_MISSED_MAX),
+            State::Open { heartbeat, last_seen, .. } => Some(*last_seen + *heartbeat * HEARTBEATS_MISSED_MAX),
         }
     }
 
@@ -111,9 +111,9 @@ impl Link {
     }
 
     /// The stream lives.
-    pub(crate) fn hear(&mut self, now: Monotonic) {
-        if let State::Open { heard, .. } = &mut self.state {
-            *heard = now;
+    pub(crate) fn note_activity(&mut self, now: Monotonic) {
+        if let State::Open { last_seen, .. } = &mut self.state {
+            *last_seen = now;
         }
     }
 
@@ -129,7 +129,7 @@ impl Link {
         self.notice_due = None;
         self.leader = Some(self.trying.clone());
         let heartbeat = heartbeat.max(Duration::from_millis(1));
-        self.state = State::Open { stream, heartbeat, heard: now };
+        self.state = State::Open { stream, heartbeat, last_seen: now };
     }
 
     fn target(&mut self, masters: &[String]) -> String {
@@ -155,8 +155,8 @@ impl Session {
         self.link.next_stream += 1;
         let stream = StreamId(self.link.next_stream);
         let notice = self.link.notice_due.unwrap_or_default().max(self.now + NOTICE_FIRST);
-        self.link.state = State::Opening { stream, until: self.now + SUBSCRIBE_PATIENCE, notice };
-        let resume = self.standing.as_ref().filter(|standing| standing.resumable);
+        self.link.state = State::Opening { stream, until: self.now + SUBSCRIBE_TIMEOUT, notice };
+        let resume = self.subscription.as_ref().filter(|subscription| subscription.resumable);
         let subscribe = Subscribe {
             framework: self.config.framework.clone(),
             incarnation: self.config.incarnation,
@@ -164,7 +164,8 @@ impl Session {
             cluster: self.config.cluster.clone(),
             wants: self.config.wants.clone(),
             drain_policy: self.config.drain_policy,
-            resume: resume.map(|standing| Resume { session: standing.session.clone(), after_event: standing.last }),
+            resume: resume
+                .map(|subscription| Resume { session: subscription.session.clone(), after_event: subscription.last }),
         };
         self.out.push(Effect::OpenStream { stream, master, subscribe: Box::new(subscribe) });
     }
@@ -200,7 +201,7 @@ impl Session {
     }
 
     /// A stream takes long to open, for this reason.
-    pub(crate) fn on_trouble(&mut self, stream: StreamId, message: &str) {
+    pub(crate) fn on_stream_delayed(&mut self, stream: StreamId, message: &str) {
         if self.link.stream() == Some(stream) && !self.link.is_open() {
             self.report(message);
         }
@@ -222,7 +223,7 @@ impl Session {
         let message = refusal.to_string();
         match refusal {
             Refusal::Superseded { current, .. } => {
-                let by = self.standing.is_none().then_some(current);
+                let by = self.subscription.is_none().then_some(current);
                 self.stop(Outcome::Superseded { message, by });
             }
             Refusal::FrameworkRemoved(_) if self.stopping.as_ref().is_some_and(|stopping| stopping.teardown) => {
@@ -262,8 +263,8 @@ impl Session {
 
     /// What is asked for next begins with a full snapshot.
     pub(crate) fn lose_resume(&mut self) {
-        if let Some(standing) = &mut self.standing {
-            standing.resumable = false;
+        if let Some(subscription) = &mut self.subscription {
+            subscription.resumable = false;
         }
     }
 
@@ -279,7 +280,7 @@ impl Session {
 
     /// Tells the scheduler why there is no subscription: at once, and then at intervals.
     fn report(&mut self, message: &str) {
-        message.clone_into(&mut self.link.trouble);
+        message.clone_into(&mut self.link.last_error);
         let next = self.now + NOTICE_INTERVAL;
         self.link.notice_due = Some(next);
         if let State::Opening { notice, .. } = &mut self.link.state {
@@ -298,7 +299,7 @@ impl Session {
 
     fn close_link(&mut self, message: &str) {
         let was_open = self.link.is_open();
-        message.clone_into(&mut self.link.trouble);
+        message.clone_into(&mut self.link.last_error);
         if let Some(stream) = self.link.stream() {
             self.out.push(Effect::CloseStream(stream));
         }

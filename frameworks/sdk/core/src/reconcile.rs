@@ -2,7 +2,7 @@
 
 use crate::{
     Session,
-    tasks::{Standing, Tasks},
+    tasks::{Phase, Tasks},
 };
 use proto_types::{
     AgentId, Rejection, RejectionKind, SchedulerEvent, TaskId, TaskState, TaskStatus,
@@ -23,16 +23,16 @@ const UNREACHABLE_RETRY: Duration = Duration::from_secs(30);
 
 /// Questions that wait to be asked.
 #[derive(Debug, Default)]
-pub(crate) struct Inquiries {
-    by_task: BTreeMap<TaskId, Inquiry>,
+pub(crate) struct PendingQueries {
+    by_task: BTreeMap<TaskId, PendingQuery>,
     by_time: BTreeSet<(Monotonic, TaskId)>,
     /// Whether all tasks are to be asked about.
-    everything: Option<Everything>,
+    everything: Option<AllTasks>,
 }
 
 /// A question about all tasks, of which one answer holds as many as fit into a message.
 #[derive(Debug, Clone)]
-pub(crate) struct Everything {
+pub(crate) struct AllTasks {
     /// Those after this one; none: from the first.
     after: Option<TaskId>,
     /// Whether the scheduler asked, and so wants the answers even if they are no news.
@@ -40,7 +40,7 @@ pub(crate) struct Everything {
 }
 
 #[derive(Debug)]
-struct Inquiry {
+struct PendingQuery {
     agent: Option<AgentId>,
     due: Monotonic,
     /// Whether the scheduler asked, and so wants the answer even if it is no news.
@@ -49,65 +49,65 @@ struct Inquiry {
 
 /// Questions under way.
 #[derive(Debug, Clone)]
-pub(crate) enum Asked {
+pub(crate) enum SentQueries {
     /// About all tasks.
-    Everything(Everything),
+    AllTasks(AllTasks),
     /// About these.
-    Tasks(BTreeMap<TaskId, AskedTask>),
+    Tasks(BTreeMap<TaskId, SentQuery>),
 }
 
 /// A question under way.
 #[derive(Debug, Clone)]
-pub(crate) struct AskedTask {
+pub(crate) struct SentQuery {
     agent: Option<AgentId>,
     wanted: bool,
     /// The task's version when the question left; none: it was not known.
     version: Option<u64>,
 }
 
-impl Asked {
+impl SentQueries {
     pub(crate) fn call(&self) -> Call {
         match self {
-            Self::Everything(Everything { after, .. }) => Call::Reconcile { queries: Vec::new(), after: after.clone() },
+            Self::AllTasks(AllTasks { after, .. }) => Call::Reconcile { queries: Vec::new(), after: after.clone() },
             Self::Tasks(tasks) => {
                 let query =
-                    |(task, asked): (&TaskId, &AskedTask)| Query { task: task.clone(), agent: asked.agent.clone() };
+                    |(task, asked): (&TaskId, &SentQuery)| Query { task: task.clone(), agent: asked.agent.clone() };
                 Call::Reconcile { queries: tasks.iter().map(query).collect(), after: None }
             }
         }
     }
 }
 
-impl Inquiries {
-    pub(crate) fn ask_everything(&mut self, wanted: bool) {
-        self.ask_on(Everything { after: None, wanted });
+impl PendingQueries {
+    pub(crate) fn ask_all(&mut self, wanted: bool) {
+        self.ask_on(AllTasks { after: None, wanted });
     }
 
     /// Two such questions become one, which starts where the earlier does.
-    fn ask_on(&mut self, everything: Everything) {
-        let Everything { after, wanted } = everything;
+    fn ask_on(&mut self, everything: AllTasks) {
+        let AllTasks { after, wanted } = everything;
         self.everything = Some(match self.everything.take() {
-            Some(waiting) => Everything { after: after.min(waiting.after), wanted: wanted || waiting.wanted },
-            None => Everything { after, wanted },
+            Some(waiting) => AllTasks { after: after.min(waiting.after), wanted: wanted || waiting.wanted },
+            None => AllTasks { after, wanted },
         });
     }
 
     /// Asks about a task, at the earlier of this time and one set before.
     pub(crate) fn ask(&mut self, task: TaskId, agent: Option<AgentId>, due: Monotonic, wanted: bool) {
-        let inquiry = self.by_task.entry(task.clone()).or_insert(Inquiry { agent: None, due, wanted: false });
-        self.by_time.remove(&(inquiry.due, task.clone()));
-        inquiry.due = inquiry.due.min(due);
-        inquiry.wanted |= wanted;
+        let query = self.by_task.entry(task.clone()).or_insert(PendingQuery { agent: None, due, wanted: false });
+        self.by_time.remove(&(query.due, task.clone()));
+        query.due = query.due.min(due);
+        query.wanted |= wanted;
         if agent.is_some() {
-            inquiry.agent = agent;
+            query.agent = agent;
         }
-        self.by_time.insert((inquiry.due, task));
+        self.by_time.insert((query.due, task));
     }
 
-    pub(crate) fn again(&mut self, asked: Asked, due: Monotonic) {
+    pub(crate) fn again(&mut self, asked: SentQueries, due: Monotonic) {
         match asked {
-            Asked::Everything(everything) => self.ask_on(everything),
-            Asked::Tasks(tasks) => {
+            SentQueries::AllTasks(everything) => self.ask_on(everything),
+            SentQueries::Tasks(tasks) => {
                 for (task, asked) in tasks {
                     self.ask(task, asked.agent, due, asked.wanted);
                 }
@@ -120,60 +120,60 @@ impl Inquiries {
     }
 
     /// The next questions that are due.
-    pub(crate) fn take(&mut self, now: Monotonic, max: usize, tasks: &Tasks) -> Option<Asked> {
+    pub(crate) fn take(&mut self, now: Monotonic, max: usize, tasks: &Tasks) -> Option<SentQueries> {
         if let Some(everything) = self.everything.take() {
-            return Some(Asked::Everything(everything));
+            return Some(SentQueries::AllTasks(everything));
         }
         let mut taken = BTreeMap::new();
         while taken.len() < max && self.by_time.first().is_some_and(|(due, _)| *due <= now) {
             let Some((_, task)) = self.by_time.pop_first() else { break };
-            let Some(Inquiry { agent, wanted, .. }) = self.by_task.remove(&task) else { continue };
+            let Some(PendingQuery { agent, wanted, .. }) = self.by_task.remove(&task) else { continue };
             let version = tasks.get(&task).map(|task| task.version);
-            taken.insert(task, AskedTask { agent, wanted, version });
+            taken.insert(task, SentQuery { agent, wanted, version });
         }
-        (!taken.is_empty()).then_some(Asked::Tasks(taken))
+        (!taken.is_empty()).then_some(SentQueries::Tasks(taken))
     }
 }
 
 impl Session {
     pub(crate) fn ask_about_tasks(&mut self) {
         for (task, agent) in self.tasks.to_be_asked_about() {
-            self.inquiries.ask(task, agent, self.now, false);
+            self.queries.ask(task, agent, self.now, false);
         }
     }
 
-    pub(crate) fn on_answers(&mut self, asked: Asked, answers: Vec<Answer>, more: bool) {
+    pub(crate) fn on_answers(&mut self, asked: SentQueries, answers: Vec<Answer>, more: bool) {
         match asked {
-            Asked::Everything(everything) => self.on_answers_about_everything(everything, answers, more),
-            Asked::Tasks(tasks) => self.on_answers_about_tasks(tasks, answers, more),
+            SentQueries::AllTasks(everything) => self.on_answers_about_all(everything, answers, more),
+            SentQueries::Tasks(tasks) => self.on_answers_about_tasks(tasks, answers, more),
         }
     }
 
-    fn on_answers_about_everything(&mut self, asked: Everything, answers: Vec<Answer>, more: bool) {
+    fn on_answers_about_all(&mut self, asked: AllTasks, answers: Vec<Answer>, more: bool) {
         let wanted = asked.wanted;
         let last = answers.last().map(|answer| answer.task().clone());
         if more && last > asked.after {
-            self.inquiries.ask_on(Everything { after: last, wanted });
+            self.queries.ask_on(AllTasks { after: last, wanted });
         }
         for answer in answers {
             self.on_answer(answer, wanted, None);
         }
     }
 
-    fn on_answers_about_tasks(&mut self, mut asked: BTreeMap<TaskId, AskedTask>, answers: Vec<Answer>, more: bool) {
+    fn on_answers_about_tasks(&mut self, mut asked: BTreeMap<TaskId, SentQuery>, answers: Vec<Answer>, more: bool) {
         // Where answers were left out for want of room, those that came made room.
         let pause = if more && !answers.is_empty() { Duration::ZERO } else { UNANSWERED_RETRY };
         for answer in answers {
-            let Some(AskedTask { agent, wanted, version }) = asked.remove(answer.task()) else { continue };
+            let Some(SentQuery { agent, wanted, version }) = asked.remove(answer.task()) else { continue };
             match answer {
                 // Without the agent, the master could only answer after all other agents have returned too.
                 Answer::Recovering { task, retry_after } if agent.is_some() => {
-                    self.inquiries.ask(task, agent, self.now + retry_after, wanted);
+                    self.queries.ask(task, agent, self.now + retry_after, wanted);
                 }
                 answer => self.on_answer(answer, wanted, Some(version)),
             }
         }
-        self.inquiries.again(Asked::Tasks(asked), self.now + pause);
+        self.queries.again(SentQueries::Tasks(asked), self.now + pause);
     }
 
     /// Takes the answer about one task. `asked_at` is the task's version when it was asked about, where that is known.
@@ -182,37 +182,37 @@ impl Session {
             Answer::Status(status) => status,
             Answer::Recovering { task, retry_after } => {
                 let agent = self.tasks.agent_of(&task);
-                return self.inquiries.ask(task, agent, self.now + retry_after, wanted);
+                return self.queries.ask(task, agent, self.now + retry_after, wanted);
             }
         };
         if status.state == TaskState::Unreachable {
             // A master that does not know the task will say nothing when its agent is back without it.
-            self.inquiries.ask(status.task.clone(), status.agent.clone(), self.now + UNREACHABLE_RETRY, false);
+            self.queries.ask(status.task.clone(), status.agent.clone(), self.now + UNREACHABLE_RETRY, false);
         }
-        let Some(task) = self.tasks.get(&status.task) else { return self.on_news(status) };
+        let Some(task) = self.tasks.get(&status.task) else { return self.deliver_answer(status) };
         if asked_at.is_some_and(|version| version != Some(task.version)) && !task.is_over() {
             // A report came in between; the answer may be older than it.
             if wanted {
-                self.inquiries.ask(status.task, status.agent, self.now, true);
+                self.queries.ask(status.task, status.agent, self.now, true);
             }
             return;
         }
-        match task.standing {
-            Standing::Unresolved if is_absent(status.state) => self.on_never_launched(&status),
+        match task.phase {
+            Phase::Unresolved if is_absent(status.state) => self.on_never_launched(&status),
             // The question overtook the launch.
-            Standing::Launching if is_absent(status.state) => {
-                self.inquiries.ask(status.task, status.agent, self.now + UNANSWERED_RETRY, wanted);
+            Phase::Launching if is_absent(status.state) => {
+                self.queries.ask(status.task, status.agent, self.now + UNANSWERED_RETRY, wanted);
             }
-            Standing::Launching | Standing::Unresolved | Standing::Accepted => self.on_news(status),
-            Standing::Reported { state, .. } if state.is_terminal() => {
+            Phase::Launching | Phase::Unresolved | Phase::Accepted => self.deliver_answer(status),
+            Phase::Reported { state, .. } if state.is_terminal() => {
                 if wanted && status.state == state {
                     self.deliver_updates(vec![status]);
                 }
             }
-            Standing::Reported { state, healthy } => {
+            Phase::Reported { state, healthy } => {
                 let same = state == status.state && healthy == status.healthy;
                 if wanted || (!same && (state.may_become(status.state) || status.state == TaskState::Unknown)) {
-                    self.on_news(status);
+                    self.deliver_answer(status);
                 } else {
                     self.kill_if_wanted(&status);
                 }
@@ -220,7 +220,7 @@ impl Session {
         }
     }
 
-    fn on_news(&mut self, status: TaskStatus) {
+    fn deliver_answer(&mut self, status: TaskStatus) {
         if status.state == TaskState::Unknown {
             self.tasks.forget(&status.task);
         } else {

@@ -15,7 +15,7 @@ impl Session {
     pub(crate) fn on_call_ended(&mut self, call: CallId, end: CallEnd) {
         // A call whose fate was settled otherwise, such as by the end of its epoch, is no longer known.
         let Some(InFlight { call, session }) = self.calls.take(call) else { return };
-        let current = self.standing.as_ref().is_some_and(|standing| standing.session == session);
+        let current = self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
         match end {
             CallEnd::Reply(reply) => {
                 self.calls.settle();
@@ -53,7 +53,7 @@ impl Session {
                 self.out.push(Effect::Answer { ticket, result });
             }
             Outgoing::Acknowledge(batch) => self.acknowledgements.again(batch),
-            Outgoing::Reconcile(asked) => self.inquiries.again(asked, self.now),
+            Outgoing::Reconcile(asked) => self.queries.again(asked, self.now),
             call @ (Outgoing::Accept { .. }
             | Outgoing::Decline { .. }
             | Outgoing::Kill { .. }
@@ -73,7 +73,7 @@ impl Session {
                 self.on_unknown_tasks(tasks, answers, more)
             }
             (Outgoing::Reconcile(asked), Reply::Answers { answers, more }) => self.on_answers(asked, answers, more),
-            (Outgoing::Reconcile(asked), _) => self.inquiries.again(asked, self.now),
+            (Outgoing::Reconcile(asked), _) => self.queries.again(asked, self.now),
             (Outgoing::Ask { ticket, .. }, reply) => {
                 self.out.push(Effect::Answer { ticket, result: Ok(reply) });
             }
@@ -99,7 +99,7 @@ impl Session {
         }
         for task in killed.into_iter().filter(|_| more) {
             let agent = self.tasks.agent_of(&task);
-            self.inquiries.ask(task, agent, self.now, false);
+            self.queries.ask(task, agent, self.now, false);
         }
     }
 

@@ -8,11 +8,11 @@ use std::collections::{BTreeMap, VecDeque};
 const OVER_MAX: usize = 20_000;
 
 /// Tasks of which nothing is known and that the scheduler wants killed. What it wants beyond is asked for once.
-const DOOMED_MAX: usize = 10_000;
+const PENDING_KILLS_MAX: usize = 10_000;
 
-/// Where a task stands with the scheduler.
+/// How far a task's launch has come.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Standing {
+pub(crate) enum Phase {
     /// It was asked for; there is no verdict yet.
     Launching,
     /// Whether it was launched is unknown; the master is asked.
@@ -26,7 +26,7 @@ pub(crate) enum Standing {
 /// A task as the session knows it.
 #[derive(Debug)]
 pub(crate) struct Task {
-    pub(crate) standing: Standing,
+    pub(crate) phase: Phase,
     agent: Option<AgentId>,
     /// Numbers of the last updates delivered: the agent's, the master's.
     seen: [u64; 2],
@@ -56,17 +56,17 @@ pub(crate) struct Tasks {
     /// Those that are over, the oldest first.
     over: VecDeque<TaskId>,
     /// Those wanted killed before anything was heard of them: an earlier scheduler's, on agents that are away.
-    doomed: BTreeMap<TaskId, KillPolicy>,
+    pending_kills: BTreeMap<TaskId, KillPolicy>,
     max: usize,
 }
 
 impl Task {
-    fn new(standing: Standing, agent: Option<AgentId>) -> Self {
-        Self { standing, agent, seen: [0; 2], handled: [0; 2], version: 0, kill: None }
+    fn new(phase: Phase, agent: Option<AgentId>) -> Self {
+        Self { phase, agent, seen: [0; 2], handled: [0; 2], version: 0, kill: None }
     }
 
     pub(crate) fn is_over(&self) -> bool {
-        matches!(self.standing, Standing::Reported { state, .. } if state.is_terminal())
+        matches!(self.phase, Phase::Reported { state, .. } if state.is_terminal())
     }
 }
 
@@ -77,7 +77,7 @@ fn range(sequence: u64) -> usize {
 
 impl Tasks {
     pub(crate) fn new(max: usize) -> Self {
-        Self { by_id: BTreeMap::new(), over: VecDeque::new(), doomed: BTreeMap::new(), max }
+        Self { by_id: BTreeMap::new(), over: VecDeque::new(), pending_kills: BTreeMap::new(), max }
     }
 
     pub(crate) fn counts(&self) -> (usize, usize) {
@@ -101,16 +101,16 @@ impl Tasks {
     }
 
     pub(crate) fn launch(&mut self, task: TaskId, agent: Option<AgentId>) {
-        self.by_id.insert(task, Task::new(Standing::Launching, agent));
+        self.by_id.insert(task, Task::new(Phase::Launching, agent));
     }
 
     /// The launch was accepted. Says how the task is to be killed if it is, now that this can be asked for.
     pub(crate) fn accepted(&mut self, task: &TaskId) -> Option<KillPolicy> {
         let task = self.by_id.get_mut(task)?;
-        if !matches!(task.standing, Standing::Launching | Standing::Unresolved) {
+        if !matches!(task.phase, Phase::Launching | Phase::Unresolved) {
             return None;
         }
-        task.standing = Standing::Accepted;
+        task.phase = Phase::Accepted;
         // What was asked before says nothing of the launch.
         task.version += 1;
         task.kill
@@ -118,7 +118,7 @@ impl Tasks {
 
     /// Forgets a task that was never launched; false if reports say otherwise.
     pub(crate) fn forget_unreported(&mut self, task: &TaskId) -> bool {
-        let unreported = self.by_id.get(task).is_some_and(|task| !matches!(task.standing, Standing::Reported { .. }));
+        let unreported = self.by_id.get(task).is_some_and(|task| !matches!(task.phase, Phase::Reported { .. }));
         if unreported {
             self.by_id.remove(task);
         }
@@ -128,9 +128,9 @@ impl Tasks {
     /// Nobody knows whether it was launched; false if reports say so.
     pub(crate) fn unresolved(&mut self, task: &TaskId) -> bool {
         let Some(task) = self.by_id.get_mut(task) else { return false };
-        let unknown = matches!(task.standing, Standing::Launching | Standing::Unresolved);
+        let unknown = matches!(task.phase, Phase::Launching | Phase::Unresolved);
         if unknown {
-            task.standing = Standing::Unresolved;
+            task.phase = Phase::Unresolved;
         }
         unknown
     }
@@ -138,10 +138,10 @@ impl Tasks {
     /// Notes that the scheduler wants this task killed. False if its launch must be answered first, or it is over.
     pub(crate) fn want_killed(&mut self, task: &TaskId, policy: KillPolicy) -> bool {
         let Some(task) = self.by_id.get_mut(task) else {
-            if let Some(kill) = self.doomed.get_mut(task) {
+            if let Some(kill) = self.pending_kills.get_mut(task) {
                 *kill = kill.and(policy);
-            } else if self.doomed.len() < DOOMED_MAX {
-                self.doomed.insert(task.clone(), policy);
+            } else if self.pending_kills.len() < PENDING_KILLS_MAX {
+                self.pending_kills.insert(task.clone(), policy);
             }
             return true;
         };
@@ -149,17 +149,17 @@ impl Tasks {
             return false;
         }
         task.kill = Some(task.kill.unwrap_or_default().and(policy));
-        !matches!(task.standing, Standing::Launching | Standing::Unresolved)
+        !matches!(task.phase, Phase::Launching | Phase::Unresolved)
     }
 
     /// Those that the scheduler wants killed and that are not over.
     pub(crate) fn to_be_killed(&self) -> Vec<(TaskId, KillPolicy)> {
         let wanted = |(id, task): (&TaskId, &Task)| {
-            let launched = matches!(task.standing, Standing::Accepted | Standing::Reported { .. });
+            let launched = matches!(task.phase, Phase::Accepted | Phase::Reported { .. });
             task.kill.filter(|_| launched && !task.is_over()).map(|policy| (id.clone(), policy))
         };
-        let doomed = self.doomed.iter().map(|(id, policy)| (id.clone(), *policy));
-        self.by_id.iter().filter_map(wanted).chain(doomed).collect()
+        let pending_kills = self.pending_kills.iter().map(|(id, policy)| (id.clone(), *policy));
+        self.by_id.iter().filter_map(wanted).chain(pending_kills).collect()
     }
 
     pub(crate) fn kill_wanted(&self, task: &TaskId) -> Option<KillPolicy> {
@@ -168,29 +168,29 @@ impl Tasks {
 
     /// Those that were launched, or may have been, and are not over.
     pub(crate) fn to_be_asked_about(&self) -> Vec<(TaskId, Option<AgentId>)> {
-        let wanted = |task: &Task| !task.is_over() && task.standing != Standing::Launching;
+        let wanted = |task: &Task| !task.is_over() && task.phase != Phase::Launching;
         let asked = self.by_id.iter().filter(|(_, task)| wanted(task));
         asked.map(|(id, task)| (id.clone(), task.agent.clone())).collect()
     }
 
     /// Whether the scheduler wanted a task killed of which nothing was heard yet.
-    pub(crate) fn is_doomed(&self, task: &TaskId) -> bool {
-        self.doomed.contains_key(task)
+    pub(crate) fn has_pending_kill(&self, task: &TaskId) -> bool {
+        self.pending_kills.contains_key(task)
     }
 
     /// The task, which may be heard of for the first time.
-    fn meet(&mut self, id: &TaskId) -> &mut Task {
-        let doomed = &mut self.doomed;
+    fn entry(&mut self, id: &TaskId) -> &mut Task {
+        let pending_kills = &mut self.pending_kills;
         self.by_id.entry(id.clone()).or_insert_with(|| {
-            let mut task = Task::new(Standing::Accepted, None);
-            task.kill = doomed.remove(id);
+            let mut task = Task::new(Phase::Accepted, None);
+            task.kill = pending_kills.remove(id);
             task
         })
     }
 
     /// Whether an update is news; if so, it is noted. `is_explicit`: the scheduler acknowledges updates itself.
     pub(crate) fn admit(&mut self, status: &TaskStatus, is_explicit: bool) -> Admission {
-        let task = self.meet(&status.task);
+        let task = self.entry(&status.task);
         let index = range(status.sequence);
         if status.sequence > 0 {
             if status.sequence <= task.handled[index] {
@@ -202,7 +202,7 @@ impl Tasks {
             task.seen[index] = status.sequence;
             // An answer to a reconciliation may overtake the last update. The scheduler may not have stored that end
             // yet, and the agent forgets the task once the update is acknowledged.
-            let repeats_end = matches!(task.standing, Standing::Reported { state, .. } if state == status.state);
+            let repeats_end = matches!(task.phase, Phase::Reported { state, .. } if state == status.state);
             if task.is_over() && !(is_explicit && repeats_end) {
                 task.handled[index] = status.sequence;
                 return Admission::Acknowledge(status.sequence);
@@ -214,9 +214,9 @@ impl Tasks {
 
     /// Notes a report that is delivered.
     pub(crate) fn note(&mut self, status: &TaskStatus) {
-        let task = self.meet(&status.task);
+        let task = self.entry(&status.task);
         let was_over = task.is_over();
-        task.standing = Standing::Reported { state: status.state, healthy: status.healthy };
+        task.phase = Phase::Reported { state: status.state, healthy: status.healthy };
         task.version += 1;
         if status.agent.is_some() {
             task.agent.clone_from(&status.agent);
@@ -241,7 +241,7 @@ impl Tasks {
 
     /// There is no such task.
     pub(crate) fn forget(&mut self, task: &TaskId) {
-        self.doomed.remove(task);
+        self.pending_kills.remove(task);
         if self.by_id.get(task).is_some_and(|task| !task.is_over()) {
             self.by_id.remove(task);
         }

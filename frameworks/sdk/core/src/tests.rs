@@ -30,7 +30,7 @@ struct World {
     epoch: u64,
     sessions: u64,
     calls: VecDeque<(CallId, SessionId, Call)>,
-    told: VecDeque<SchedulerEvent>,
+    delivered: VecDeque<SchedulerEvent>,
     kept: Option<FrameworkId>,
     forgotten: bool,
     end: Option<Outcome>,
@@ -76,7 +76,7 @@ impl World {
             epoch: 1,
             sessions: 0,
             calls: VecDeque::new(),
-            told: VecDeque::new(),
+            delivered: VecDeque::new(),
             kept: None,
             forgotten: false,
             end: None,
@@ -89,7 +89,7 @@ impl World {
     fn subscribed() -> Self {
         let mut world = Self::new();
         world.accept_subscription();
-        world.told.clear();
+        world.delivered.clear();
         world
     }
 
@@ -108,7 +108,7 @@ impl World {
                     }
                 }
                 Effect::Call { call, session, body } => self.calls.push_back((call, session, body)),
-                Effect::Deliver(notice) => self.told.push_back(notice),
+                Effect::Deliver(notice) => self.delivered.push_back(notice),
                 Effect::Answer { .. } => {}
                 Effect::Keep { framework, .. } => self.kept = Some(framework),
                 Effect::Forget => self.forgotten = true,
@@ -196,7 +196,7 @@ impl World {
     fn offer(&mut self, id: &str) {
         self.event(Event::Offers(vec![offer(id)]));
         self.handle(Input::Handled);
-        assert!(matches!(self.told.pop_front(), Some(SchedulerEvent::Offers(_))));
+        assert!(matches!(self.delivered.pop_front(), Some(SchedulerEvent::Offers(_))));
     }
 
     /// Asks for a launch on a fresh offer, and answers with the call.
@@ -220,7 +220,7 @@ impl World {
 
     /// The states that the scheduler was told, and nothing else.
     fn states(&mut self) -> Vec<(String, TaskState)> {
-        self.told
+        self.delivered
             .drain(..)
             .map(|notice| match notice {
                 SchedulerEvent::Update(status) => status,

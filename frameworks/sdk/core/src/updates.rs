@@ -48,12 +48,12 @@ impl Session {
     pub(crate) fn on_updates(&mut self, statuses: Vec<TaskStatus>) {
         let mut news = Vec::with_capacity(statuses.len());
         for status in statuses {
-            let doomed = self.tasks.is_doomed(&status.task);
+            let has_pending_kill = self.tasks.has_pending_kill(&status.task);
             match self.tasks.admit(&status, self.config.explicit_acknowledgements) {
                 Admission::Drop => {}
                 Admission::Acknowledge(sequence) => self.acknowledgements.add(status.task, sequence),
                 Admission::Deliver => {
-                    if doomed {
+                    if has_pending_kill {
                         self.kill_if_wanted(&status);
                     }
                     news.push(status);

@@ -61,8 +61,8 @@ async fn run_in<E: Executor>(environment: Environment, executor: &mut E) -> Resu
             Err(status) if is_final(status.code()) => return Err(Error::Refused(describe(&status))),
             Err(status) => tracing::debug!(error = %describe(&status), "the agent is unreachable"),
         }
-        driver.tell(|executor, context| executor.disconnected(context));
-        driver.rest(waits.next().unwrap_or(RETRY_MAX)).await;
+        driver.call_handler(|executor, context| executor.disconnected(context));
+        driver.wait(waits.next().unwrap_or(RETRY_MAX)).await;
         if driver.stopping && driver.updates.is_settled() {
             return Ok(());
         }
@@ -100,7 +100,7 @@ impl<E: Executor> Driver<'_, E> {
         let mut client: ExecutorServiceClient<Channel> =
             ExecutorServiceClient::new(channel).max_decoding_message_size(EVENT_BYTES_MAX);
         let mut events = client.attach(calls).await?.into_inner();
-        self.talk(&mut events, &outgoing).await
+        self.exchange_messages(&mut events, &outgoing).await
     }
 
     fn subscription(&self) -> Subscription {
@@ -115,7 +115,7 @@ impl<E: Executor> Driver<'_, E> {
         }
     }
 
-    async fn talk(
+    async fn exchange_messages(
         &mut self,
         events: &mut Streaming<v1::ExecutorEvent>,
         outgoing: &mpsc::Sender<v1::ExecutorCall>,
@@ -144,18 +144,18 @@ impl<E: Executor> Driver<'_, E> {
     fn on_event(&mut self, event: ToExecutor) {
         match event {
             ToExecutor::Subscribed { agent, hostname, kill_grace } => {
-                self.tell(|executor, context| executor.connected(context, &agent, &hostname, kill_grace));
+                self.call_handler(|executor, context| executor.connected(context, &agent, &hostname, kill_grace));
             }
             ToExecutor::Launch { mut tasks, group } => {
                 tasks.retain(|launch| self.updates.begin(&launch.task.id));
                 if !tasks.is_empty() {
                     let tasks = tasks.into_iter().map(Into::into).collect();
-                    self.tell(|executor, context| executor.launch(context, tasks, group));
+                    self.call_handler(|executor, context| executor.launch(context, tasks, group));
                 }
             }
             ToExecutor::Kill { tasks, policy } => {
                 for task in tasks {
-                    self.tell(|executor, context| executor.kill(context, task, policy));
+                    self.call_handler(|executor, context| executor.kill(context, task, policy));
                 }
             }
             ToExecutor::Acknowledged(acknowledgements) => {
@@ -163,8 +163,8 @@ impl<E: Executor> Driver<'_, E> {
                     self.updates.acknowledge(&task, number);
                 }
             }
-            ToExecutor::Message(data) => self.tell(|executor, context| executor.message(context, data)),
-            ToExecutor::Shutdown { grace } => self.tell(|executor, context| executor.shutdown(context, grace)),
+            ToExecutor::Message(data) => self.call_handler(|executor, context| executor.message(context, data)),
+            ToExecutor::Shutdown { grace } => self.call_handler(|executor, context| executor.shutdown(context, grace)),
         }
     }
 
@@ -196,7 +196,7 @@ impl<E: Executor> Driver<'_, E> {
     }
 
     /// Waits while the agent is away, and keeps the reports that come meanwhile.
-    async fn rest(&mut self, wait: Duration) {
+    async fn wait(&mut self, wait: Duration) {
         let deadline = tokio::time::Instant::now() + wait;
         loop {
             while let Some(command) = self.pending.pop_front() {
@@ -213,8 +213,8 @@ impl<E: Executor> Driver<'_, E> {
         }
     }
 
-    fn tell(&mut self, told: impl FnOnce(&mut E, &mut Context<'_>)) {
+    fn call_handler(&mut self, handler: impl FnOnce(&mut E, &mut Context<'_>)) {
         let mut context = Context { commands: &mut self.pending, handle: &self.reporter };
-        told(self.executor, &mut context);
+        handler(self.executor, &mut context);
     }
 }

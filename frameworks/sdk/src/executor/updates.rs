@@ -7,12 +7,12 @@ use std::collections::{BTreeMap, VecDeque};
 /// Reports on an executor's tasks, kept until the agent has them on disk.
 #[derive(Debug, Default)]
 pub(super) struct Updates {
-    by_task: BTreeMap<TaskId, Tail>,
+    by_task: BTreeMap<TaskId, TaskUpdates>,
 }
 
 /// What is known of one task.
 #[derive(Debug, Default)]
-struct Tail {
+struct TaskUpdates {
     last: u64,
     over: bool,
     unacknowledged: VecDeque<NumberedStatus>,
@@ -23,7 +23,7 @@ impl Updates {
     pub(super) fn begin(&mut self, task: &TaskId) -> bool {
         let known = self.by_task.contains_key(task);
         if !known {
-            self.by_task.insert(task.clone(), Tail::default());
+            self.by_task.insert(task.clone(), TaskUpdates::default());
         }
         !known
     }
@@ -31,35 +31,35 @@ impl Updates {
     /// Numbers a report and keeps it. None for a task that is none of this executor's or is over: nothing follows a
     /// terminal state.
     pub(super) fn add(&mut self, status: TaskStatus) -> Option<NumberedStatus> {
-        let tail = self.by_task.get_mut(&status.task)?;
-        if tail.over {
+        let updates = self.by_task.get_mut(&status.task)?;
+        if updates.over {
             return None;
         }
-        tail.last += 1;
-        tail.over = status.state.is_terminal();
-        let numbered = within_limit(NumberedStatus { number: tail.last, status });
-        tail.unacknowledged.push_back(numbered.clone());
+        updates.last += 1;
+        updates.over = status.state.is_terminal();
+        let numbered = within_limit(NumberedStatus { number: updates.last, status });
+        updates.unacknowledged.push_back(numbered.clone());
         Some(numbered)
     }
 
     /// The agent has these on disk. A task that is over and of which it has all is forgotten.
     pub(super) fn acknowledge(&mut self, task: &TaskId, number: u64) {
-        let Some(tail) = self.by_task.get_mut(task) else { return };
-        while tail.unacknowledged.front().is_some_and(|first| first.number <= number) {
-            tail.unacknowledged.pop_front();
+        let Some(updates) = self.by_task.get_mut(task) else { return };
+        while updates.unacknowledged.front().is_some_and(|first| first.number <= number) {
+            updates.unacknowledged.pop_front();
         }
-        if tail.over && tail.unacknowledged.is_empty() {
+        if updates.over && updates.unacknowledged.is_empty() {
             self.by_task.remove(task);
         }
     }
 
     /// The tasks that are not over.
     pub(super) fn active(&self) -> Vec<TaskId> {
-        self.by_task.iter().filter(|(_, tail)| !tail.over).map(|(task, _)| task.clone()).collect()
+        self.by_task.iter().filter(|(_, updates)| !updates.over).map(|(task, _)| task.clone()).collect()
     }
 
     pub(super) fn unacknowledged(&self) -> Vec<NumberedStatus> {
-        self.by_task.values().flat_map(|tail| tail.unacknowledged.iter().cloned()).collect()
+        self.by_task.values().flat_map(|updates| updates.unacknowledged.iter().cloned()).collect()
     }
 
     /// Whether every task is over and the agent has all reports.

@@ -28,7 +28,7 @@ use tonic::{Response, Status, Streaming, transport::Channel};
 /// The largest message taken: a page of a thousand records with long descriptions.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// How long an answer may take.
-const PATIENCE: Duration = Duration::from_secs(30);
+const CALL_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Why an operator's call failed.
 #[derive(Debug, thiserror::Error)]
@@ -64,7 +64,7 @@ pub struct Operator {
     discovery: Discovery,
     /// The master that answered last. At first, the first address.
     master: MasterAddress,
-    /// Hears why a call has to wait for a leader.
+    /// Gets the reason why a call has to wait for a leader.
     on_wait: Option<fn(&str)>,
 }
 
@@ -126,8 +126,8 @@ impl Operator {
     /// Sets a callback that gets the reason when a call waits more than two seconds for a leader. With it, a
     /// call also waits a few seconds for a known master that is restarting.
     #[must_use]
-    pub fn on_wait(mut self, tell: fn(&str)) -> Self {
-        self.on_wait = Some(tell);
+    pub fn on_wait(mut self, notify: fn(&str)) -> Self {
+        self.on_wait = Some(notify);
         self
     }
 
@@ -269,17 +269,18 @@ impl Operator {
     {
         let (mut retry, mut is_first) = (Retry::new(self.on_wait), true);
         loop {
-            let (failure, patience) = match self.discovery.leader().await {
+            let (failure, retry_for) = match self.discovery.leader().await {
                 Err(missing) => self.unreachable(&missing),
                 Ok(leader) => {
                     self.master = leader.address.parse().unwrap_or_else(|_| self.master.clone());
-                    let answer = Box::pin(timeout(PATIENCE, call(leader.channel.clone())));
+                    let answer = Box::pin(timeout(CALL_TIMEOUT, call(leader.channel.clone())));
                     let failure = match self.discovery.unless_replaced(&leader, answer).await {
                         Some(Ok(Ok(response))) => return Ok(response.into_inner()),
                         Some(Ok(Err(status))) => self.on_failure(&status)?,
                         Some(Err(_)) => {
                             self.discovery.forget(None);
-                            let message = format!("no answer from {} within {} s", leader.address, PATIENCE.as_secs());
+                            let message =
+                                format!("no answer from {} within {} s", leader.address, CALL_TIMEOUT.as_secs());
                             return Err(OperatorError::Failed { message });
                         }
                         None => OperatorError::NoLeader { master: leader.address },
@@ -291,7 +292,7 @@ impl Operator {
                     (failure, FAILOVER_TIME)
                 }
             };
-            if !retry.pause(patience, &failure.to_string()).await {
+            if !retry.pause(retry_for, &failure.to_string()).await {
                 return Err(failure);
             }
         }

@@ -102,13 +102,13 @@ impl LeftOut {
 /// The answer to a call, which also tells what was left out of the call.
 pub trait CallResponse: TryFrom<Reply> {
     /// Adds what was left out. Default: of this call, nothing ever is.
-    fn tell(&mut self, left_out: LeftOut) {
+    fn add_left_out(&mut self, left_out: LeftOut) {
         debug_assert!(left_out.into_first().is_none(), "this call cannot be read in parts");
     }
 }
 
 impl CallResponse for v1::AcceptResponse {
-    fn tell(&mut self, left_out: LeftOut) {
+    fn add_left_out(&mut self, left_out: LeftOut) {
         if left_out.tasks.is_empty() {
             return;
         }
@@ -126,7 +126,7 @@ impl CallResponse for v1::AcceptResponse {
 macro_rules! lists {
     ($($wire:ty),*) => {
         $(impl CallResponse for $wire {
-            fn tell(&mut self, left_out: LeftOut) {
+            fn add_left_out(&mut self, left_out: LeftOut) {
                 self.invalid = left_out.into_items();
             }
         })*

@@ -32,7 +32,7 @@ const RLIMITS: [&str; 16] = [
 
 /// Where a command will run, which decides what it may say.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum Runner {
     /// As a process of the agent.
     Process,
     /// In a container.
@@ -41,8 +41,8 @@ pub(crate) enum Place {
     OwnExecutor,
 }
 
-pub(crate) fn command(wire: v1::Command, place: Place, at: &FieldPath<'_>) -> Result<Command, Invalid> {
-    if wire.value.is_empty() && (wire.shell || place == Place::Process) {
+pub(crate) fn command(wire: v1::Command, place: Runner, at: &FieldPath<'_>) -> Result<Command, Invalid> {
+    if wire.value.is_empty() && (wire.shell || place == Runner::Process) {
         return Err(at.field("value").missing());
     }
     if wire.shell && !wire.arguments.is_empty() {
@@ -50,7 +50,7 @@ pub(crate) fn command(wire: v1::Command, place: Place, at: &FieldPath<'_>) -> Re
             .field("arguments")
             .invalid("is not allowed with shell; put the arguments into value, or leave shell out"));
     }
-    if place == Place::Container && !wire.rlimits.is_empty() {
+    if place == Runner::Container && !wire.rlimits.is_empty() {
         return Err(at.field("rlimits").invalid("is not allowed with a container"));
     }
     let directory = optional_filled(wire.working_directory, &at.field("working_directory"))?;
@@ -68,7 +68,7 @@ pub(crate) fn command(wire: v1::Command, place: Place, at: &FieldPath<'_>) -> Re
     })
 }
 
-fn placed_directory(wire: v1::Directory, place: Place, at: &FieldPath<'_>) -> Result<Directory, Invalid> {
+fn placed_directory(wire: v1::Directory, place: Runner, at: &FieldPath<'_>) -> Result<Directory, Invalid> {
     let source = match wire.volume_id {
         Some(_) if !wire.source.is_empty() => {
             return Err(at.field("volume_id").invalid("is not allowed with a source; leave one of them out"));
@@ -86,16 +86,16 @@ fn placed_directory(wire: v1::Directory, place: Place, at: &FieldPath<'_>) -> Re
     let path = filled(wire.path, &at.field("path"))?;
     let is_absolute = path.starts_with('/');
     let path = if is_absolute { path } else { sandbox_path(path, &at.field("path"))? };
-    if wire.read_only && place == Place::Process && !is_absolute {
+    if wire.read_only && place == Runner::Process && !is_absolute {
         return Err(at.field("read_only").invalid("is only allowed with a container or an absolute path"));
     }
     Ok(Directory { source, path, read_only: wire.read_only })
 }
 
-fn working_directory(directory: Option<String>, place: Place, at: &FieldPath<'_>) -> Result<Option<String>, Invalid> {
+fn working_directory(directory: Option<String>, place: Runner, at: &FieldPath<'_>) -> Result<Option<String>, Invalid> {
     match (directory, place) {
-        (Some(directory), Place::Container) => text::absolute_path(directory, at).map(Some),
-        (Some(directory), Place::Process) => sandbox_path(directory, at).map(Some),
+        (Some(directory), Runner::Container) => text::absolute_path(directory, at).map(Some),
+        (Some(directory), Runner::Process) => sandbox_path(directory, at).map(Some),
         (directory, _) => Ok(directory),
     }
 }

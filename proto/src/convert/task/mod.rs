@@ -13,7 +13,7 @@ use super::{
     text::{self, id, kill_policy, millis, port, to_millis},
 };
 use crate::v1;
-use command::{Place, command};
+use command::{Runner, command};
 use container::container;
 use health::health_check;
 use proto_types::{
@@ -41,16 +41,16 @@ pub(crate) fn launch(wire: v1::Launch, group: bool, at: &FieldPath<'_>) -> Resul
 /// A task as a framework asks for it, with the built-in executor or its own.
 pub(crate) fn asked_task(wire: v1::TaskInfo, own_executor: bool, at: &FieldPath<'_>) -> Result<Arc<TaskInfo>, Invalid> {
     text::check_size(&wire, MESSAGE_BYTES_MAX, at)?;
-    let place = if own_executor { Place::OwnExecutor } else { Place::Process };
+    let place = if own_executor { Runner::OwnExecutor } else { Runner::Process };
     task(wire, place, at).map(Arc::new)
 }
 
 /// A task that was launched before; its executor is said elsewhere.
 pub(crate) fn known_task(wire: v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskInfo, Invalid> {
-    task(wire, Place::OwnExecutor, at)
+    task(wire, Runner::OwnExecutor, at)
 }
 
-fn task(wire: v1::TaskInfo, place: Place, at: &FieldPath<'_>) -> Result<TaskInfo, Invalid> {
+fn task(wire: v1::TaskInfo, place: Runner, at: &FieldPath<'_>) -> Result<TaskInfo, Invalid> {
     let id: TaskId = id(&wire.id, &at.field("id"))?;
     let name = if wire.name.is_empty() { wire.id } else { wire.name };
     let resources = task_resources(wire.resources, &at.field("resources"))?;
@@ -58,10 +58,10 @@ fn task(wire: v1::TaskInfo, place: Place, at: &FieldPath<'_>) -> Result<TaskInfo
         Some(wire) => Some(container(wire, &resources.ports(), &at.field("container"))?),
         None => None,
     };
-    let place = if container.is_some() && place == Place::Process { Place::Container } else { place };
+    let place = if container.is_some() && place == Runner::Process { Runner::Container } else { place };
     let command = match wire.command {
         Some(wire) => command(wire, place, &at.field("command"))?,
-        None if place == Place::Process => return Err(at.field("command").missing()),
+        None if place == Runner::Process => return Err(at.field("command").missing()),
         None => Command::default(),
     };
     let health = wire.health_check.map(|wire| health_check(wire, &at.field("health_check")));
@@ -131,7 +131,7 @@ pub(crate) fn known_executor(wire: v1::ExecutorInfo, at: &FieldPath<'_>) -> Resu
         name: if wire.name.is_empty() { wire.id } else { wire.name },
         command: match wire.command {
             Some(wire) if wire == v1::Command::default() => Command::default(),
-            Some(wire) => command(wire, Place::Process, &at.field("command"))?,
+            Some(wire) => command(wire, Runner::Process, &at.field("command"))?,
             None => Command::default(),
         },
         resources: bag(wire.resources, &at.field("resources"))?,

@@ -4,7 +4,7 @@ use super::*;
 
 fn rejected(world: &mut World) -> Vec<(String, RejectionKind)> {
     world
-        .told
+        .delivered
         .drain(..)
         .map(|notice| match notice {
             SchedulerEvent::Rejected { task, rejection } => (task.to_string(), rejection.kind),
@@ -41,7 +41,7 @@ fn launches_of_one_handler_travel_together() {
 fn refusals_are_told_and_successes_are_not() {
     let mut world = World::subscribed();
     world.event(Event::Offers(vec![offer("o")]));
-    world.told.clear();
+    world.delivered.clear();
     world.user(accept("o", &["a", "b"]));
     let (call, _) = world.call();
     world.reply(call, verdicts(&[("a", None), ("b", Some(RejectionKind::Conflict))]));
@@ -56,7 +56,7 @@ fn an_update_may_come_before_the_verdict() {
     assert_eq!(world.states(), [("t".to_owned(), TaskState::Running)]);
     world.acknowledged();
     world.reply(call, verdicts(&[("t", None)]));
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
 }
 
 #[test]
@@ -88,14 +88,14 @@ fn after_an_epoch_the_master_is_asked_before_anything_is_told() {
     world.reconnect();
     world.epoch = 2;
     world.accept_subscription();
-    world.told.clear();
+    world.delivered.clear();
     let (call, asked) = world.call();
     assert_eq!(queried(&asked), ["launched", "lost"]);
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     world.reply(call, answers(&[("launched", TaskState::Starting), ("lost", TaskState::Unknown)]));
-    let told: Vec<_> = world.told.drain(..).collect();
-    assert!(matches!(&told[0], SchedulerEvent::Update(status) if status.state == TaskState::Starting));
-    assert!(matches!(&told[1], SchedulerEvent::Rejected { task, .. } if task.as_str() == "lost"));
+    let delivered: Vec<_> = world.delivered.drain(..).collect();
+    assert!(matches!(&delivered[0], SchedulerEvent::Update(status) if status.state == TaskState::Starting));
+    assert!(matches!(&delivered[1], SchedulerEvent::Rejected { task, .. } if task.as_str() == "lost"));
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn outcome_unknown_is_looked_into() {
     let mut world = World::subscribed();
     let (call, _) = world.launch("t");
     world.reply(call, verdicts(&[("t", Some(RejectionKind::OutcomeUnknown))]));
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     let (call, asked) = world.call();
     assert_eq!(queried(&asked), ["t"]);
     let recovering = Answer::Recovering { task: id("t"), retry_after: Duration::from_secs(5) };
@@ -129,9 +129,9 @@ fn launches_that_never_left_are_rejected_by_a_new_session() {
     world.break_stream();
     world.user(accept("o", &["t"]));
     world.reconnect();
-    world.told.clear();
+    world.delivered.clear();
     world.accept_subscription();
-    world.told.pop_front();
+    world.delivered.pop_front();
     assert_eq!(rejected(&mut world), [("t".to_owned(), RejectionKind::OfferGone)]);
     world.no_call();
 }
@@ -144,7 +144,7 @@ fn an_offer_is_used_once() {
     assert_eq!(rejected(&mut world), [("b".to_owned(), RejectionKind::OfferGone)]);
     world.event(Event::Offers(vec![offer("o")]));
     world.event(Event::Rescinded(vec![OfferId::new("o").unwrap()]));
-    world.told.clear();
+    world.delivered.clear();
     world.user(accept("o", &["c"]));
     assert_eq!(rejected(&mut world), [("c".to_owned(), RejectionKind::OfferGone)]);
 }
@@ -154,7 +154,7 @@ fn a_task_id_is_used_once() {
     let mut world = World::subscribed();
     world.launched("a");
     world.event(Event::Offers(vec![offer("o")]));
-    world.told.clear();
+    world.delivered.clear();
     world.user(accept("o", &["a", "b", "b"]));
     let invalid = RejectionKind::Invalid;
     assert_eq!(rejected(&mut world), [("a".to_owned(), invalid), ("b".to_owned(), invalid)]);
@@ -175,7 +175,7 @@ fn checking() -> World {
     let mut world = World::with(|config| config.check = finds_bad_tasks);
     world.accept_subscription();
     world.event(Event::Offers(vec![offer("o1"), offer("o2")]));
-    world.told.clear();
+    world.delivered.clear();
     world
 }
 
@@ -202,7 +202,7 @@ fn a_mistake_that_is_repeated_without_end_makes_no_load_without_end() {
             let id = format!("offer-{number}");
             world.offer(&id);
             world.user(accept(&id, &["bad"]));
-            world.told.clear();
+            world.delivered.clear();
             let (call, body) = world.call();
             world.reply(call, Reply::Verdicts(Vec::new()));
             let Call::Accept(accept) = body else { panic!("{body:?}") };
@@ -221,7 +221,7 @@ fn offers_of_a_gang_with_a_repeated_mistake_are_kept_away_in_the_end() {
             let id = format!("offer-{number}");
             world.offer(&id);
             world.user(UserCall::Accept { acceptances: vec![acceptance(&id, &["bad"])], all_or_nothing: true });
-            world.told.clear();
+            world.delivered.clear();
             let (call, body) = world.call();
             world.reply(call, Reply::Declined(1));
             let Call::Decline { filters, .. } = body else { panic!("{body:?}") };
@@ -270,10 +270,10 @@ fn of_a_call_that_is_refused_as_a_whole_nothing_is_launched() {
 fn too_many_tasks_are_refused_here() {
     let mut world = World::with(|config| config.tasks_max = 1);
     world.accept_subscription();
-    world.told.clear();
+    world.delivered.clear();
     world.launched("a");
     world.event(Event::Offers(vec![offer("o")]));
-    world.told.clear();
+    world.delivered.clear();
     world.user(accept("o", &["b"]));
     assert_eq!(rejected(&mut world), [("b".to_owned(), RejectionKind::Conflict)]);
 }

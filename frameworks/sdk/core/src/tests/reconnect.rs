@@ -9,7 +9,7 @@ fn the_first_subscription_is_kept() {
     assert_eq!(world.subscribe.as_ref().unwrap().incarnation, 7);
     world.accept_subscription();
     assert_eq!(world.kept.as_ref().unwrap().as_str(), "F");
-    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Subscribed { resumed: false, .. })));
+    assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Subscribed { resumed: false, .. })));
     world.no_call();
 }
 
@@ -17,7 +17,7 @@ fn the_first_subscription_is_kept() {
 fn a_framework_that_was_there_before_asks_about_its_tasks() {
     let mut world = World::with(|config| config.framework.id = Some(FrameworkId::new("F").unwrap()));
     world.accept_subscription();
-    world.told.clear();
+    world.delivered.clear();
     let (call, asked) = world.call();
     assert!(queried(&asked).is_empty(), "about all");
     world.reply(call, answers(&[("old", TaskState::Running)]));
@@ -70,13 +70,13 @@ fn a_broken_stream_resumes_after_the_last_event() {
     let mut world = World::subscribed();
     world.offer("o1");
     world.break_stream();
-    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
+    assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
     world.reconnect();
     let resume = world.subscribe.as_ref().unwrap().resume.clone().unwrap();
     assert_eq!((resume.session.as_str(), resume.after_event), ("S1", 2));
     world.subscribed_as(1, true);
-    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Subscribed { resumed: true, .. })));
-    assert!(world.told.is_empty(), "the offer still stands");
+    assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Subscribed { resumed: true, .. })));
+    assert!(world.delivered.is_empty(), "the offer still stands");
     world.no_call();
     world.user(accept("o1", &["t"]));
     assert!(matches!(world.call().1, Call::Accept(_)));
@@ -87,9 +87,9 @@ fn events_seen_before_are_dropped_and_a_gap_breaks_the_stream() {
     let mut world = World::subscribed();
     world.offer("o1");
     world.raw_event(2, Event::Offers(vec![offer("o1")]));
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     world.raw_event(4, Event::Offers(vec![offer("o3")]));
-    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
+    assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
     world.reconnect();
     assert_eq!(world.subscribe.as_ref().unwrap().resume.as_ref().unwrap().after_event, 2);
 }
@@ -98,9 +98,9 @@ fn events_seen_before_are_dropped_and_a_gap_breaks_the_stream() {
 fn a_heartbeat_that_is_ahead_shows_a_gap() {
     let mut world = World::subscribed();
     world.raw_event(1, Event::Heartbeat);
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     world.raw_event(2, Event::Heartbeat);
-    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
+    assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
 }
 
 #[test]
@@ -110,7 +110,7 @@ fn five_missing_heartbeats_are_the_end_of_a_stream() {
     assert!(world.stream.is_some());
     world.pass(HEARTBEAT);
     assert!(world.stream.is_none());
-    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
+    assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
 }
 
 #[test]
@@ -122,10 +122,10 @@ fn an_old_leader_is_not_listened_to() {
     world.accept_subscription();
     world.break_stream();
     world.reconnect();
-    world.told.clear();
+    world.delivered.clear();
     world.epoch = 1;
     world.subscribed_as(9, false);
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     assert!(world.stream.is_none(), "it is left");
 }
 
@@ -136,15 +136,15 @@ fn a_new_session_takes_offers_away_and_asks_about_tasks() {
     world.launched("b");
     world.update("b", TaskState::Finished, 1);
     world.acknowledged();
-    world.told.clear();
+    world.delivered.clear();
     world.offer("left");
-    world.told.clear();
+    world.delivered.clear();
     world.break_stream();
     world.reconnect();
-    world.told.clear();
+    world.delivered.clear();
     world.accept_subscription();
-    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Subscribed { resumed: false, .. })));
-    assert_eq!(world.told.pop_front(), Some(SchedulerEvent::Rescinded(vec![OfferId::new("left").unwrap()])));
+    assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Subscribed { resumed: false, .. })));
+    assert_eq!(world.delivered.pop_front(), Some(SchedulerEvent::Rescinded(vec![OfferId::new("left").unwrap()])));
     let (call, asked) = world.call();
     assert_eq!(queried(&asked), ["a"], "b is over");
     world.reply(call, answers(&[("a", TaskState::Running)]));
@@ -157,7 +157,7 @@ fn a_stale_session_is_replaced() {
     let (call, _) = world.launch("t");
     let stale = Refusal::StaleSession(SessionId::new("S1").unwrap());
     world.handle(Input::CallEnded { call, end: CallEnd::Refused(stale) });
-    world.told.clear();
+    world.delivered.clear();
     world.reconnect();
     assert!(world.subscribe.as_ref().unwrap().resume.is_none(), "it was not resumable");
     world.accept_subscription();
@@ -236,10 +236,10 @@ fn a_teardown_may_overtake_an_acknowledgement() {
     let calls: Vec<_> = std::iter::from_fn(|| world.calls.pop_front()).collect();
     let id = |wanted: fn(&Call) -> bool| calls.iter().find(|(.., body)| wanted(body)).unwrap().0;
     let stale = CallEnd::Refused(Refusal::StaleSession(calls[0].1.clone()));
-    world.told.clear();
+    world.delivered.clear();
     world.handle(Input::CallEnded { call: id(|body| matches!(body, Call::Acknowledge(_))), end: stale });
     assert!(world.stream.is_some());
-    assert!(world.told.is_empty(), "{:?}", world.told);
+    assert!(world.delivered.is_empty(), "{:?}", world.delivered);
     world.reply(id(|body| *body == Call::Teardown), Reply::Done);
     assert_eq!(world.end, Some(Outcome::TornDown));
 }
@@ -263,11 +263,12 @@ fn a_teardown_need_not_be_waited_for() {
 
 /// The reasons that the scheduler was given for having no subscription.
 fn troubles(world: &mut World) -> Vec<String> {
-    let told = world.told.drain(..);
-    told.map(
-        |notice| if let SchedulerEvent::Disconnected { message } = notice { message } else { panic!("{notice:?}") },
-    )
-    .collect()
+    let delivered = world.delivered.drain(..);
+    delivered
+        .map(
+            |notice| if let SchedulerEvent::Disconnected { message } = notice { message } else { panic!("{notice:?}") },
+        )
+        .collect()
 }
 
 #[test]
@@ -284,7 +285,7 @@ fn a_scheduler_hears_at_once_and_at_intervals_that_no_master_answers() {
     assert_eq!(troubles(&mut world), ["broken"], "once in fifteen seconds");
     world.reconnect();
     world.accept_subscription();
-    assert!(matches!(world.told.pop_front(), Some(SchedulerEvent::Subscribed { .. })));
+    assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Subscribed { .. })));
     world.break_stream();
     assert_eq!(troubles(&mut world), ["broken"], "at once again");
 }
@@ -293,11 +294,11 @@ fn a_scheduler_hears_at_once_and_at_intervals_that_no_master_answers() {
 fn a_scheduler_hears_of_a_master_that_is_silent() {
     let mut world = World::new();
     world.pass(Duration::from_secs(1));
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     world.pass(Duration::from_secs(1));
     assert_eq!(troubles(&mut world), ["the master has not answered the subscription yet"]);
     let stream = world.stream.unwrap();
-    world.handle(Input::Trouble { stream, message: "nobody leads".to_owned() });
+    world.handle(Input::StreamDelayed { stream, message: "nobody leads".to_owned() });
     assert_eq!(troubles(&mut world), ["nobody leads"]);
 }
 
@@ -305,7 +306,7 @@ fn a_scheduler_hears_of_a_master_that_is_silent() {
 fn a_master_that_points_to_the_leader_is_no_trouble() {
     let mut world = World::new();
     world.end_stream(StreamEnd::NotLeader(Some("c:1".to_owned())));
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     world.end_stream(StreamEnd::NotLeader(None));
     assert_eq!(troubles(&mut world), ["the master does not lead and knows of no leader"]);
 }

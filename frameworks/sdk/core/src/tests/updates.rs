@@ -19,9 +19,9 @@ fn what_comes_again_is_acknowledged_and_not_delivered() {
     world.launched("t");
     world.update("t", TaskState::Running, 1);
     world.acknowledged();
-    world.told.clear();
+    world.delivered.clear();
     world.update("t", TaskState::Running, 1);
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     assert_eq!(world.acknowledged(), [("t".to_owned(), 1)]);
 }
 
@@ -53,9 +53,9 @@ fn terminal_states_are_final() {
     world.launched("t");
     world.update("t", TaskState::Finished, 2);
     world.acknowledged();
-    world.told.clear();
+    world.delivered.clear();
     world.update("t", TaskState::Running, 3);
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     assert_eq!(world.acknowledged(), [("t".to_owned(), 3)]);
 }
 
@@ -63,7 +63,7 @@ fn terminal_states_are_final() {
 fn acknowledgements_may_be_the_schedulers_own() {
     let mut world = World::with(|config| config.explicit_acknowledgements = true);
     world.accept_subscription();
-    world.told.clear();
+    world.delivered.clear();
     world.launched("t");
     world.update("t", TaskState::Running, 1);
     world.no_call();
@@ -75,12 +75,12 @@ fn acknowledgements_may_be_the_schedulers_own() {
 fn an_end_that_an_answer_told_first_is_still_the_schedulers_to_acknowledge() {
     let mut world = World::with(|config| config.explicit_acknowledgements = true);
     world.accept_subscription();
-    world.told.clear();
+    world.delivered.clear();
     world.launched("t");
     world.user(UserCall::Reconcile(vec![Query { task: id("t"), agent: None }]));
     let (call, _) = world.call();
     world.reply(call, answers(&[("t", TaskState::Finished)]));
-    world.told.clear();
+    world.delivered.clear();
     world.update("t", TaskState::Finished, 3);
     world.no_call();
     assert_eq!(world.states(), [("t".to_owned(), TaskState::Finished)]);
@@ -125,7 +125,7 @@ fn recovering_is_asked_again_and_never_told() {
     let (call, _) = world.call();
     let recovering = Answer::Recovering { task: id("t"), retry_after: Duration::from_secs(5) };
     world.reply(call, Reply::Answers { answers: vec![recovering], more: false });
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     world.pass(Duration::from_secs(4));
     world.no_call();
     world.pass(Duration::from_secs(1));
@@ -154,12 +154,12 @@ fn a_task_that_is_unreachable_is_asked_about_again() {
     let (call, _) = world.call();
     world.reply(call, answers(&[("t", TaskState::Unreachable)]));
     assert_eq!(world.states(), [("t".to_owned(), TaskState::Unreachable)]);
-    world.told.clear();
+    world.delivered.clear();
     world.pass(Duration::from_secs(30));
     let (call, asked) = world.call();
     assert_eq!(queried(&asked), ["t"]);
     world.reply(call, answers(&[("t", TaskState::Unreachable)]));
-    assert!(world.told.is_empty(), "it is no news");
+    assert!(world.delivered.is_empty(), "it is no news");
     world.pass(Duration::from_secs(30));
     let (call, _) = world.call();
     world.reply(call, answers(&[("t", TaskState::Gone)]));
@@ -176,9 +176,9 @@ fn an_answer_older_than_a_report_is_not_told() {
     let (call, _) = world.call();
     world.update("t", TaskState::Running, 2);
     world.acknowledged();
-    world.told.clear();
+    world.delivered.clear();
     world.reply(call, answers(&[("t", TaskState::Starting)]));
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
     let (call, _) = world.call();
     world.reply(call, answers(&[("t", TaskState::Running)]));
     assert_eq!(world.states(), [("t".to_owned(), TaskState::Running)], "it was asked for, so it is told");
@@ -193,10 +193,10 @@ fn an_answer_that_is_no_news_is_told_only_if_asked_for() {
     world.break_stream();
     world.reconnect();
     world.accept_subscription();
-    world.told.clear();
+    world.delivered.clear();
     let (call, _) = world.call();
     world.reply(call, answers(&[("t", TaskState::Running)]));
-    assert!(world.told.is_empty());
+    assert!(world.delivered.is_empty());
 }
 
 #[test]
@@ -233,7 +233,7 @@ fn many_finished_tasks_are_forgotten() {
     let mut world = World::subscribed();
     for number in 0..25_000 {
         world.event(Event::Updates(vec![status(&format!("t{number}"), TaskState::Finished, 1)]));
-        world.told.clear();
+        world.delivered.clear();
     }
     assert_eq!(world.session.task_counts(), (20_000, 0));
 }

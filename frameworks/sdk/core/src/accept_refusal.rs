@@ -1,16 +1,16 @@
-//! Which part of an Accept a refusal is about.
+//! Finds the part of an Accept that the master refused, so that the rest can be sent again.
 
 use proto_types::{TaskId, scheduling::Accept};
 
 /// A part of an Accept, as in `accepts[3].operations[0].launch.tasks[2].command`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Place {
+pub(crate) struct RefusedPart {
     acceptance: usize,
     /// Which launch, and which of its tasks; none: the acceptance, or the launch, as a whole.
     launch: Option<(usize, Option<usize>)>,
 }
 
-impl Place {
+impl RefusedPart {
     /// Reads the field of a refusal.
     pub(crate) fn read(field: &str) -> Option<Self> {
         let mut parts = field.split('.');
@@ -49,10 +49,10 @@ mod tests {
 
     #[test]
     fn fields_are_read() {
-        let place = |acceptance, launch| Some(Place { acceptance, launch });
-        assert_eq!(Place::read("accepts[3].operations[1].launch.tasks[2].command"), place(3, Some((1, Some(2)))));
-        assert_eq!(Place::read("accepts[3].operations[1].launch.executor.id"), place(3, Some((1, None))));
-        assert_eq!(Place::read("accepts[0].offer_ids[1]"), place(0, None));
-        assert_eq!(Place::read("session_id"), None);
+        let place = |acceptance, launch| Some(RefusedPart { acceptance, launch });
+        assert_eq!(RefusedPart::read("accepts[3].operations[1].launch.tasks[2].command"), place(3, Some((1, Some(2)))));
+        assert_eq!(RefusedPart::read("accepts[3].operations[1].launch.executor.id"), place(3, Some((1, None))));
+        assert_eq!(RefusedPart::read("accepts[0].offer_ids[1]"), place(0, None));
+        assert_eq!(RefusedPart::read("session_id"), None);
     }
 }

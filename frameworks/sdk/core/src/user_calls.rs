@@ -1,6 +1,6 @@
-//! What the scheduler asks for.
+//! Handles the calls that the scheduler makes.
 
-use crate::{Effect, STOP_PATIENCE, Session, Stopping, TEARDOWN_PATIENCE, Unanswered, UserCall, calls::Outgoing};
+use crate::{Effect, STOP_TIMEOUT, Session, Stopping, TEARDOWN_TIMEOUT, Unanswered, UserCall, calls::Outgoing};
 use proto_types::{Filters, KillPolicy, OfferId, Role, SchedulerEvent, TaskId, reconcile::Query, scheduling::Refusal};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -27,13 +27,13 @@ impl Session {
             }
             UserCall::Ask { ticket, question } => self.enqueue(Outgoing::Ask { ticket, question }),
             UserCall::Teardown => {
-                self.stopping = Some(Stopping { teardown: true, deadline: self.now + TEARDOWN_PATIENCE });
+                self.stopping = Some(Stopping { teardown: true, deadline: self.now + TEARDOWN_TIMEOUT });
                 self.enqueue(Outgoing::Teardown);
             }
             UserCall::Stop => {
                 // Whoever stops while a teardown is under way does not wait for it any longer.
-                let patience = if self.stopping.is_some() { Duration::ZERO } else { STOP_PATIENCE };
-                self.stopping = Some(Stopping { teardown: false, deadline: self.now + patience });
+                let timeout = if self.stopping.is_some() { Duration::ZERO } else { STOP_TIMEOUT };
+                self.stopping = Some(Stopping { teardown: false, deadline: self.now + timeout });
             }
         }
     }
@@ -103,11 +103,11 @@ impl Session {
 
     fn on_reconcile(&mut self, queries: Vec<Query>) {
         if queries.is_empty() {
-            self.inquiries.ask_everything(true);
+            self.queries.ask_all(true);
         }
         for query in queries {
             let agent = query.agent.or_else(|| self.tasks.agent_of(&query.task));
-            self.inquiries.ask(query.task, agent, self.now, true);
+            self.queries.ask(query.task, agent, self.now, true);
         }
     }
 }

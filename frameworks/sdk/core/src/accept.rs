@@ -1,6 +1,6 @@
-//! Launches and what comes of them.
+//! Checks and queues the scheduler's launches, and handles the master's verdicts.
 
-use crate::{Session, calls::weigh, refused::Place};
+use crate::{Session, accept_refusal::RefusedPart, calls::weigh};
 use proto_types::{
     AgentId, Filters, Rejection, RejectionKind, SchedulerEvent, TaskId,
     scheduling::{ACCEPT_BYTES_MAX, ACCEPT_TASKS_MAX, Accept, Acceptance, Refusal},
@@ -27,18 +27,18 @@ impl Session {
             }
             return;
         }
-        let trouble = acceptances.iter().find_map(|acceptance| self.offers_gone(acceptance));
-        let trouble = trouble.or_else(|| too_large(&acceptances));
-        let trouble = trouble.or_else(|| {
+        let rejection = acceptances.iter().find_map(|acceptance| self.offers_gone(acceptance));
+        let rejection = rejection.or_else(|| too_large(&acceptances));
+        let rejection = rejection.or_else(|| {
             let mut launches = acceptances.iter().flat_map(|acceptance| &acceptance.launches);
             launches.find_map(|launch| (self.config.check)(launch).into_iter().next()).map(|(_, wrong)| wrong)
         });
-        let trouble = trouble.or_else(|| {
+        let rejection = rejection.or_else(|| {
             let mut seen = BTreeSet::new();
             let launches = acceptances.iter().flat_map(|acceptance| &acceptance.launches);
             launches.flat_map(|launch| &launch.tasks).find_map(|task| self.unusable(&task.id, &mut seen))
         });
-        if let Some(rejection) = trouble {
+        if let Some(rejection) = rejection {
             return self.reject_all(&acceptances, &rejection);
         }
         self.refusals = 0;
@@ -49,8 +49,8 @@ impl Session {
     }
 
     fn accept_one(&mut self, mut acceptance: Acceptance) {
-        let trouble = self.offers_gone(&acceptance).or_else(|| too_large(std::slice::from_ref(&acceptance)));
-        if let Some(rejection) = trouble {
+        let rejection = self.offers_gone(&acceptance).or_else(|| too_large(std::slice::from_ref(&acceptance)));
+        if let Some(rejection) = rejection {
             return self.reject_all(std::slice::from_ref(&acceptance), &rejection);
         }
         let mut seen = BTreeSet::new();
@@ -170,9 +170,9 @@ impl Session {
             Refusal::Invalid { field, .. } => (RejectionKind::Invalid, field.clone()),
             _ => (RejectionKind::Invalid, String::new()),
         };
-        let place = Place::read(&field).filter(|_| !accept.all_or_nothing);
+        let part = RefusedPart::read(&field).filter(|_| !accept.all_or_nothing);
         let rejection = Rejection { kind, field, message: refusal.to_string(), free: None };
-        let Some(wrong) = place.and_then(|place| place.take_out(&mut accept)) else {
+        let Some(wrong) = part.and_then(|part| part.take_out(&mut accept)) else {
             let all: BTreeSet<TaskId> = task_ids(&accept.acceptances).cloned().collect();
             all.iter().for_each(|task| self.on_rejected(task, rejection.clone()));
             return self.give_back_unused(&accept, &all);
@@ -187,7 +187,7 @@ impl Session {
 
     /// The launches of earlier sessions: those that never left are certainly not done, those of an earlier epoch are
     /// looked into, those of this epoch are asked for again and get their first answer.
-    pub(crate) fn strand_accepts(&mut self) {
+    pub(crate) fn resolve_old_accepts(&mut self) {
         let epoch = self.epoch;
         for (accept, sent) in self.calls.take_accepts(|sent| sent != Some(epoch)) {
             for task in task_ids(&accept.acceptances) {
@@ -217,7 +217,7 @@ impl Session {
     /// Nothing is said about the task until the master has been asked.
     fn on_outcome_unknown(&mut self, task: &TaskId) {
         if self.tasks.unresolved(task) {
-            self.inquiries.ask(task.clone(), self.tasks.agent_of(task), self.now, false);
+            self.queries.ask(task.clone(), self.tasks.agent_of(task), self.now, false);
         }
     }
 }
