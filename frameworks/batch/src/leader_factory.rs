@@ -36,8 +36,8 @@ impl LeaderFactory for BatchOffice {
             objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
         let config = options.core(instance.leadership.address(), &instance.member);
         let derive_key = Arc::clone(&config.derive_key);
-        let core = Batch::recover(config, stored, framework_durable::now())
-            .map_err(|error| Error::Stored(error.to_string()))?;
+        let core =
+            Batch::recover(config, stored, framework_durable::now()).map_err(|error| Error::Stored(error.into()))?;
         let masters = MasterAddress::list(&options.instance.master).map_err(Error::Framework)?;
         let mut durable = DurableCore::new(core, objects, framework.handle());
         let view = Arc::unwrap_or_clone(durable.handle(Input::RestoreCheck(RestoreCheck::Begin)));

@@ -10,7 +10,7 @@ use proffer_proto::{
     convert::{Invalid, limits_from_wire, resources_from_wire, status::is_unknown_call},
     v1::{self, rehearsal_service_client::RehearsalServiceClient},
 };
-use proto_types::{AgentId, Resource, Resources, Role, scheduling::Refusal};
+use proto_types::{AgentId, Resource, Resources, Role, scheduling::Refusal, wording::span};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use std::{
@@ -146,7 +146,7 @@ pub async fn cluster_without(
         Ok(Ok(listed)) => listed,
         Ok(Err(OperatorError::Refused(Refusal::NotFound(why)))) => return Err(wrong(why)),
         Ok(Err(error)) => return Err(of_master(error)),
-        Err(_) => return Err(of_master(format!("no answer within {} s", MASTER_TIMEOUT.as_secs()))),
+        Err(_) => return Err(of_master(format!("no answer within {}", span(MASTER_TIMEOUT)))),
     };
     let headroom = |wire: v1::Headroom| {
         Ok((Role::new(&wire.role).map_err(of_master)?, limits_from_wire(wire.most, "most").map_err(of_master)?))

@@ -1,5 +1,8 @@
 //! Why a framework cannot run.
 
+/// An error of a type that depends on the framework or the store.
+pub(crate) type Cause = Box<dyn std::error::Error + Send + Sync>;
+
 /// Why a framework cannot run, and another term would not make it better.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -41,8 +44,8 @@ pub enum Error {
     #[error("the store cannot be opened again after a term ended")]
     Lost(#[source] coordination::Error),
     /// What is stored cannot be read.
-    #[error("the stored state cannot be read: {0}")]
-    Stored(String),
+    #[error("the stored state cannot be read")]
+    Stored(#[source] Cause),
     /// The framework cannot run.
     #[error("the framework cannot run")]
     Framework(#[source] proffer_framework::Error),

@@ -13,6 +13,7 @@ use proffer_proto::{
 use proto_types::{
     SessionId,
     scheduling::{Call, NumberedEvent, Refusal, Reply, Subscribe},
+    wording::span,
 };
 use std::time::Duration;
 use tokio::{sync::mpsc, time::timeout};
@@ -68,7 +69,7 @@ pub(crate) async fn call(
     inputs: mpsc::Sender<Input>,
 ) {
     let end = match timeout(CALL_TIMEOUT, make(client, request.into())).await {
-        Err(_) => CallEnd::Lost(format!("no answer within {} s", CALL_TIMEOUT.as_secs())),
+        Err(_) => CallEnd::Lost(format!("no answer within {}", span(CALL_TIMEOUT))),
         Ok(Err(status)) => call_end(&status),
         Ok(Ok(Err(invalid))) => CallEnd::Lost(format!("the master sent an invalid answer: {invalid}")),
         Ok(Ok(Ok(reply))) => CallEnd::Reply(reply),

@@ -60,7 +60,7 @@ impl LeaderFactory for MarathonLeaderFactory {
             urls.clear();
         }
         let core = Marathon::recover(settings(), stored, rand::random(), framework_durable::now())
-            .map_err(|error| Error::Stored(error.to_string()))?;
+            .map_err(|error| Error::Stored(error.into()))?;
         let mut builder =
             instance.framework(&self.options.instance, epoch).roles(core.roles().iter().map(Role::as_str));
         builder = builder.drain_policy(proffer_framework::DrainPolicy::MoveTasks);

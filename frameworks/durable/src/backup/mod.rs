@@ -4,6 +4,7 @@ pub(crate) mod restore;
 
 use crate::{
     Defaults, Instance, Leadership, Options, Term,
+    error::Cause,
     instance::ID_NAME,
     proxy::{Leader, Proxy, RequestError, find_leader},
 };
@@ -16,6 +17,7 @@ use axum::{
     routing::{get, post},
 };
 use coordination::{Address, Node, restore::encode};
+use proffer_client::exit::chain;
 use proffer_proto::storage::v1::FrameworkBackup;
 use proffer_server::gate::{Caller, Need, Route};
 use prost::Message;
@@ -60,16 +62,13 @@ pub enum StoreLocation {
 
 impl StoreLocation {
     /// The bytes with which the SDK remembers the framework's id. Empty: it has not subscribed yet.
-    async fn read_identity(&self) -> Result<Vec<u8>, String> {
+    async fn read_identity(&self) -> Result<Vec<u8>, Cause> {
         match self {
             Self::Directory(directory) => match std::fs::read(directory.join(ID_NAME)) {
                 Err(error) if error.kind() == ErrorKind::NotFound => Ok(Vec::new()),
-                read => read.map_err(|error| error.to_string()),
+                read => Ok(read?),
             },
-            Self::ZooKeeper(address) => {
-                let read = Node::new(address.below(ID_NAME)).read().await;
-                read.map(Option::unwrap_or_default).map_err(|error| error.to_string())
-            }
+            Self::ZooKeeper(address) => Ok(Node::new(address.below(ID_NAME)).read().await?.unwrap_or_default()),
         }
     }
 }
@@ -137,7 +136,7 @@ async fn read<V: 'static, M: 'static, T: Deref<Target = Term<V, M>> + Release>(
         name: backups.name.clone(),
         store_id: export.store.to_string(),
         epoch: export.epoch.0,
-        identity: Box::pin(backups.location.read_identity()).await.map_err(unavailable)?,
+        identity: Box::pin(backups.location.read_identity()).await.map_err(|error| unavailable(chain(&*error)))?,
         objects: Vec::new(),
         version: release::VERSION.to_owned(),
     };

@@ -1,6 +1,6 @@
 //! Writes a framework's part of a backup into its store.
 
-use crate::{backup::StoreLocation, instance::ID_NAME};
+use crate::{backup::StoreLocation, error::Cause, instance::ID_NAME};
 use coordination::{
     Embedded, IdFile, Node, ObjectChange, Store, ZooKeeper,
     restore::{self, Restore},
@@ -14,8 +14,8 @@ use std::path::PathBuf;
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
     /// The backup cannot be read.
-    #[error("its state in the backup cannot be read: {0}")]
-    Unreadable(String),
+    #[error("its state in the backup cannot be read")]
+    Unreadable(#[source] Cause),
     /// The directory has been used for other state.
     #[error("{} belongs to another framework than the backup; name an empty directory, or move this one away", .0.display())]
     OtherFramework(PathBuf),
@@ -26,8 +26,8 @@ pub enum RestoreError {
     #[error(transparent)]
     Write(#[from] coordination::TermError),
     /// The framework's id cannot be written.
-    #[error("cannot write the framework's id: {0}")]
-    Identity(String),
+    #[error("cannot write the framework's id")]
+    Identity(#[source] Cause),
 }
 
 /// A restore of a framework's state. No instance can lead until it is closed.
@@ -44,8 +44,8 @@ impl FrameworkRestore {
     /// # Errors
     /// The backup cannot be restored there.
     pub async fn begin(backup: FrameworkBackup, location: StoreLocation) -> Result<Self, RestoreError> {
-        let id = ClusterId::new(&backup.store_id).map_err(|error| RestoreError::Unreadable(error.to_string()))?;
-        let objects = restore::decode(&backup.objects).map_err(RestoreError::Unreadable)?;
+        let id = ClusterId::new(&backup.store_id).map_err(|error| RestoreError::Unreadable(error.into()))?;
+        let objects = restore::decode(&backup.objects).map_err(|error| RestoreError::Unreadable(error.into()))?;
         let store: Box<dyn Store<ObjectChange>> = match &location {
             StoreLocation::Directory(directory) => {
                 let id_file = IdFile::of_framework(directory);
@@ -69,10 +69,10 @@ impl FrameworkRestore {
         let written = match &self.location {
             _ if identity.is_empty() => Ok(()),
             StoreLocation::Directory(directory) => {
-                proffer_client::secrets::write(&directory.join(ID_NAME), &identity).map_err(|error| error.to_string())
+                proffer_client::secrets::write(&directory.join(ID_NAME), &identity).map_err(Cause::from)
             }
             StoreLocation::ZooKeeper(address) => {
-                Node::new(address.below(ID_NAME)).write(identity).await.map_err(|error| error.to_string())
+                Node::new(address.below(ID_NAME)).write(identity).await.map_err(Cause::from)
             }
         };
         written.map_err(RestoreError::Identity)?;

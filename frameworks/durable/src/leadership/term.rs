@@ -121,9 +121,9 @@ impl<V, M> Term<V, M> {
             answered.await.map_err(|_| ended())
         };
         timeout(self.request_timeout, asked).await.unwrap_or_else(|_| {
-            let request_timeout = humantime::format_duration(self.request_timeout);
+            let limit = humantime::format_duration(self.request_timeout);
             Err(RequestError::unavailable(format!(
-                "the change was not stored within {request_timeout}; it may still take effect"
+                "the change was not stored within {limit}; it may still take effect"
             )))
         })
     }

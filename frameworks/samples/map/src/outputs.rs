@@ -29,11 +29,22 @@ pub(crate) struct Output {
     pub(crate) stderr: Vec<u8>,
 }
 
+/// Why an output cannot be fetched. Each variant starts with the output's name.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum FetchError {
+    #[error("{0}: the output exceeds the limit of {OUTPUT_BYTES_MAX} bytes")]
+    TooLarge(String),
+    #[error("{0}: {1} bytes are missing, because its agent keeps less output")]
+    Incomplete(String, u64),
+    #[error("{0}")]
+    Read(String, #[source] OperatorError),
+}
+
 /// A message to the scheduler from background work.
 #[derive(Debug)]
 pub(crate) enum Message<T> {
     /// A task's output, or why it could not be fetched.
-    Output(T, Result<Output, String>),
+    Output(T, Result<Output, FetchError>),
     /// Why no offer fits.
     Stalled(proffer_framework::Explanation),
 }
@@ -96,7 +107,12 @@ async fn notify<T>(messages: &mpsc::Sender<Message<T>>, handle: &OnceLock<Handle
     }
 }
 
-async fn read_both(operator: &mut Operator, framework: String, task: String, agent: String) -> Result<Output, String> {
+async fn read_both(
+    operator: &mut Operator,
+    framework: String,
+    task: String,
+    agent: String,
+) -> Result<Output, FetchError> {
     let wanted = |path: &str| FileWanted {
         framework: framework.clone(),
         task: task.clone(),
@@ -110,20 +126,15 @@ async fn read_both(operator: &mut Operator, framework: String, task: String, age
 }
 
 /// Reads a file, and retries while the agent or the master is unreachable.
-async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, String> {
-    let deadline = Instant::now() + FETCH_TIMEOUT;
+async fn read(operator: &mut Operator, wanted: &FileWanted) -> Result<Vec<u8>, FetchError> {
+    let (deadline, path) = (Instant::now() + FETCH_TIMEOUT, || wanted.path.clone());
     loop {
         match read_once(operator, wanted).await {
             Err(error) if error.is_passing() && Instant::now() < deadline => sleep(RETRY).await,
-            Ok((content, _)) if content.len() > OUTPUT_BYTES_MAX => {
-                return Err(format!("{}: the output exceeds the limit of {OUTPUT_BYTES_MAX} bytes", wanted.path));
-            }
+            Ok((content, _)) if content.len() > OUTPUT_BYTES_MAX => return Err(FetchError::TooLarge(path())),
             Ok((content, 0)) => return Ok(content),
-            Ok((_, missing)) => {
-                let path = &wanted.path;
-                return Err(format!("{path}: {missing} bytes are missing, because its agent keeps less output"));
-            }
-            Err(error) => return Err(format!("{}: {error}", wanted.path)),
+            Ok((_, missing)) => return Err(FetchError::Incomplete(path(), missing)),
+            Err(error) => return Err(FetchError::Read(path(), error)),
         }
     }
 }

@@ -2,11 +2,11 @@
 
 use crate::{
     Error, Job, Observer, Outcome, Progress,
-    outputs::{Message, Output, Outputs, Waker},
+    outputs::{FetchError, Message, Output, Outputs, Waker},
 };
 use proffer_framework::{
-    Context, FrameworkId, MasterAddress, Offer, Packing, Rejection, RejectionKind, Resources, Scheduler, Subject,
-    TaskId, TaskState, TaskStatus,
+    Context, ErrorChain, FrameworkId, MasterAddress, Offer, Packing, Rejection, RejectionKind, Resources, Scheduler,
+    Subject, TaskId, TaskState, TaskStatus,
 };
 use std::{
     collections::{BTreeMap, HashMap, VecDeque},
@@ -164,13 +164,13 @@ impl<'a> MapScheduler<'a> {
         self.queue.push_back(attempt);
     }
 
-    fn on_output(&mut self, ended: Ended, output: Result<Output, String>) {
+    fn on_output(&mut self, ended: Ended, output: Result<Output, FetchError>) {
         self.fetching -= 1;
         let Ended { mut attempt, status } = ended;
         let succeeded = status.state == TaskState::Finished;
         match output {
             Ok(output) if succeeded => self.finish(&attempt, &status, true, String::new(), output),
-            Err(message) if succeeded => self.lost(attempt, &message),
+            Err(error) if succeeded => self.lost(attempt, &ErrorChain(&error).to_string()),
             output => {
                 let made = attempt.number - attempt.losses;
                 if made <= self.job.retries {

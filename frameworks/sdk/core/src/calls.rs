@@ -3,6 +3,7 @@
 use crate::{CallId, Effect, Question, Session, Ticket, reconcile::SentQueries};
 use proto_types::{
     Epoch, Filters, FrameworkInfo, KillPolicy, OfferId, RequestId, Role, SessionId, TaskId,
+    retry::Backoff,
     scheduling::{Accept, Acceptance, Call, Wants},
     time::Monotonic,
     weight::{BASE, Weigh},
@@ -29,10 +30,8 @@ const WEIGHT_MAX: usize = 512 * 1024;
 pub(crate) const ITEMS_MAX: usize = 2000;
 /// Waiting calls that are searched for one to merge with. Searching all would make a long queue quadratic.
 const SEARCHED_MAX: usize = 32;
-/// How long calls wait after one was lost; doubled with each further loss.
-const HOLD_FIRST: Duration = Duration::from_millis(50);
-/// The longest such wait.
-const HOLD_MAX: Duration = Duration::from_secs(5);
+/// How long calls wait after one was lost.
+const HOLD: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// A call as the session knows it, with what it takes to send it again.
 #[derive(Debug, Clone)]
@@ -234,7 +233,7 @@ impl Calls {
 
     /// A call was lost: the others wait a little.
     pub(crate) fn hold(&mut self, now: Monotonic, jitter_permille: u16) {
-        let wait = HOLD_FIRST.saturating_mul(1 << self.losses.min(16)).min(HOLD_MAX);
+        let wait = HOLD.pause_after(self.losses);
         self.losses = self.losses.saturating_add(1);
         self.held_until = Some(now + wait * (1000 + u32::from(jitter_permille)) / 2000);
     }

@@ -3,6 +3,7 @@
 use crate::{Effect, Outcome, Session, StreamEnd, StreamId};
 use proto_types::{
     SchedulerEvent, SchedulerId,
+    retry::Backoff,
     scheduling::{Refusal, Resume, Subscribe, superseded},
     time::Monotonic,
 };
@@ -11,11 +12,9 @@ use std::time::Duration;
 /// How long a master may take to answer a subscription. It writes to its log first, so less would fail under load.
 const SUBSCRIBE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The first wait after a failure, doubled with each further one. Less would hammer a master that restarts.
-const BACKOFF_FIRST: Duration = Duration::from_millis(50);
-
-/// The longest wait. A cluster without a leader is asked so often by each framework.
-const BACKOFF_MAX: Duration = Duration::from_secs(5);
+/// The waits after failures. A shorter first one would hammer a master that restarts. Each framework asks a cluster
+/// without a leader once per longest wait.
+const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(5));
 
 /// So many heartbeats in a row missing, and the stream is dead.
 const HEARTBEATS_MISSED_MAX: u32 = 5;
@@ -143,7 +142,7 @@ impl Link {
     }
 
     fn backoff(&mut self, jitter_permille: u16) -> Duration {
-        let doubled = BACKOFF_FIRST.saturating_mul(1 << self.failures.min(16)).min(BACKOFF_MAX);
+        let doubled = BACKOFF.pause_after(self.failures);
         self.failures = self.failures.saturating_add(1);
         doubled * (1000 + u32::from(jitter_permille)) / 2000
     }

@@ -2,12 +2,14 @@
 
 use super::{COMMANDS_MAX, Command, Context, Environment, Executor, InvalidEnvironment, Reporter, updates::Updates};
 use crate::connect::describe;
-use backon::{BackoffBuilder, ExponentialBuilder};
 use proffer_proto::{
     convert::MESSAGE_BYTES_MAX,
     v1::{self, executor_service_client::ExecutorServiceClient},
 };
-use proto_types::executor_messages::{FromExecutor, Subscription, ToExecutor};
+use proto_types::{
+    executor_messages::{FromExecutor, Subscription, ToExecutor},
+    retry::Backoff,
+};
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 use tokio::sync::mpsc;
 use tokio_stream::{StreamExt, wrappers::ReceiverStream};
@@ -20,8 +22,7 @@ const OUTGOING_MAX: usize = 64;
 /// The largest event that is accepted. A task group with its sandboxes' paths can exceed gRPC's default of 4 MiB.
 const EVENT_BYTES_MAX: usize = 64 << 20;
 /// How often an agent that is away is looked for: often enough that a restart is hardly noticed.
-const RETRY_MIN: Duration = Duration::from_millis(50);
-const RETRY_MAX: Duration = Duration::from_secs(1);
+const RETRY: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_secs(1));
 
 /// Why an executor could not start or had to stop.
 #[derive(Debug, thiserror::Error)]
@@ -53,24 +54,20 @@ async fn run_in<E: Executor>(environment: Environment, executor: &mut E) -> Resu
         updates: Updates::default(),
         stopping: false,
     };
-    let mut waits = backoff();
+    let mut backoff = RETRY;
     loop {
         match driver.attach().await {
             Ok(true) => return Ok(()),
-            Ok(false) => waits = backoff(),
+            Ok(false) => backoff.reset(),
             Err(status) if is_final(status.code()) => return Err(Error::Refused(describe(&status))),
             Err(status) => tracing::debug!(error = %describe(&status), "the agent is unreachable"),
         }
         driver.call_handler(|executor, context| executor.disconnected(context));
-        driver.wait(waits.next().unwrap_or(RETRY_MAX)).await;
+        driver.wait(backoff.next_pause()).await;
         if driver.stopping && driver.updates.is_settled() {
             return Ok(());
         }
     }
-}
-
-fn backoff() -> impl Iterator<Item = Duration> {
-    ExponentialBuilder::default().with_min_delay(RETRY_MIN).with_max_delay(RETRY_MAX).without_max_times().build()
 }
 
 const fn is_final(code: Code) -> bool {

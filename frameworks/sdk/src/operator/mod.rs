@@ -20,7 +20,10 @@ use proffer_proto::{
     convert::status::{Problem, read},
     v1::{access_service_client::AccessServiceClient, operator_service_client::OperatorServiceClient},
 };
-use proto_types::scheduling::{Explanation, Refusal};
+use proto_types::{
+    scheduling::{Explanation, Refusal},
+    wording::span,
+};
 use std::{future::Future, time::Duration};
 use tokio::time::timeout;
 use tonic::{Response, Status, Streaming, transport::Channel};
@@ -279,8 +282,7 @@ impl Operator {
                         Some(Ok(Err(status))) => self.on_failure(&status)?,
                         Some(Err(_)) => {
                             self.discovery.forget(None);
-                            let message =
-                                format!("no answer from {} within {} s", leader.address, CALL_TIMEOUT.as_secs());
+                            let message = format!("no answer from {} within {}", leader.address, span(CALL_TIMEOUT));
                             return Err(OperatorError::Failed { message });
                         }
                         None => OperatorError::NoLeader { master: leader.address },
