@@ -20,7 +20,6 @@ pub enum Error {
     Store {
         /// What says where it is.
         option: &'static str,
-        /// Why.
         #[source]
         source: coordination::Error,
     },

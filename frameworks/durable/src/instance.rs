@@ -43,7 +43,6 @@ pub struct Service {
     pub listeners: Vec<Listener>,
     /// What checks every request.
     pub guard: OriginCheck,
-    /// Its routes.
     pub router: Router,
 }
 

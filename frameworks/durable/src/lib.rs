@@ -7,10 +7,10 @@
 //!                          durable ──► the object store, one batch in flight
 //! ```
 //!
-//! The core is a [`durable_core::Machine`]. A [`DurableCore`] stores what it writes, and releases its actions and views once they
-//! are stored. An [`Instance`] waits for its turn to lead, and has the framework's [`LeaderFactory`] rebuild everything for each
-//! [`Term`]. The framework's [`Shell`] connects the core to the driver. A [`Leadership`] says who leads, and [`proxy`] passes
-//! requests on to the leader.
+//! The core is a [`durable_core::Machine`]. A [`DurableCore`] stores its writes, and releases its actions and views once
+//! they are stored. An [`Instance`] waits for its turn to lead. The framework's [`LeaderFactory`] then rebuilds everything
+//! for the [`Term`], and its [`Shell`] connects the core to the driver. [`Leadership`] says who leads, and [`proxy`]
+//! passes requests on to the leader.
 
 mod announce;
 pub mod backup;
@@ -26,13 +26,17 @@ pub mod proxy;
 pub use announce::Problems;
 pub use backup::restore::{FrameworkRestore, RestoreError};
 pub use clock::now;
-pub use driver::durable::DurableCore;
-pub use driver::inbox::Inbox;
-pub use driver::shell::{Requests, Shell};
-pub use driver::storage::Ticket;
+pub use driver::{
+    durable::DurableCore,
+    inbox::Inbox,
+    shell::{Requests, Shell},
+    storage::Ticket,
+};
 pub use error::Error;
 pub use instance::{Instance, Service};
-pub use leadership::Leadership;
-pub use leadership::factory::{LeaderFactory, NewTerm, TermOf};
-pub use leadership::term::Term;
+pub use leadership::{
+    Leadership,
+    factory::{LeaderFactory, NewTerm, TermOf},
+    term::Term,
+};
 pub use options::{Defaults, Options, time_of_at_least};

@@ -66,7 +66,6 @@ impl Proxy {
 pub struct RequestError {
     /// The status to answer with.
     pub status: StatusCode,
-    /// Why.
     pub message: String,
     /// Whether the request has certainly not reached a leader. The answer then has a `Retry-After` header.
     pub is_unsent: bool,

@@ -1,7 +1,7 @@
 //! What the core of a framework says to its shell, if it stores everything before it acts.
 //!
-//! One input leads to writes, which are gathered into one commit, and to actions. Whatever acts on the world names the commit
-//! that it rests on, so that no leader after this one can be surprised by it.
+//! One input leads to writes, which are gathered into one commit, and to actions. Whatever acts on the world names the
+//! commit that it rests on, so that no leader after this one can be surprised by it.
 
 pub mod dry_run;
 
@@ -42,7 +42,6 @@ pub struct CommitNumber(pub u64);
 /// One object to store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectWrite {
-    /// Its key.
     pub key: String,
     /// Its value; none: it is removed.
     pub value: Option<Vec<u8>>,
@@ -57,7 +56,6 @@ pub enum Effect<D> {
     Do {
         /// The commit that has to be stored before.
         after: Option<CommitNumber>,
-        /// What.
         action: D,
     },
 }

@@ -27,8 +27,8 @@ pub struct Term<V, M> {
 }
 
 impl<V, M> Term<V, M> {
-    /// A term that begins with this view, and where its driver reads the messages. `request_timeout` is how long an answer may
-    /// take, including the time to store it.
+    /// A term that begins with this view, and where its driver reads the messages. `request_timeout` is how long an
+    /// answer may take, including the time to store it.
     #[must_use]
     pub fn new(view: V, framework: Handle, request_timeout: Duration) -> (Self, mpsc::Receiver<M>) {
         let (inbox, messages) = Inbox::new(framework.clone());

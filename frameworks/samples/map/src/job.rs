@@ -16,7 +16,6 @@ pub struct Job {
     pub role: Option<String>,
     /// The command. The input replaces `{}`, or is appended if the command has no `{}`.
     pub command: Vec<String>,
-    /// The inputs.
     pub inputs: Vec<Input>,
     /// The Docker image. Without one, tasks run as plain processes.
     pub docker: Option<String>,

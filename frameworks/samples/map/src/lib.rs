@@ -24,7 +24,6 @@ const FAILOVER: Duration = Duration::from_secs(15);
 pub struct Outcome {
     /// The input's position in the job's list of inputs.
     pub index: usize,
-    /// The input.
     pub input: String,
     /// Whether it succeeded.
     pub ok: bool,

@@ -35,7 +35,6 @@ pub enum Effect {
     Answer {
         /// The question's ticket.
         ticket: Ticket,
-        /// The answer.
         result: Result<Reply, Unanswered>,
     },
     /// Store the framework's identity for the next scheduler.

@@ -36,29 +36,21 @@ pub enum Input {
     /// Time has passed. Send this at [`crate::Session::next_deadline`].
     Tick,
     /// A stream brought an event.
-    Event {
-        /// The stream.
-        stream: StreamId,
-        /// The event.
-        event: NumberedEvent,
-    },
+    Event { stream: StreamId, event: NumberedEvent },
     /// A stream ended, or could not be opened.
     StreamEnded {
-        /// The stream.
         stream: StreamId,
         /// How it ended.
         end: StreamEnd,
     },
     /// A stream is still being opened. This is the reason for the delay.
     StreamDelayed {
-        /// The stream.
         stream: StreamId,
         /// A human-readable reason.
         message: String,
     },
     /// A call ended.
     CallEnded {
-        /// The call.
         call: CallId,
         /// How it ended.
         end: CallEnd,
@@ -107,7 +99,6 @@ pub enum UserCall {
     },
     /// Decline offers.
     Decline {
-        /// The offers.
         offers: Vec<OfferId>,
         /// How long the master should not offer these resources again.
         filters: Filters,
@@ -120,7 +111,6 @@ pub enum UserCall {
     SetRoles(Vec<Role>),
     /// Kill tasks.
     Kill {
-        /// The tasks.
         tasks: Vec<TaskId>,
         /// How much time the tasks get to stop.
         policy: KillPolicy,
@@ -136,7 +126,6 @@ pub enum UserCall {
     Reconcile(Vec<Query>),
     /// Replace the framework's description and the offers that it wants.
     UpdateFramework {
-        /// The description.
         framework: Box<FrameworkInfo>,
         /// The offers that it wants.
         wants: Wants,
@@ -145,7 +134,6 @@ pub enum UserCall {
     Ask {
         /// Identifies the answer.
         ticket: Ticket,
-        /// The request.
         question: Question,
     },
     /// Remove the framework permanently, then stop.
@@ -163,25 +151,17 @@ pub enum Question {
     Message {
         /// The executor's agent.
         agent: AgentId,
-        /// The executor.
         executor: ExecutorId,
-        /// The message.
         data: Vec<u8>,
     },
     /// Reserves resources on an agent for one of the framework's roles.
     Reserve {
-        /// The agent.
         agent: AgentId,
         /// The reservation. It updates an existing one with the same id.
         reservation: Box<ReservationInfo>,
     },
     /// Releases a reservation and deletes the data on its volumes.
-    Unreserve {
-        /// The agent.
-        agent: AgentId,
-        /// The reservation.
-        reservation: ReservationId,
-    },
+    Unreserve { agent: AgentId, reservation: ReservationId },
 }
 
 impl Question {
