@@ -3,7 +3,7 @@
 use prost::Message;
 use std::{env, error::Error, path::PathBuf};
 
-const PROTOS: [&str; 19] = [
+const PROTOS: [&str; 21] = [
     "v1/types.proto",
     "v1/scheduler.proto",
     "v1/executor.proto",
@@ -14,6 +14,8 @@ const PROTOS: [&str; 19] = [
     "v1/discovery.proto",
     "v1/usage.proto",
     "v1/history.proto",
+    "v1/dry_run.proto",
+    "v1/exec.proto",
     "v1/rehearsal.proto",
     "v1/terminal.proto",
     "v1/backup.proto",

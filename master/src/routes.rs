@@ -78,7 +78,7 @@ const ACCESS: [Route; 12] = [
     call!("Backup", "ReadBackup", Administrator).changes("create backup").stream(),
 ];
 
-const MONITORING: [Route; 13] = [
+const MONITORING: [Route; 17] = [
     call!("Status", "GetStatus", View),
     call!("Status", "Announce", Machine),
     call!("Status", "RemoveServer", Operate).changes("remove server"),
@@ -88,6 +88,11 @@ const MONITORING: [Route; 13] = [
     call!("History", "ListEvents", Caller),
     call!("History", "ReportEvents", Machine),
     call!("History", "ReplicateEvents", Master),
+    call!("DryRun", "DryRunWithout", View),
+    call!("DryRun", "ListFreeResources", View),
+    call!("Exec", "Exec", Caller).changes("run command in task").stream(),
+    call!("Exec", "Copy", Caller).changes("copy files of task").stream(),
+    // The names of these four in 0.2.
     call!("Rehearsal", "RehearseWithout", View),
     call!("Rehearsal", "ListVacancies", View),
     call!("Terminal", "Exec", Caller).changes("run command in task").stream(),

@@ -2,7 +2,7 @@
 
 use crate::lookup::trust::is_trusted;
 use anyhow::{Context, Result, bail, ensure};
-use framework_durable::dry_run::{Decision, DryRunRequest, DryRunResponse, PATH};
+use framework_durable::dry_run::{Decision, DryRunRequest, DryRunResponse, OLD_PATH};
 use proffer_client::{api_address::ApiAddress, framework_api::Servers};
 use proffer_framework::operator::v1;
 use proffer_proto::convert::resources_to_wire;
@@ -107,7 +107,7 @@ async fn decisions(
     );
     let route = |server: &ApiAddress| {
         let mut url = server.url().clone();
-        url.set_path(PATH);
+        url.set_path(OLD_PATH);
         url.set_query(None);
         url
     };

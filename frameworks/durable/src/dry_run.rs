@@ -1,4 +1,4 @@
-//! `POST /v2/rehearsal`: a framework says where it would replace the tasks of some agents. Nothing changes.
+//! `POST /v2/dry-run`: a framework says where it would replace the tasks of some agents. Nothing changes.
 //!
 //! A client asks the frameworks one after the other, and tells each what the earlier ones have taken. The framework asks
 //! the master what is free, and its core decides.
@@ -25,8 +25,9 @@ use tokio::{
 };
 use tonic::{Status, transport::Channel};
 
-/// The path of the route.
-pub const PATH: &str = "/v2/rehearsal";
+pub const PATH: &str = "/v2/dry-run";
+/// The path in 0.2. The commands ask it, because frameworks that were written for 0.2 know no other.
+pub const OLD_PATH: &str = "/v2/rehearsal";
 
 /// The largest answer of the master: moves of about 200,000 tasks.
 const ANSWER_BYTES_MAX: usize = 64 << 20;
@@ -182,7 +183,7 @@ pub fn answer(outcomes: &TaskOutcomes) -> Value {
     serde_json::json!(DryRunResponse { tasks: outcomes.iter().map(decision).collect() })
 }
 
-/// A client of the master's dry runs.
+/// A client of the master's dry runs. It uses the service's old name, which masters of 0.2 know too.
 #[must_use]
 pub fn client(channel: Channel) -> RehearsalServiceClient<Channel> {
     RehearsalServiceClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX)

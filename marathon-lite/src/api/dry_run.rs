@@ -1,4 +1,4 @@
-//! Dry runs, which Marathon does not have: `/v2/rehearsal`, and the placements of `/v2/apply`.
+//! Dry runs, which Marathon does not have: `/v2/dry-run`, and the placements of `/v2/apply`.
 
 use super::{
     Api, Term,
@@ -36,7 +36,7 @@ impl DryRunContext {
     }
 }
 
-/// Answers `POST /v2/rehearsal`.
+/// Answers `POST /v2/dry-run`.
 pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     if call.method != "POST" || call.segments.len() > 2 {
         return Err(Failure::method("POST"));

@@ -182,7 +182,7 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     match call.segments.get(1).map(String::as_str) {
         Some("apps") => apps::answer(api, &term, &call).await,
         Some("apply") => apply::answer(api, &term, &call).await,
-        Some("rehearsal") => dry_run::answer(api, &term, &call).await,
+        Some("dry-run" | "rehearsal") => dry_run::answer(api, &term, &call).await,
         Some("explain") => explain::answer(&term, &call),
         Some("groups") => groups::answer(api, &term, &call).await,
         Some("deployments") => deployments::answer(&term, &call).await,

@@ -6,7 +6,7 @@ use proffer_proto::{
     convert::{limits_to_wire, resources_from_wire, resources_to_wire, status},
     v1::{
         self,
-        rehearsal_service_server::{RehearsalService, RehearsalServiceServer},
+        dry_run_service_server::{DryRunService, DryRunServiceServer},
     },
 };
 use proto_types::{AgentId, Resources, Role, TaskKey, scheduling::Refusal, subject::Subject};
@@ -27,22 +27,22 @@ struct DryRunHandler {
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     let turns = Arc::new(Semaphore::new(RUNNING_MAX));
-    let service = RehearsalServiceServer::new(DryRunHandler { handle: Arc::clone(&shared.handle), turns });
+    let service = DryRunServiceServer::new(DryRunHandler { handle: Arc::clone(&shared.handle), turns });
     routes.add_service(service.max_decoding_message_size(REQUEST_BYTES_MAX))
 }
 
 /// Estimates from resources alone where the tasks of some agents would find room. Only for callers with `view`.
-pub(crate) fn without(snapshot: &Snapshot, agents: &[AgentId]) -> Result<v1::Rehearsal, Status> {
+pub(crate) fn without(snapshot: &Snapshot, agents: &[AgentId]) -> Result<v1::DryRun, Status> {
     simulate(snapshot, agents, Vec::new())
 }
 
 #[tonic::async_trait]
-impl RehearsalService for DryRunHandler {
-    async fn rehearse_without(
+impl DryRunService for DryRunHandler {
+    async fn dry_run_without(
         &self,
-        request: Request<v1::RehearseWithoutRequest>,
-    ) -> Result<Response<v1::Rehearsal>, Status> {
-        let v1::RehearseWithoutRequest { agent_ids, proposals } = request.into_inner();
+        request: Request<v1::DryRunWithoutRequest>,
+    ) -> Result<Response<v1::DryRun>, Status> {
+        let v1::DryRunWithoutRequest { agent_ids, proposals } = request.into_inner();
         if agent_ids.is_empty() {
             return Err(invalid("agent_ids", "name at least one agent"));
         }
@@ -56,10 +56,10 @@ impl RehearsalService for DryRunHandler {
         .await
     }
 
-    async fn list_vacancies(
+    async fn list_free_resources(
         &self,
-        request: Request<v1::ListVacanciesRequest>,
-    ) -> Result<Response<v1::ListVacanciesResponse>, Status> {
+        request: Request<v1::ListFreeResourcesRequest>,
+    ) -> Result<Response<v1::ListFreeResourcesResponse>, Status> {
         let request = request.into_inner();
         self.answer(move |snapshot| {
             let without = parse_all(&request.without_agent_ids, "without_agent_ids")?;
@@ -92,16 +92,20 @@ fn simulate(
     snapshot: &Snapshot,
     agents: &[AgentId],
     proposals: Vec<(TaskKey, Proposal)>,
-) -> Result<v1::Rehearsal, Status> {
+) -> Result<v1::DryRun, Status> {
     let moves = dry_run::without(cluster(snapshot), &known(snapshot, agents)?, proposals);
-    Ok(v1::Rehearsal { moves: moves.into_iter().filter_map(|one| move_to_wire(snapshot, one)).collect() })
+    Ok(v1::DryRun { moves: moves.into_iter().filter_map(|one| move_to_wire(snapshot, one)).collect() })
 }
 
-fn vacancies(snapshot: &Snapshot, without: &[AgentId], roles: &[Role]) -> Result<v1::ListVacanciesResponse, Status> {
+fn vacancies(
+    snapshot: &Snapshot,
+    without: &[AgentId],
+    roles: &[Role],
+) -> Result<v1::ListFreeResourcesResponse, Status> {
     let imagined = SimulatedCluster::new(cluster(snapshot), &known(snapshot, without)?);
     let vacancy = |(id, free): (&AgentId, &Resources)| {
         let agent = snapshot.agents.get(id)?;
-        Some(v1::Vacancy {
+        Some(v1::FreeResources {
             agent_id: id.to_string(),
             agent: Some((&*agent.info).into()),
             free: resources_to_wire(free),
@@ -110,8 +114,8 @@ fn vacancies(snapshot: &Snapshot, without: &[AgentId], roles: &[Role]) -> Result
     };
     let headroom =
         |role: &Role| v1::Headroom { role: role.to_string(), most: limits_to_wire(&imagined.headroom(role)) };
-    Ok(v1::ListVacanciesResponse {
-        vacancies: imagined.free().iter().filter_map(vacancy).collect(),
+    Ok(v1::ListFreeResourcesResponse {
+        agents: imagined.free().iter().filter_map(vacancy).collect(),
         headrooms: roles.iter().map(headroom).filter(|headroom| !headroom.most.is_empty()).collect(),
     })
 }

@@ -17,8 +17,8 @@ use proffer_proto::{
     v1::{
         self,
         exec_input::Input,
+        exec_service_server::{ExecService, ExecServiceServer},
         exec_start::Action,
-        terminal_service_server::{TerminalService, TerminalServiceServer},
     },
 };
 use proffer_server::gate::Caller;
@@ -48,11 +48,11 @@ struct ExecHandler {
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
     let handler = ExecHandler { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) };
-    routes.add_service(TerminalServiceServer::new(handler).max_decoding_message_size(MESSAGE_BYTES_MAX))
+    routes.add_service(ExecServiceServer::new(handler).max_decoding_message_size(MESSAGE_BYTES_MAX))
 }
 
 #[tonic::async_trait]
-impl TerminalService for ExecHandler {
+impl ExecService for ExecHandler {
     type ExecStream = Outputs;
     type CopyStream = Outputs;
 

@@ -20,6 +20,7 @@ pub(crate) use dry_run::without as dry_run_without;
 pub(crate) use operator::OperatorHandler;
 
 use crate::shared::Shared;
+use axum::{Router, extract::Request, http::Uri};
 use proffer_proto::{
     convert::registration::AGENT_MESSAGE_BYTES_MAX,
     v1::{
@@ -31,6 +32,15 @@ use proffer_proto::{
 use std::sync::Arc;
 use tokio::sync::Semaphore;
 use tonic::{server::NamedService, service::Routes};
+use tower::util::MapRequest;
+
+/// The paths of calls in 0.2, and today. Their messages have the same encoding.
+const RENAMED: [(&str, &str); 4] = [
+    ("/proffer.v1.RehearsalService/RehearseWithout", "/proffer.v1.DryRunService/DryRunWithout"),
+    ("/proffer.v1.RehearsalService/ListVacancies", "/proffer.v1.DryRunService/ListFreeResources"),
+    ("/proffer.v1.TerminalService/Exec", "/proffer.v1.ExecService/Exec"),
+    ("/proffer.v1.TerminalService/Copy", "/proffer.v1.ExecService/Copy"),
+];
 
 /// The services of a master, and their names.
 pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
@@ -56,7 +66,20 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     let services = Routes::new(schedulers).add_service(agents).add_service(operators);
     let further = [discovery::add, status::add, usage::add, history::add, dry_run::add, exec::add, backup::add];
     let services = further.into_iter().fold(services, |services, add| add(services, shared));
-    (services.add_service(administrators).add_service(members), names)
+    (with_old_names(services.add_service(administrators).add_service(members)), names)
+}
+
+/// Passes the calls in [`RENAMED`] from their old paths to their handlers.
+fn with_old_names(services: Routes) -> Routes {
+    let current = services.into_axum_router();
+    let add = |router: Router, (old, new): (&str, &'static str)| {
+        let rename = move |mut request: Request| {
+            *request.uri_mut() = Uri::from_static(new);
+            request
+        };
+        router.route_service(old, MapRequest::new(current.clone(), rename))
+    };
+    RENAMED.into_iter().fold(current.clone(), add).into()
 }
 
 fn name<S: NamedService>(_: &S) -> &'static str {

@@ -53,6 +53,7 @@ impl Session {
             let first = ExecInput { input: Some(Input::Start(start.clone())) };
             let sent = tokio_stream::once(first).chain(ReceiverStream::new(receiver));
             async move {
+                // Masters of 0.2 only know this name of `ExecService`.
                 let mut client = TerminalServiceClient::new(channel);
                 let response = if is_command { client.exec(sent).await } else { client.copy(sent).await };
                 Ok(response.map_err(explain_age)?.map(|outputs| (inputs, outputs)))

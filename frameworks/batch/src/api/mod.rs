@@ -64,6 +64,7 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/jobs/{id}/update", post(jobs::update))
         .route("/v1/nodes", get(listing::nodes))
         .route(framework_durable::dry_run::PATH, post(dry_run::answer))
+        .route(framework_durable::dry_run::OLD_PATH, post(dry_run::answer))
         .merge(console::router())
         .route_layer(middleware::from_fn_with_state(api.clone(), lead))
         .route_layer(middleware::from_fn(caller::identify))

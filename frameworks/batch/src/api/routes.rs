@@ -26,6 +26,7 @@ pub fn routes() -> Table {
         Route::new("POST", "/v1/jobs/{id}/steps", Need::Nothing),
         Route::new("GET", "/v1/nodes", Need::Caller),
         Route::new("POST", dry_run::PATH, Need::View),
+        Route::new("POST", dry_run::OLD_PATH, Need::View),
     ];
     Table { split, ..Table::new(&[&api[..], &backup::ROUTES, &console::ROUTES, &web_console::ROUTES].concat()) }
 }

@@ -68,6 +68,7 @@ const ROUTES: &[Route] = &[
     Route::new("DELETE", "/v2/pods/**", Caller).changes("delete pod"),
     Route::new("GET", "/v2/queue", Caller),
     Route::new("DELETE", "/v2/queue/**/delay", Caller).changes("reset delay"),
+    Route::new("POST", "/v2/dry-run", View),
     Route::new("POST", "/v2/rehearsal", View),
     Route::new("GET", "/v2/tasks", Caller),
     Route::new("POST", "/v2/tasks/delete", Caller).changes("kill tasks"),

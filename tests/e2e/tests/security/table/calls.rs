@@ -57,7 +57,9 @@ pub(super) fn request(objects: &Objects, session: &Session, case: &Case) -> Vec<
                 credential: v1::identify_request::Credential::Token(objects.spare_token.clone())
             })
         }
-        ("Usage" | "History" | "Rehearsal" | "Terminal", method) => of_monitoring(method, &objects.task),
+        ("Usage" | "History" | "DryRun" | "Exec" | "Rehearsal" | "Terminal", method) => {
+            of_monitoring(method, &objects.task)
+        }
         _ => Vec::new(),
     }
 }
@@ -77,6 +79,7 @@ fn of_monitoring(method: &str, task: &Task) -> Vec<u8> {
     match method {
         "ListUsage" => message!(ListUsageRequest { kind: "task" }),
         "GetUsageSeries" => message!(GetUsageSeriesRequest { subject: subject }),
+        "DryRunWithout" => message!(DryRunWithoutRequest { agent_ids: [task.agent.clone()] }),
         "RehearseWithout" => message!(RehearseWithoutRequest { agent_ids: [task.agent.clone()] }),
         "Exec" => start(Action::Command(v1::ExecCommand { arguments: vec!["true".into()], ..Default::default() })),
         "Copy" => start(Action::CopyOut("stdout".into())),

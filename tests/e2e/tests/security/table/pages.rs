@@ -22,7 +22,9 @@ pub(super) fn variants(route: &Route) -> &'static [&'static str] {
 pub(super) fn request(objects: &Objects, case: &Case) -> (String, Value) {
     let Route { method, path, .. } = case.route;
     match case.role {
-        _ if path == "/v2/rehearsal" => (path.to_owned(), json!({"without": [objects.task.agent]})),
+        _ if matches!(path, "/v2/dry-run" | "/v2/rehearsal") => {
+            (path.to_owned(), json!({"without": [objects.task.agent]}))
+        }
         Role::Marathon => (marathon_path(objects, method, path), marathon_body(&objects.group, case)),
         Role::Batch => of_batch(&objects.job, case),
         _ => (path.replace("{host}", "leader.proffer").replace("{service}", "_leader._tcp.proffer"), Value::Null),
