@@ -109,7 +109,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Slurm(action) => job::slurm::run(action),
         Command::JobSupervisor => job::code(batch_steps::supervise().await),
         Command::JobScript => job::code(batch_steps::print_script().await.map(|()| 0)),
-        Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::lend(step, &nodes).await),
+        Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::run_placeholder(step, &nodes).await),
         Command::JobOutput { command } => job::code(batch_steps::run_with_output(&command).await),
         Command::StepServer => Ok(daemons::step_server().await),
         Command::StepShell(options) => job::code(batch_steps::shell(&options.arguments).await),

@@ -3,7 +3,7 @@
 use crate::output::{Listed, Output, ago, polling};
 use anyhow::Result;
 use batch_commands::{BatchClient, BatchOption, Refusal};
-use batch_core::ShownJob;
+use batch_core::JobSummary;
 use clap::{Args, builder::PossibleValuesParser};
 use serde_json::Value;
 use std::process::ExitCode;
@@ -20,7 +20,7 @@ pub(crate) struct Options {
     #[arg(short, long)]
     user: Option<String>,
     /// Show only jobs in this state.
-    #[arg(short = 't', long, value_parser = PossibleValuesParser::new(ShownJob::states()), ignore_case = true)]
+    #[arg(short = 't', long, value_parser = PossibleValuesParser::new(JobSummary::states()), ignore_case = true)]
     state: Option<String>,
     /// Print a JSON array. With --watch, print one array per line.
     #[arg(long)]
@@ -31,14 +31,14 @@ pub(crate) struct Options {
 }
 
 /// A job of the list.
-struct Row(ShownJob);
+struct Row(JobSummary);
 
 impl Listed for Row {
     const COLUMNS: &'static [&'static str] =
         &["job", "name", "user", "state", "#priority", "#done", "submitted", "why"];
 
     fn cells(&self) -> Vec<String> {
-        let ShownJob { id, name, user, state, priority, submitted_ms, elements, why, .. } = &self.0;
+        let JobSummary { id, name, user, state, priority, submitted_ms, elements, why, .. } = &self.0;
         vec![
             id.to_string(),
             name.clone(),
@@ -66,5 +66,5 @@ async fn fetch(client: &BatchClient, options: &Options) -> Result<Vec<Row>, Refu
     let mut query = vec![("all", options.all.to_string())];
     query.extend(options.user.iter().map(|user| ("user", user.clone())));
     query.extend(options.state.iter().map(|state| ("state", state.clone())));
-    Ok(client.get::<Vec<ShownJob>>(&[], &query).await?.into_iter().map(Row).collect())
+    Ok(client.get::<Vec<JobSummary>>(&[], &query).await?.into_iter().map(Row).collect())
 }

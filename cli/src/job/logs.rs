@@ -7,7 +7,7 @@ use super::{
 use crate::{master_option, task::logs, usage};
 use anyhow::Result;
 use batch_commands::BatchOption;
-use batch_core::{JobDetail, ShownRun};
+use batch_core::{JobDetail, RunDetail};
 use clap::Args;
 use std::process::ExitCode;
 
@@ -68,8 +68,8 @@ fn mistaken(detail: &JobDetail, job: &Target) -> Option<String> {
 }
 
 /// The one run that is meant.
-fn find<'a>(detail: &'a JobDetail, job: &Target) -> Result<&'a ShownRun> {
-    let is_meant = |run: &&ShownRun| job.elements.as_ref().is_none_or(|chosen| chosen.has(run.index));
+fn find<'a>(detail: &'a JobDetail, job: &Target) -> Result<&'a RunDetail> {
+    let is_meant = |run: &&RunDetail| job.elements.as_ref().is_none_or(|chosen| chosen.has(run.index));
     let mut runs = detail.runs.iter().filter(is_meant).filter(|run| !run.tasks.is_empty());
     match (runs.next(), runs.next()) {
         (Some(run), None) => Ok(run),

@@ -4,7 +4,7 @@ use crate::task::logs::{Output, reader::Screen};
 use anyhow::Result;
 use batch_commands::BatchClient;
 use batch_core::{
-    JobDetail, ShownTask,
+    JobDetail, TaskDetail,
     listing::{Listing, Selection, State},
 };
 use proffer_framework::{
@@ -26,7 +26,7 @@ pub(super) struct OutputFile<'a> {
     pub(super) detail: &'a JobDetail,
     /// The index of the task's element.
     pub(super) index: u32,
-    pub(super) task: &'a ShownTask,
+    pub(super) task: &'a TaskDetail,
     /// A relative path is read from the task's sandbox, and an absolute one on this machine.
     pub(super) path: &'a str,
 }

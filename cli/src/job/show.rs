@@ -4,7 +4,7 @@ use super::target::find_job;
 use crate::output::{self, Output, ago};
 use anyhow::Result;
 use batch_commands::{BatchClient, BatchOption};
-use batch_core::{End, JobDetail, ShownRun};
+use batch_core::{End, JobDetail, RunDetail};
 use clap::Args;
 use proffer_client::datetime;
 use std::{collections::BTreeSet, fmt::Write, process::ExitCode};
@@ -85,7 +85,7 @@ fn describe(detail: &JobDetail) -> String {
     text
 }
 
-fn describe_run(run: &ShownRun) -> String {
+fn describe_run(run: &RunDetail) -> String {
     let hosts: BTreeSet<&str> = run.tasks.iter().map(|task| task.host.as_str()).collect();
     let mut text = run.state.clone();
     if !hosts.is_empty() {

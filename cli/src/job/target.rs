@@ -3,7 +3,7 @@
 use crate::usage;
 use anyhow::Result;
 use batch_commands::BatchClient;
-use batch_core::{JobId, ShownJob, spec::Array};
+use batch_core::{JobId, JobSummary, spec::Array};
 use std::{fmt, str::FromStr};
 
 /// A job, or some elements of its array: `12`, `12_3` or `12_1-5`.
@@ -18,7 +18,7 @@ pub(super) async fn find_job(client: &BatchClient, name: &str) -> Result<Target>
     if let Ok(target) = name.parse() {
         return Ok(target);
     }
-    let jobs: Vec<ShownJob> = client.get(&[], &[("all", true.to_string()), ("name", name.to_owned())]).await?;
+    let jobs: Vec<JobSummary> = client.get(&[], &[("all", true.to_string()), ("name", name.to_owned())]).await?;
     let job = choose(&jobs, name).map_err(usage)?;
     let missing =
         || usage(format!("there is no job {name}; use a job's name or its number, such as 12, 12_3 or 12_1-5"));
@@ -26,7 +26,7 @@ pub(super) async fn find_job(client: &BatchClient, name: &str) -> Result<Target>
 }
 
 /// Of jobs of this name the only one that is not over, else the newest.
-fn choose(jobs: &[ShownJob], name: &str) -> Result<Option<JobId>, String> {
+fn choose(jobs: &[JobSummary], name: &str) -> Result<Option<JobId>, String> {
     let named = || jobs.iter().filter(|job| job.name == name);
     let active: Vec<JobId> = named().filter(|job| job.ended_ms.is_none()).map(|job| job.id).collect();
     match active.as_slice() {
@@ -65,10 +65,10 @@ mod tests {
 
     #[test]
     fn a_name_means_the_job_that_is_not_over() {
-        let job = |id: u64, name: &str, ended_ms: Option<u64>| -> ShownJob {
+        let job = |id: u64, name: &str, ended_ms: Option<u64>| -> JobSummary {
             serde_json::from_value(serde_json::json!({
                 "id": id, "name": name, "user": "ann", "state": "RUNNING", "priority": 0, "submitted_ms": 1,
-                "ended_ms": ended_ms, "elements": batch_core::Tally::default(),
+                "ended_ms": ended_ms, "elements": batch_core::ElementCounts::default(),
             }))
             .unwrap()
         };

@@ -1,9 +1,9 @@
-//! The batch framework's part of the driver: inputs for the core, and what its deeds mean.
+//! The batch framework's part of the driver: inputs for the core, and what its effects mean.
 
 use crate::term::Term;
 use batch_core::{
     Answer, Batch, Body, Command, Event, Input, Refused, RequestId,
-    slurm::{BRIEFING, SCRIPT_JOB},
+    slurm::{SCRIPT_JOB, SUPERVISOR_CONFIG},
 };
 use framework_durable::{DurableCore, Requests, Shell};
 use membership::Member;
@@ -38,7 +38,7 @@ impl BatchShell {
         let mut addresses = None;
         for task in launches.flat_map(|launch| &mut launch.tasks) {
             let variables = &task.command.environment;
-            let calls_back = variables.contains_key(BRIEFING) || variables.contains_key(SCRIPT_JOB);
+            let calls_back = variables.contains_key(SUPERVISOR_CONFIG) || variables.contains_key(SCRIPT_JOB);
             let Some(own) = variables.get("PROFFER_BATCH").filter(|_| calls_back) else {
                 continue;
             };

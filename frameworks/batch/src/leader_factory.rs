@@ -9,17 +9,17 @@ use proto_types::Role;
 use std::{sync::Arc, time::Duration};
 
 /// How long an answer may take, including the time to store it.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// All that terms have in common.
-pub(crate) struct BatchOffice {
+pub(crate) struct BatchLeaderFactory {
     /// The settings.
     pub(crate) options: Options,
     /// What is measured.
     pub(crate) metrics: Arc<Metrics>,
 }
 
-impl LeaderFactory for BatchOffice {
+impl LeaderFactory for BatchLeaderFactory {
     type Shell = BatchShell;
 
     fn begin_term(
@@ -41,7 +41,7 @@ impl LeaderFactory for BatchOffice {
         let masters = MasterAddress::list(&options.instance.master).map_err(Error::Framework)?;
         let mut durable = DurableCore::new(core, objects, framework.handle());
         let view = Arc::unwrap_or_clone(durable.handle(Input::RestoreCheck(RestoreCheck::Begin)));
-        let (common, messages) = framework_durable::Term::new(view, framework.handle(), PATIENCE);
+        let (common, messages) = framework_durable::Term::new(view, framework.handle(), TIMEOUT);
         let operator = Operator::of(masters);
         let role = Role::new(&options.role).map_err(|error| Error::Framework(proffer_framework::Error::Role(error)))?;
         let term = Arc::new(Term { common, agents: Agents::new(operator.clone()), operator, role, derive_key });

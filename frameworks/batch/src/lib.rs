@@ -3,7 +3,7 @@
 //! ```text
 //!   api ──► term ──► driver: the framework's scheduler, whose task owns the core ──► the master
 //!            view ◄──┘  ▲
-//!                       └── keeper: stores before anything is shown or done
+//!                       └── durable core: stores before anything is shown or done
 //! ```
 
 mod agents;
@@ -24,13 +24,13 @@ pub use options::Options;
 
 use api::{Api, Console};
 use framework_durable::{Instance, Service};
-use leader_factory::BatchOffice;
+use leader_factory::BatchLeaderFactory;
 use metrics::Metrics;
-use problem_detector::Survey;
+use problem_detector::ProblemDetector;
 use proffer_server::shutdown::CancellationToken;
 use std::{net::SocketAddr, sync::Arc};
 
-/// Runs the framework until it is asked to stop. `ready` hears the address once it leads, or at once if others may lead.
+/// Runs the framework until it is asked to stop. `ready` receives the address once it leads, or at once if others may lead.
 ///
 /// # Errors
 /// If it cannot join or listen, its store cannot be used, or the framework cannot run.
@@ -40,11 +40,11 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         tracing::warn!(%error, "cannot listen on the Unix socket, so local users cannot be identified");
     });
     let (metrics, registry) = Metrics::new(&instance.leadership);
-    let mut survey = Survey::new(Arc::clone(&instance.leadership));
+    let mut detector = ProblemDetector::new(Arc::clone(&instance.leadership));
     let console = Console {
         cluster: web_console::Cluster::new(instance.member.clone()),
-        descriptions: survey.descriptions(),
-        problems: instance.announce(move |term, now| survey.problems(term, now)),
+        descriptions: detector.descriptions(),
+        problems: instance.announce(move |term, now| detector.problems(term, now)),
     };
     let api = Api { leadership: Arc::clone(&instance.leadership), proxy: instance.proxy(), metrics: registry, console };
     let service = Service {
@@ -52,5 +52,5 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         guard: instance.guard(&options.instance, routes()).with_error_pages(web_console::error_pages),
         router: api::router(api).merge(instance.backup_router(&options.instance)),
     };
-    instance.run(&BatchOffice { options, metrics }, service, ready).await
+    instance.run(&BatchLeaderFactory { options, metrics }, service, ready).await
 }

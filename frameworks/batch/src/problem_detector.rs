@@ -1,7 +1,7 @@
 //! Detects the framework's problems. While jobs wait, it asks the master about agents and limits.
 
 use crate::term::Term;
-use batch_core::{Cluster, Examiner};
+use batch_core::{Cluster, ProblemChecker};
 use framework_durable::{Leadership, now};
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_proto::{convert::limits_from_wire, v1};
@@ -17,10 +17,10 @@ use tokio::{
 const PAUSE: Duration = Duration::from_secs(5);
 
 /// The same while a new job looks impossible.
-const PAUSE_IN_DOUBT: Duration = Duration::from_millis(250);
+const PAUSE_MIN: Duration = Duration::from_millis(250);
 
 /// The longest wait for the master.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// An older description of the cluster proves nothing, in milliseconds.
 const AGE_MAX_MS: u64 = 60_000;
@@ -34,9 +34,9 @@ pub(crate) struct Description {
 }
 
 /// Finds problems. It outlasts terms.
-pub(crate) struct Survey {
+pub(crate) struct ProblemDetector {
     leadership: Arc<Leadership<Term>>,
-    examiner: Examiner,
+    checker: ProblemChecker,
     latest: watch::Sender<Description>,
     /// The latest question to the master, and when it was or will be asked.
     asking: Option<(Instant, JoinHandle<()>)>,
@@ -49,9 +49,9 @@ impl Description {
     }
 }
 
-impl Survey {
+impl ProblemDetector {
     pub(crate) fn new(leadership: Arc<Leadership<Term>>) -> Self {
-        Self { leadership, examiner: Examiner::default(), latest: watch::Sender::default(), asking: None }
+        Self { leadership, checker: ProblemChecker::default(), latest: watch::Sender::default(), asking: None }
     }
 
     /// Follows the descriptions that it gets.
@@ -59,14 +59,14 @@ impl Survey {
         self.latest.subscribe()
     }
 
-    /// The current problems. It never waits for the master, whose answer counts as a change of the seat.
+    /// The current problems. It never waits for the master, whose answer counts as a change of the leadership.
     pub(crate) fn problems(&mut self, term: &Term, now: Now) -> Vec<Problem> {
         let Description { cluster, at } =
             Some(self.latest.borrow().clone()).filter(|latest| latest.is_recent(now)).unwrap_or_default();
         let view = term.view();
-        let mut findings = self.examiner.examine(&view, &cluster, at);
-        findings.problems.extend(self.examiner.stuck(&view, now));
-        let is_due = |(asked, _): &(Instant, _)| findings.is_in_doubt || asked.elapsed() >= PAUSE;
+        let mut findings = self.checker.check_pending(&view, &cluster, at);
+        findings.problems.extend(self.checker.stuck(&view, now));
+        let is_due = |(asked, _): &(Instant, _)| findings.needs_refresh || asked.elapsed() >= PAUSE;
         if findings.needs_cluster && self.asking.as_ref().is_none_or(|last| last.1.is_finished() && is_due(last)) {
             self.ask(term);
         }
@@ -74,7 +74,7 @@ impl Survey {
     }
 
     fn ask(&mut self, term: &Term) {
-        let earliest = self.asking.as_ref().map(|(asked, _)| *asked + PAUSE_IN_DOUBT);
+        let earliest = self.asking.as_ref().map(|(asked, _)| *asked + PAUSE_MIN);
         let start = earliest.unwrap_or_else(Instant::now).max(Instant::now());
         let (operator, role) = (term.operator.clone(), term.role.clone());
         let (latest, leadership) = (self.latest.clone(), Arc::clone(&self.leadership));
@@ -82,7 +82,7 @@ impl Survey {
             sleep_until(start).await;
             let at = now().wall;
             // The master's absence is reported elsewhere.
-            if let Ok(Ok(cluster)) = timeout(PATIENCE, Box::pin(describe(operator, &role))).await {
+            if let Ok(Ok(cluster)) = timeout(TIMEOUT, Box::pin(describe(operator, &role))).await {
                 latest.send_replace(Description { cluster: Arc::new(cluster), at });
                 leadership.touch();
             }

@@ -9,13 +9,13 @@ use proto_types::{FrameworkId, problem::Problem, time::Wall};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// The time between two looks at the agents. An agent reports its ended tasks within this time after it has registered.
+/// The time between two polls of the agents. An agent reports its ended tasks within this time after it has registered.
 const PAUSE: Duration = Duration::from_secs(1);
 
 /// How long the queue waits for the other agents after the first one has returned, and for a master that lists nothing.
-const PATIENCE: Duration = Duration::from_secs(15);
+const TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Evidence waits for a look without changes, but only this many times.
+/// Evidence waits for a poll without changes, but only this many times.
 const CHANGES_MAX: u32 = 5;
 
 /// For this long after the start of a term, agents that return late are still compared with the store.
@@ -29,12 +29,12 @@ struct Agents {
 }
 
 /// Gathers evidence for one term.
-struct Checker {
+struct RestoreChecker {
     term: Arc<Term>,
     operator: Operator,
-    /// The agents at the previous look.
+    /// The agents at the previous poll.
     seen: Option<Agents>,
-    /// The number of looks in a row at which the agents had changed.
+    /// The number of polls in a row at which the agents had changed.
     changes: u32,
     /// The agents at the time of the last evidence.
     reported: Option<Agents>,
@@ -47,7 +47,7 @@ struct Checker {
 /// Gathers evidence in the background until the term ends.
 pub(crate) fn check(term: &Arc<Term>) {
     let operator = term.operator.clone();
-    let checker = Checker {
+    let checker = RestoreChecker {
         term: Arc::clone(term),
         operator,
         seen: None,
@@ -59,7 +59,7 @@ pub(crate) fn check(term: &Arc<Term>) {
     tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(checker.run())));
 }
 
-impl Checker {
+impl RestoreChecker {
     async fn run(mut self) {
         let (mut views, mut subscriptions) = (self.term.views(), 0);
         while views.wait_for(|view| view.subscribed).await.is_ok() {
@@ -75,7 +75,7 @@ impl Checker {
             let expects_agents =
                 self.reported.is_none_or(|agents| agents.missing > 0 && self.term.begun().elapsed() < LATE_AGENTS);
             if restore.is_checking() || restore.is_held() || expects_agents {
-                Box::pin(self.look(&framework, restore.is_checking())).await;
+                Box::pin(self.poll(&framework, restore.is_checking())).await;
             }
             sleep(PAUSE).await;
         }
@@ -92,12 +92,12 @@ impl Checker {
     }
 
     /// Sends evidence if the agents are back, or if the queue has waited long enough.
-    async fn look(&mut self, framework: &FrameworkId, is_wanted: bool) {
+    async fn poll(&mut self, framework: &FrameworkId, is_wanted: bool) {
         let agents = self.operator.agents().await.ok().map(|records| count(&records));
         if agents.is_none_or(|agents| agents.connected > 0) {
             self.waits_since.get_or_insert_with(Instant::now);
         }
-        let is_overdue = self.waits_since.is_some_and(|since| since.elapsed() >= PATIENCE);
+        let is_overdue = self.waits_since.is_some_and(|since| since.elapsed() >= TIMEOUT);
         self.changes = if std::mem::replace(&mut self.seen, agents) == agents { 0 } else { self.changes + 1 };
         let are_back = agents.is_some_and(|agents| agents.missing == 0);
         let is_due = if is_wanted { are_back || is_overdue } else { agents != self.reported };

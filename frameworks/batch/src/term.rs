@@ -8,10 +8,10 @@ use std::{ops::Deref, time::Duration};
 use tokio::time::timeout_at;
 
 /// For this long after the start of a term, submissions wait for the check for a restore.
-const CHECK_PATIENCE: Duration = Duration::from_secs(20);
+const CHECK_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The same while no master answers.
-const SUBSCRIPTION_PATIENCE: Duration = Duration::from_secs(5);
+const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A term.
 pub(crate) struct Term {
@@ -40,10 +40,10 @@ impl Term {
     pub(crate) async fn await_restore_check(&self) {
         let mut views = self.views();
         let checked = views.wait_for(|view| !view.restore.is_checking() || view.restore.is_held());
-        drop(timeout_at((self.begun() + SUBSCRIPTION_PATIENCE).into(), checked).await);
+        drop(timeout_at((self.begun() + SUBSCRIPTION_TIMEOUT).into(), checked).await);
         // Without a master, the check cannot end, and jobs are accepted all the same.
         let checked = views.wait_for(|view| !view.restore.is_checking() || view.restore.is_held() || !view.subscribed);
-        drop(timeout_at((self.begun() + CHECK_PATIENCE).into(), checked).await);
+        drop(timeout_at((self.begun() + CHECK_TIMEOUT).into(), checked).await);
     }
 
     /// Puts a command to the core and waits until what came of it is stored.

@@ -1,6 +1,6 @@
 //! Speaks HTTP to the batch framework.
 
-use batch_core::{JobId, Progress, Recognition, Submitted, Update, listing::Node, spec::Array};
+use batch_core::{CallerIdentity, JobId, Progress, Submitted, Update, listing::Node, spec::Array};
 use clap::Args;
 use proffer_client::{
     api_address::ApiAddress,
@@ -16,7 +16,7 @@ use std::{sync::Arc, time::Duration};
 use tokio::sync::OnceCell;
 
 /// The framework's address if the masters list none.
-const USUAL_ADDRESS: &str = "127.0.0.1:8081";
+const DEFAULT_ADDRESS: &str = "127.0.0.1:8081";
 
 /// The parameter by which the framework recognises a repeated submission.
 const REQUEST_ID: &str = "request_id";
@@ -51,7 +51,7 @@ pub struct BatchClient {
     remote: Servers,
     has_credential: bool,
     /// The answer of `local`, which shows no login through a socket.
-    recognition: Arc<OnceCell<Recognition>>,
+    caller_identity: Arc<OnceCell<CallerIdentity>>,
 }
 
 /// Why something was not done.
@@ -121,7 +121,7 @@ impl BatchOption {
             Err(_) if !self.addresses.is_empty() => None,
             masters => Some(Operator::of(masters?).discovery().clone()),
         };
-        let wanted = Wanted::usual("batch", self.addresses.clone(), USUAL_ADDRESS).with_login(self.master.as_deref());
+        let wanted = Wanted::usual("batch", self.addresses.clone(), DEFAULT_ADDRESS).with_login(self.master.as_deref());
         Ok(Servers::of(Instances::new(wanted, masters)))
     }
 }
@@ -152,11 +152,11 @@ async fn send(
     if is_idempotent { servers.ask_idempotent(method, url, body).await } else { servers.ask(method, url, body).await }
 }
 
-async fn recognition(servers: &Servers) -> Result<Recognition, Refusal> {
+async fn caller_identity(servers: &Servers) -> Result<CallerIdentity, Refusal> {
     let answer = send(servers, &Method::GET, &["caller"], &[], None).await?;
     match read(&answer) {
         // Earlier releases have neither this route nor credentials.
-        Err(Refusal::Refused { status: 404, .. }) => Ok(Recognition::Unchecked),
+        Err(Refusal::Refused { status: 404, .. }) => Ok(CallerIdentity::Unchecked),
         read => read,
     }
 }
@@ -197,22 +197,22 @@ impl BatchClient {
         // Every login may be shown to this machine.
         let has_credential = given.iter().any(|address| address.url().password().is_some())
             || AuthMethods::for_host("localhost").is_ok_and(|ways| !ways.credentials.is_empty());
-        Self { local: remote.clone().with_local_sockets(), remote, has_credential, recognition: Arc::default() }
+        Self { local: remote.clone().with_local_sockets(), remote, has_credential, caller_identity: Arc::default() }
     }
 
     /// Whom the framework takes this client for. Without a credential, that is not asked.
-    pub(crate) async fn recognition(&self) -> Result<Recognition, Refusal> {
-        match self.local_recognition().await? {
-            Recognition::Stranger => recognition(&self.remote).await,
+    pub(crate) async fn caller_identity(&self) -> Result<CallerIdentity, Refusal> {
+        match self.local_identity().await? {
+            CallerIdentity::Unauthenticated => caller_identity(&self.remote).await,
             known => Ok(known.clone()),
         }
     }
 
-    async fn local_recognition(&self) -> Result<&Recognition, Refusal> {
+    async fn local_identity(&self) -> Result<&CallerIdentity, Refusal> {
         if !self.has_credential {
-            return Ok(&Recognition::Unchecked);
+            return Ok(&CallerIdentity::Unchecked);
         }
-        self.recognition.get_or_try_init(|| Box::pin(recognition(&self.local))).await
+        self.caller_identity.get_or_try_init(|| Box::pin(caller_identity(&self.local))).await
     }
 
     /// Asks for something below `/v1/jobs`.
@@ -244,7 +244,7 @@ impl BatchClient {
 
     async fn servers(&self) -> Result<&Servers, Refusal> {
         // A request without a credential would count as a failed login.
-        Ok(if *self.local_recognition().await? == Recognition::Stranger { &self.remote } else { &self.local })
+        Ok(if *self.local_identity().await? == CallerIdentity::Unauthenticated { &self.remote } else { &self.local })
     }
 
     /// Submits a job. However often the request has to be sent, it creates one job.

@@ -2,8 +2,8 @@
 
 use crate::{
     Body, ElementId, Input, Job, JobId,
-    dependencies::Waiting,
-    scheduler::{end_times::Releases, fair_share::Shares, maintenance::Maintenance, nodes::Nodes, queue::Queue},
+    dependencies::DependencyTracker,
+    scheduler::{end_times::EndTimes, fair_share::Shares, maintenance::Maintenance, nodes::Nodes, queue::Queue},
     store::restore::{Check, Restore},
     tasks::attempts::Attempt,
 };
@@ -16,13 +16,13 @@ use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 const FORGET_EVERY: Duration = Duration::from_secs(60);
 
 /// How often offers that are held are looked at without any other reason.
-const HELD_LOOK: Duration = Duration::from_secs(1);
+const HELD_OFFERS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// For so long after the start of a drain no offers are held, because services need them for their replacements.
 const HOLD_PAUSE: Duration = Duration::from_secs(10);
 
 /// So many commands between two ticks may be served from offers that are held.
-const COMMANDS_PROMPT: u32 = 5;
+const COMMANDS_PER_TICK: u32 = 5;
 
 /// Turns the stored key of an attempt into the one that its tasks and its owner get.
 pub type DeriveKey = Arc<dyn Fn(&str) -> String + Send + Sync>;
@@ -49,7 +49,7 @@ pub struct Config {
 /// When offers that are held are looked at again. New ones are at once; reports on tasks come by the thousand, and wait
 /// for a tick.
 #[derive(Debug, Default)]
-struct Pace {
+struct OfferPacing {
     /// Commands since the last tick for which that was done.
     commands: u32,
     /// When it was done for a tick.
@@ -77,7 +77,7 @@ pub struct View {
     pub(crate) shares: Shares,
     pub(crate) maintenance: Maintenance,
     /// The jobs with tasks whose state has been unknown for too long.
-    pub(crate) silent: OrdMap<JobId, crate::status::problems::Silence>,
+    pub(crate) unknown_tasks: OrdMap<JobId, crate::status::problems::UnknownTasks>,
 }
 
 /// Everything that the framework knows and does, as one value: what happens goes in with the time, what is to be done
@@ -91,7 +91,7 @@ pub struct Batch {
     /// The jobs by the ids of their submissions.
     pub(crate) submissions: BTreeMap<String, JobId>,
     pub(crate) queue: Queue,
-    pub(crate) waiting: Waiting,
+    pub(crate) dependencies: DependencyTracker,
     /// What is launched or runs.
     pub(crate) attempts: BTreeMap<ElementId, Attempt>,
     pub(crate) nodes: Nodes,
@@ -99,7 +99,7 @@ pub struct Batch {
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
     /// The hostnames that the master has sent since the last tick, by the agent's id.
     pub(crate) hostnames: BTreeMap<String, String>,
-    pub(crate) releases: Releases,
+    pub(crate) end_times: EndTimes,
     /// When the latest retry in each array was recorded, in milliseconds since 1970.
     pub(crate) retries_recorded: BTreeMap<JobId, u64>,
     pub(crate) check: Check,
@@ -109,11 +109,11 @@ pub struct Batch {
     /// Whether offers are asked for; none: the master has not been told.
     pub(crate) asking: Option<bool>,
     /// Whether something may begin for which refused offers could do.
-    pub(crate) has_news: bool,
+    pub(crate) has_changes: bool,
     pub(crate) refused: bool,
     /// No offers are held for a waiting job before this time.
     pub(crate) holds_from: Monotonic,
-    pace: Pace,
+    pacing: OfferPacing,
     pub(crate) reconciled: Monotonic,
     forgot: Monotonic,
 }
@@ -150,15 +150,15 @@ impl View {
     }
 }
 
-impl Pace {
+impl OfferPacing {
     fn is_due(&mut self, now: Monotonic, input: &Input) -> bool {
         match input {
             Input::Scheduler(event) => matches!(event, SchedulerEvent::Offers(_)),
             Input::Command { .. } => {
                 self.commands += 1;
-                self.commands <= COMMANDS_PROMPT
+                self.commands <= COMMANDS_PER_TICK
             }
-            Input::Tick if now >= self.ticked + HELD_LOOK => {
+            Input::Tick if now >= self.ticked + HELD_OFFERS_INTERVAL => {
                 *self = Self { commands: 0, ticked: now };
                 true
             }
@@ -184,7 +184,7 @@ impl Machine for Batch {
 
     fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect<Body>>) {
         self.now = now;
-        let is_due = self.pace.is_due(now.monotonic, &input);
+        let is_due = self.pacing.is_due(now.monotonic, &input);
         match input {
             Input::Command { request, command } => {
                 let answer = self.command(command);
@@ -194,12 +194,12 @@ impl Machine for Batch {
             Input::RestoreCheck(check) => self.on_restore_check(check),
             Input::Tick => self.on_tick(),
         }
-        self.follow();
+        self.propagate_changes();
         if is_due {
             self.begin_jobs();
-            self.follow();
+            self.propagate_changes();
         }
-        self.tell_interest();
+        self.revive_or_suppress();
         self.store_restore();
         self.outbox.flush(effects);
     }
@@ -229,7 +229,7 @@ impl Batch {
                     self.holds_from = self.now.monotonic + HOLD_PAUSE;
                 }
                 // Refused offers may suit a waiting job now, or the reservation has to move.
-                self.has_news |= self.view.maintenance.note(notices);
+                self.has_changes |= self.view.maintenance.note(notices);
             }
             SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::Refused { .. } => {}
         }
@@ -243,22 +243,22 @@ impl Batch {
             view: View::default(),
             last: JobId(0),
             queue: Queue::default(),
-            waiting: Waiting::default(),
+            dependencies: DependencyTracker::default(),
             attempts: BTreeMap::new(),
             nodes: Nodes::default(),
             known: BTreeMap::new(),
             hostnames: BTreeMap::new(),
-            releases: Releases::default(),
+            end_times: EndTimes::default(),
             retries_recorded: BTreeMap::new(),
             check: Check::default(),
             submissions: BTreeMap::new(),
             outbox: Outbox::default(),
             now,
             asking: None,
-            has_news: false,
+            has_changes: false,
             refused: false,
             holds_from: Monotonic::default(),
-            pace: Pace::default(),
+            pacing: OfferPacing::default(),
             reconciled: now.monotonic,
             forgot: now.monotonic,
         }
@@ -267,24 +267,24 @@ impl Batch {
     fn on_offers(&mut self, offers: &[Offer]) {
         for offer in offers {
             // Together with a new agent there may be room for what did not fit on the others.
-            self.has_news |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
-            self.releases.offered(&offer.agent);
+            self.has_changes |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
+            self.end_times.offered(&offer.agent);
             self.view.maintenance.offered(offer);
             self.nodes.add(offer, self.now.monotonic);
         }
     }
 
     fn on_tick(&mut self) {
-        self.releases.expire(self.now.monotonic);
+        self.end_times.expire(self.now.monotonic);
         // A schedule submits jobs, whose numbers may have been used after a backup.
         if !self.view.restore.is_checking() {
             for element in self.queue.due(self.now.wall.0) {
-                self.come_due(element);
+                self.on_timer(element);
             }
         }
         self.follow_hostnames();
         self.give_up_lost();
-        self.find_silent_jobs();
+        self.find_unknown_tasks();
         self.kill_again();
         if self.now.monotonic >= self.forgot + FORGET_EVERY {
             self.forgot = self.now.monotonic;
@@ -295,19 +295,19 @@ impl Batch {
         }
     }
 
-    /// Says whether offers are wanted, where that is news. What was refused comes again for jobs that were not there then.
-    fn tell_interest(&mut self) {
+    /// Says whether offers are wanted, if that has changed. What was refused comes again for jobs that were not there then.
+    fn revive_or_suppress(&mut self) {
         if !self.view.subscribed {
             return;
         }
         let wants = !self.queue.is_empty();
-        if wants && (self.asking != Some(true) || (self.has_news && self.refused)) {
+        if wants && (self.asking != Some(true) || (self.has_changes && self.refused)) {
             self.outbox.push(Body::Revive);
             self.refused = false;
         } else if !wants && self.asking != Some(false) {
             self.outbox.push(Body::Suppress);
         }
         self.asking = Some(wants);
-        self.has_news = false;
+        self.has_changes = false;
     }
 }

@@ -12,7 +12,7 @@
 //! only if that delays nobody (backfill).
 //!
 //! **Architecture invariant:** persist before act. A launch, a kill, an acknowledgement and an answer name the commit that
-//! they rest on; the last word on a task is acknowledged only once what it means for the job is stored.
+//! they rest on; the terminal update of a task is acknowledged only once what it means for the job is stored.
 
 mod auth;
 mod batch;
@@ -30,7 +30,7 @@ mod store;
 mod tasks;
 
 pub use auth::caller::{ANONYMOUS, Caller, UnixUser};
-pub use auth::identity::Recognition;
+pub use auth::identity::CallerIdentity;
 pub use auth::permissions::owner;
 pub use batch::{Batch, Config, DeriveKey, View};
 pub use commands::update::Update;
@@ -38,14 +38,14 @@ pub use effect::{Answer, Body, Refused};
 pub use input::{Command, Input, RequestId};
 pub use job::element::{Element, End, Ending, Outcome, Phase, Rank};
 pub use job::ids::{ElementId, JobId, RankId};
-pub use job::usage::Consumed;
-pub use job::{Cancelled, Job, Requested, Tally};
+pub use job::usage::ResourceUsage;
+pub use job::{Cancelled, ElementCounts, Job, Requested};
 pub use scheduler::fair_share::Share;
-pub use scheduler::start_estimate::{Forecast, FreeAgent};
+pub use scheduler::start_estimate::{FreeAgent, StartEstimate};
 pub use spec::{Spec, Starts};
 pub use status::events::Event;
-pub use status::jobs::{JobDetail, ShownJob, ShownRun, ShownTask};
-pub use status::problems::{Cluster, Examiner, Findings};
+pub use status::jobs::{JobDetail, JobSummary, RunDetail, TaskDetail};
+pub use status::problems::{Cluster, Findings, ProblemChecker};
 pub use status::progress::{Progress, Submitted};
 pub use store::recover::Unreadable;
 pub use store::restore::{Evidence, Restore, RestoreCheck, SeenTask};

@@ -11,14 +11,14 @@ pub(super) fn concerns(caller: &Caller, job: JobId) {
 }
 
 /// Checks that the caller may see a job. A refusal names the job, and the permission for the caller's purpose.
-pub(super) fn require_sight(
+pub(super) fn require_view(
     audited: &Caller,
     caller: &batch_core::Caller,
     view: &View,
     job: &Job,
 ) -> Result<(), Refused> {
     let checked =
-        if audited.has_purpose() { caller.require_sight_to_act(view, job) } else { caller.require_sight(view, job) };
+        if audited.has_purpose() { caller.require_view_to_act(view, job) } else { caller.require_view(view, job) };
     checked.inspect_err(|_| concerns(audited, job.id))
 }
 

@@ -8,7 +8,7 @@ use axum::{
     middleware::Next,
     response::Response,
 };
-use batch_core::{Caller, Command, Recognition, UnixUser};
+use batch_core::{Caller, CallerIdentity, Command, UnixUser};
 use nix::unistd::{Uid, User};
 use proffer_server::{gate, serve::PeerUser};
 use tokio::task::spawn_blocking;
@@ -22,7 +22,7 @@ pub(crate) struct Identified(pub(super) Caller);
 
 impl Identified {
     /// The command as this caller gives it.
-    pub(super) fn gives(self, command: Command) -> Command {
+    pub(super) fn command(self, command: Command) -> Command {
         Command::As { caller: self.0, command: Box::new(command) }
     }
 }
@@ -42,8 +42,8 @@ impl<S: Sync> FromRequestParts<S> for Identified {
 }
 
 /// Tells a client whom this instance takes it for.
-pub(super) async fn recognise(request: Request) -> Json<Recognition> {
-    Json(Recognition::from(&*gate::Caller::of(request.extensions())))
+pub(super) async fn whoami(request: Request) -> Json<CallerIdentity> {
+    Json(CallerIdentity::from(&*gate::Caller::of(request.extensions())))
 }
 
 /// Writes the user at the other end of a Unix socket into the request, whatever the client has put there.

@@ -2,7 +2,7 @@
 
 use super::{
     Failure,
-    jobs::{Answered, Leading},
+    jobs::{JsonResult, LeaderTerm},
 };
 use axum::{Extension, Json, body::Bytes, http::StatusCode};
 use framework_durable::{
@@ -11,12 +11,12 @@ use framework_durable::{
 };
 use tokio::task::spawn_blocking;
 
-pub(super) async fn answer(Extension(term): Leading, body: Bytes) -> Answered {
+pub(super) async fn answer(Extension(term): LeaderTerm, body: Bytes) -> JsonResult {
     let permit = Permit::acquire().await;
     let scenario = dry_run::scenario(&mut term.operator.clone(), &body).await;
-    let scenario = scenario.map_err(|unanswered| Failure::new(unanswered.status(), unanswered.to_string()))?;
+    let scenario = scenario.map_err(|error| Failure::new(error.status(), error.to_string()))?;
     let (view, role) = (term.view(), term.role.clone());
     let answer =
-        spawn_blocking(move || permit.run(|| dry_run::answer(&view.rehearse(scenario, &role, now().wall)))).await;
+        spawn_blocking(move || permit.run(|| dry_run::answer(&view.dry_run(scenario, &role, now().wall)))).await;
     answer.map(Json).map_err(|error| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, error.to_string()))
 }

@@ -1,6 +1,6 @@
 //! Jobs: listed, shown, submitted and changed.
 
-use super::{Failure, audit, caller::Identified, progress::outlook};
+use super::{Failure, audit, caller::Identified, progress::submit_reply};
 use crate::term::Term;
 use axum::{
     Extension, Json,
@@ -8,7 +8,7 @@ use axum::{
     extract::{Path, Query, rejection::BytesRejection},
     http::StatusCode,
 };
-use batch_core::{ANONYMOUS, Answer, Command, Job, JobDetail, JobId, ShownJob, Spec, Submitted, View, spec::Array};
+use batch_core::{ANONYMOUS, Answer, Command, Job, JobDetail, JobId, JobSummary, Spec, Submitted, View, spec::Array};
 use framework_durable::now;
 use proffer_framework::Subject;
 use serde::{Deserialize, de::DeserializeOwned};
@@ -24,8 +24,8 @@ const EXPLAINED_MAX: usize = 8;
 /// The largest submission, in bytes. In JSON, a script may be a few times as long as in its file.
 pub(super) const SUBMISSION_BYTES_MAX: usize = 16 << 20;
 
-pub(super) type Leading = Extension<Arc<Term>>;
-pub(super) type Answered = Result<Json<Value>, Failure>;
+pub(super) type LeaderTerm = Extension<Arc<Term>>;
+pub(super) type JsonResult = Result<Json<Value>, Failure>;
 
 /// Which jobs are listed.
 #[derive(Debug, Default, Deserialize)]
@@ -79,17 +79,17 @@ fn anonymous() -> String {
 }
 
 pub(crate) async fn list(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     Identified(caller): Identified,
     Extension(audited): Extension<proffer_server::gate::Caller>,
     Query(filter): Query<Filter>,
-) -> Result<Json<Vec<ShownJob>>, Failure> {
+) -> Result<Json<Vec<JobSummary>>, Failure> {
     let (view, now) = (term.view(), now());
     caller.require_lists(&view)?;
     if let Some(state) = &filter.state
-        && !ShownJob::states().any(|known| known.eq_ignore_ascii_case(state))
+        && !JobSummary::states().any(|known| known.eq_ignore_ascii_case(state))
     {
-        let states = ShownJob::states().collect::<Vec<_>>().join(", ");
+        let states = JobSummary::states().collect::<Vec<_>>().join(", ");
         return Err(Failure::new(StatusCode::BAD_REQUEST, format!("state: {state:?} is not one of {states}")));
     }
     let is_wanted = |job: &Job| {
@@ -99,36 +99,42 @@ pub(crate) async fn list(
             && caller.sees(&view, job)
     };
     let shown = view.jobs.values().filter(|job| is_wanted(job)).map(|job| view.show(job, now));
-    let in_state = |job: &ShownJob| filter.state.as_ref().is_none_or(|state| state.eq_ignore_ascii_case(&job.state));
-    let mut jobs: Vec<ShownJob> = shown.filter(in_state).collect();
+    let in_state = |job: &JobSummary| filter.state.as_ref().is_none_or(|state| state.eq_ignore_ascii_case(&job.state));
+    let mut jobs: Vec<JobSummary> = shown.filter(in_state).collect();
     let named = filter.name.as_ref().filter(|_| jobs.is_empty() && !caller.sees_all());
     if let Some(job) = named.and_then(|name| view.jobs.values().find(|job| job.spec.title() == name.as_str()))
-        && let Err(refused) = audit::require_sight(&audited, &caller, &view, job)
+        && let Err(refused) = audit::require_view(&audited, &caller, &view, job)
     {
         // The answer stays empty, so that nobody can find jobs by guessing their names.
         audited.refused(access::Forbidden(refused.to_string()));
     }
-    name_impossible(&term, &view, &mut jobs).await;
-    name_doubts(&term, &view, &mut jobs).await;
+    explain_impossible(&term, &view, &mut jobs).await;
+    explain_unreachable(&term, &view, &mut jobs).await;
     Ok(Json(jobs))
 }
 
 /// Says of running jobs that their agent is unreachable.
-async fn name_doubts(term: &Term, view: &View, jobs: &mut [ShownJob]) {
+async fn explain_unreachable(term: &Term, view: &View, jobs: &mut [JobSummary]) {
     if jobs.iter().all(|job| job.elements.active == 0) {
         return;
     }
     let away = term.agents.away().await;
     for shown in jobs {
-        if let Some(doubt) = view.jobs.get(&shown.id).and_then(|job| view.doubt(job, &away)) {
-            shown.why = Some(shown.why.take().into_iter().fold(doubt, |doubt, why| format!("{doubt}; {why}")));
+        if let Some(why_unreachable) = view.jobs.get(&shown.id).and_then(|job| view.why_unreachable(job, &away)) {
+            shown.why = Some(
+                shown
+                    .why
+                    .take()
+                    .into_iter()
+                    .fold(why_unreachable, |why_unreachable, why| format!("{why_unreachable}; {why}")),
+            );
         }
     }
 }
 
 /// Says of jobs that no agent is large enough for them.
-async fn name_impossible(term: &Term, view: &View, jobs: &mut [ShownJob]) {
-    let needs = |job: &ShownJob| {
+async fn explain_impossible(term: &Term, view: &View, jobs: &mut [JobSummary]) {
+    let needs = |job: &JobSummary| {
         let waiting = view.jobs.get(&job.id).filter(|job| view.subscribed && job.may_start(now().wall.0))?;
         let spec = &waiting.spec;
         Some(format!(
@@ -157,7 +163,7 @@ async fn name_impossible(term: &Term, view: &View, jobs: &mut [ShownJob]) {
 }
 
 pub(crate) async fn show(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     Identified(caller): Identified,
     Path(id): Path<JobId>,
     Extension(audited): Extension<proffer_server::gate::Caller>,
@@ -165,14 +171,14 @@ pub(crate) async fn show(
 ) -> Result<Json<JobDetail>, Failure> {
     let view = term.view();
     caller.require_lists(&view)?;
-    view.jobs.get(&id).map_or(Ok(()), |job| audit::require_sight(&audited, &caller, &view, job))?;
+    view.jobs.get(&id).map_or(Ok(()), |job| audit::require_view(&audited, &caller, &view, job))?;
     let is_brief = brief && view.jobs.get(&id).is_some_and(|job| !job.is_over());
     let mut detail = if is_brief { view.brief(&caller, id, now())? } else { view.detail(&caller, id, now())? };
     if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief) {
         *why = why_with_numbers(&term, &view, id, why).await;
     }
     if !is_brief {
-        name_doubts(&term, &view, std::slice::from_mut(&mut detail.job)).await;
+        explain_unreachable(&term, &view, std::slice::from_mut(&mut detail.job)).await;
     }
     Ok(Json(detail))
 }
@@ -182,15 +188,15 @@ pub(super) async fn why_with_numbers(term: &Term, view: &View, id: JobId, why: &
     explain(term, view, id).await.map_or_else(|| why.to_owned(), |numbers| format!("{why}: {}", numbers.text))
 }
 
-/// The master's numbers of agents.
-struct Numbers {
+/// The master's explanation, with numbers of agents.
+struct MasterExplanation {
     text: String,
     /// Whether no agent is large enough.
     is_impossible: bool,
 }
 
 /// What the master says of agents, if a job waits for room on one.
-async fn explain(term: &Term, view: &View, id: JobId) -> Option<Numbers> {
+async fn explain(term: &Term, view: &View, id: JobId) -> Option<MasterExplanation> {
     let job = view.jobs.get(&id).filter(|job| view.subscribed && job.may_start(now().wall.0))?;
     let subject = Subject::Shape { resources: job.spec.least_resources(), role: None };
     let explanation = term.framework().explain(subject).await.ok()?;
@@ -198,17 +204,17 @@ async fn explain(term: &Term, view: &View, id: JobId) -> Option<Numbers> {
     let reason = explanation.reasons.into_iter().next();
     // The master only judges one task, without the job's constraints.
     if reason.as_ref().is_none_or(|reason| reason.code != IMPOSSIBLE)
-        && let Some(warning) = outlook(term, job).await.warning
+        && let Some(warning) = submit_reply(term, job).await.warning
     {
-        return Some(Numbers { text: warning.rsplit(": ").next()?.to_owned(), is_impossible: true });
+        return Some(MasterExplanation { text: warning.rsplit(": ").next()?.to_owned(), is_impossible: true });
     }
     let reason = reason?;
     if reason.code != IMPOSSIBLE {
-        return Some(Numbers { text: reason.message, is_impossible: false });
+        return Some(MasterExplanation { text: reason.message, is_impossible: false });
     }
     // The master's verdict is about one task; this is about the job.
     let numbers = reason.message.split("; it will never").next().unwrap_or_default();
-    Some(Numbers { text: format!("{numbers}, so it will never start"), is_impossible: true })
+    Some(MasterExplanation { text: format!("{numbers}, so it will never start"), is_impossible: true })
 }
 
 pub(super) fn read_spec(body: Result<Bytes, BytesRejection>) -> Result<Spec, Failure> {
@@ -222,7 +228,7 @@ pub(super) fn read_spec(body: Result<Bytes, BytesRejection>) -> Result<Spec, Fai
 }
 
 pub(crate) async fn submit(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     caller: Identified,
     Extension(audited): Extension<proffer_server::gate::Caller>,
     Query(Submitter { user, request_id }): Query<Submitter>,
@@ -233,7 +239,7 @@ pub(crate) async fn submit(
     // Each user has ids of their own.
     let request_id = request_id.filter(|id| !id.is_empty());
     let id = request_id.map(|id| proffer_client::secrets::hash(format!("{}\0{user}\0{id}", audited.principal)));
-    let mut command = caller.gives(Command::Submit { user, spec: Box::new(spec) });
+    let mut command = caller.command(Command::Submit { user, spec: Box::new(spec) });
     if let Some(id) = id {
         command = Command::Once { id, command: Box::new(command) };
     }
@@ -242,7 +248,7 @@ pub(crate) async fn submit(
             audit::concerns(&audited, id);
             let job = term.view().jobs.get(&id).cloned();
             let answer = match job {
-                Some(job) => outlook(&term, &job).await,
+                Some(job) => submit_reply(&term, &job).await,
                 None => Submitted { id, warning: None, hosts: Vec::new() },
             };
             Ok((StatusCode::CREATED, Json(answer)))
@@ -255,30 +261,30 @@ pub(crate) async fn submit(
 }
 
 pub(crate) async fn cancel(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     caller: Identified,
     Path(job): Path<JobId>,
     Query(part): Query<Part>,
-) -> Answered {
-    change(&term, caller.gives(Command::Cancel { job, elements: part.elements })).await
+) -> JsonResult {
+    change(&term, caller.command(Command::Cancel { job, elements: part.elements })).await
 }
 
 pub(crate) async fn hold(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     caller: Identified,
     Path(job): Path<JobId>,
     Query(part): Query<Part>,
-) -> Answered {
-    change(&term, caller.gives(holding(job, part, true))).await
+) -> JsonResult {
+    change(&term, caller.command(holding(job, part, true))).await
 }
 
 pub(crate) async fn release(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     caller: Identified,
     Path(job): Path<JobId>,
     Query(part): Query<Part>,
-) -> Answered {
-    change(&term, caller.gives(holding(job, part, false))).await
+) -> JsonResult {
+    change(&term, caller.command(holding(job, part, false))).await
 }
 
 fn holding(job: JobId, part: Part, is_held: bool) -> Command {
@@ -290,30 +296,30 @@ fn holding(job: JobId, part: Part, is_held: bool) -> Command {
 }
 
 pub(crate) async fn requeue(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     caller: Identified,
     Path(job): Path<JobId>,
     Query(part): Query<Part>,
-) -> Answered {
-    change(&term, caller.gives(Command::Requeue { job, elements: part.elements })).await
+) -> JsonResult {
+    change(&term, caller.command(Command::Requeue { job, elements: part.elements })).await
 }
 
 pub(crate) async fn prioritise(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     caller: Identified,
     Path(job): Path<JobId>,
     Query(Priority { value }): Query<Priority>,
-) -> Answered {
-    change(&term, caller.gives(Command::Prioritise { job, priority: value })).await
+) -> JsonResult {
+    change(&term, caller.command(Command::Prioritise { job, priority: value })).await
 }
 
 pub(crate) async fn update(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     caller: Identified,
     Path(job): Path<JobId>,
     body: Bytes,
-) -> Answered {
-    change(&term, caller.gives(Command::Update { job, update: read(&body, "update")? })).await
+) -> JsonResult {
+    change(&term, caller.command(Command::Update { job, update: read(&body, "update")? })).await
 }
 
 pub(super) fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Failure> {
@@ -321,7 +327,7 @@ pub(super) fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Fa
         .map_err(|error| Failure::new(StatusCode::BAD_REQUEST, format!("the body is not a valid {what}: {error}")))
 }
 
-pub(super) async fn change(term: &Term, command: Command) -> Answered {
+pub(super) async fn change(term: &Term, command: Command) -> JsonResult {
     match term.ask(command).await? {
         Answer::Done(elements) => Ok(Json(json!({ "elements": elements }))),
         Answer::Submitted(id) => Ok(Json(json!({ "id": id }))),

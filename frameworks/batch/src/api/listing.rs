@@ -22,10 +22,10 @@ use tokio::{task::spawn_blocking, time::timeout};
 const AGENTS_AGE: Duration = Duration::from_secs(2);
 
 /// The longest wait for the master in a list of jobs, which can do without it.
-const JOBS_PATIENCE: Duration = Duration::from_millis(300);
+const JOBS_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// The longest wait for the master in a list of agents.
-const NODES_PATIENCE: Duration = Duration::from_secs(10);
+const NODES_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(crate) async fn jobs(
     Extension(term): Extension<Arc<Term>>,
@@ -36,10 +36,10 @@ pub(crate) async fn jobs(
     caller.require_lists(&term.view())?;
     let selection: Selection = read(&body, "selection")?;
     let agents =
-        timeout(JOBS_PATIENCE, term.agents.list(AGENTS_AGE)).await.ok().and_then(Result::ok).unwrap_or_default();
+        timeout(JOBS_TIMEOUT, term.agents.list(AGENTS_AGE)).await.ok().and_then(Result::ok).unwrap_or_default();
     let view = term.view();
     for (job, _) in selection.jobs.iter().filter_map(|target| view.resolve(target.number)) {
-        audit::require_sight(&audited, &caller, &view, job)?;
+        audit::require_view(&audited, &caller, &view, job)?;
     }
     // A long list must not delay the scheduler.
     let listed = spawn_blocking(move || {
@@ -57,7 +57,7 @@ pub(crate) async fn nodes(
     caller.require_lists(&term.view())?;
     let failed = |why: String| Failure::unavailable(format!("cannot get the agents from a master: {why}"));
     let answer =
-        timeout(NODES_PATIENCE, term.agents.list(Duration::ZERO)).await.map_err(|late| failed(late.to_string()))?;
+        timeout(NODES_TIMEOUT, term.agents.list(Duration::ZERO)).await.map_err(|late| failed(late.to_string()))?;
     Ok(Json(answer.map_err(|error| failed(error.to_string()))?.iter().map(node).collect()))
 }
 

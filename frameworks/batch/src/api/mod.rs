@@ -50,7 +50,7 @@ pub(crate) struct Api {
 
 /// The routes.
 pub(crate) fn router(api: Api) -> Router {
-    let led = Router::new()
+    let leader_routes = Router::new()
         .route("/v1/jobs", get(jobs::list).post(jobs::submit).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
         .route("/v1/jobs/listing", post(listing::jobs))
         .route("/v1/jobs/test", post(start_estimate::answer).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
@@ -66,13 +66,13 @@ pub(crate) fn router(api: Api) -> Router {
         .route(framework_durable::dry_run::PATH, post(dry_run::answer))
         .route(framework_durable::dry_run::OLD_PATH, post(dry_run::answer))
         .merge(console::router())
-        .route_layer(middleware::from_fn_with_state(api.clone(), lead))
+        .route_layer(middleware::from_fn_with_state(api.clone(), forward_to_leader))
         .route_layer(middleware::from_fn(caller::identify))
         .route_layer(middleware::from_fn(audit::describe));
     Router::new()
-        .merge(led)
+        .merge(leader_routes)
         .merge(web_console::router())
-        .route("/v1/caller", get(caller::recognise))
+        .route("/v1/caller", get(caller::whoami))
         .route("/health", get(async || "ok\n"))
         .route("/metrics", get(metrics))
         .fallback(async || Failure::new(StatusCode::NOT_FOUND, "there is nothing at this address; see /v1/jobs"))
@@ -80,7 +80,7 @@ pub(crate) fn router(api: Api) -> Router {
 }
 
 /// Has the leader answer.
-async fn lead(State(api): State<Api>, mut request: Request, next: Next) -> Response {
+async fn forward_to_leader(State(api): State<Api>, mut request: Request, next: Next) -> Response {
     match find_leader(&api.leadership).await {
         Ok(Leader::Here(term)) => {
             request.extensions_mut().insert(term);
@@ -89,9 +89,9 @@ async fn lead(State(api): State<Api>, mut request: Request, next: Next) -> Respo
         Ok(Leader::At(address)) => {
             let (parts, body) = request.into_parts();
             let passed = api.proxy.pass_on(&api.leadership, &address, false, parts, body).await;
-            passed.unwrap_or_else(|unanswered| Failure::from(unanswered).into_response())
+            passed.unwrap_or_else(|error| Failure::from(error).into_response())
         }
-        Err(unanswered) => Failure::from(unanswered).into_response(),
+        Err(error) => Failure::from(error).into_response(),
     }
 }
 

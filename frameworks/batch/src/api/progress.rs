@@ -21,7 +21,7 @@ const PAUSE_DIVISOR: u32 = 50;
 const AGES: [Duration; 2] = [Duration::from_secs(30), Duration::from_millis(200)];
 
 /// The longest time that a submission waits for the master.
-const MASTER_PATIENCE: Duration = Duration::from_millis(500);
+const MASTER_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The number of hostnames in the answer to a submission.
 const HOSTS_MAX: usize = 4;
@@ -29,7 +29,7 @@ const HOSTS_MAX: usize = 4;
 /// What a client waits for.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Awaited {
+pub(crate) struct ProgressQuery {
     until: Until,
 }
 
@@ -46,7 +46,7 @@ pub(crate) async fn wait(
     Extension(term): Extension<Arc<Term>>,
     Identified(caller): Identified,
     Path(id): Path<JobId>,
-    Query(Awaited { until }): Query<Awaited>,
+    Query(ProgressQuery { until }): Query<ProgressQuery>,
 ) -> Result<Json<Progress>, Failure> {
     let (mut views, start) = (term.views(), Instant::now());
     // A client that waits for the end starts no steps.
@@ -70,19 +70,19 @@ pub(crate) async fn wait(
     }
 }
 
-/// The outlook of a waiting job. It stays empty while no master answers.
-pub(super) async fn outlook(term: &Term, job: &Job) -> Submitted {
-    let mut outlook = Submitted { id: job.id, warning: None, hosts: Vec::new() };
+/// The reply to the submission of a waiting job. Its warning and hosts stay empty while no master answers.
+pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
+    let mut submit_reply = Submitted { id: job.id, warning: None, hosts: Vec::new() };
     for age in AGES {
-        let Ok(Ok(agents)) = timeout(MASTER_PATIENCE, term.agents.list(age)).await else { break };
+        let Ok(Ok(agents)) = timeout(MASTER_TIMEOUT, term.agents.list(age)).await else { break };
         let agents = agents.iter().map(|agent| &agent.info);
-        outlook.warning = job.misfit(agents.clone());
+        submit_reply.warning = job.unsatisfiable(agents.clone());
         let admitted = agents.filter(|agent| job.spec.constraints.iter().all(|constraint| constraint.admits(agent)));
         let wanted = if job.spec.slurm.is_some() { HOSTS_MAX } else { 0 };
-        outlook.hosts = admitted.take(wanted).map(|agent| agent.hostname.clone()).collect();
-        if outlook.warning.is_none() {
+        submit_reply.hosts = admitted.take(wanted).map(|agent| agent.hostname.clone()).collect();
+        if submit_reply.warning.is_none() {
             break;
         }
     }
-    outlook
+    submit_reply
 }

@@ -3,7 +3,7 @@
 use super::{
     Failure,
     caller::Identified,
-    jobs::{Leading, Submitter, read_spec},
+    jobs::{LeaderTerm, Submitter, read_spec},
 };
 use crate::{agents::Agent, problem_detector};
 use axum::{
@@ -12,7 +12,7 @@ use axum::{
     extract::{Query, rejection::BytesRejection},
     http::StatusCode,
 };
-use batch_core::{Answer, Command, Forecast, FreeAgent};
+use batch_core::{Answer, Command, FreeAgent, StartEstimate};
 use framework_durable::now;
 use proffer_proto::{
     convert::resources_from_wire,
@@ -23,17 +23,17 @@ use std::time::Duration;
 use tokio::{task::spawn_blocking, time::timeout};
 
 /// The longest wait for the master.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) async fn answer(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     caller: Identified,
     Query(Submitter { user, .. }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
-) -> Result<Json<Forecast>, Failure> {
+) -> Result<Json<StartEstimate>, Failure> {
     let spec = read_spec(body)?;
     let internal = |why: String| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, why);
-    let Answer::Submitted(id) = term.ask(caller.gives(Command::Test { user, spec: Box::new(spec.clone()) })).await?
+    let Answer::Submitted(id) = term.ask(caller.command(Command::Test { user, spec: Box::new(spec.clone()) })).await?
     else {
         return Err(internal("internal error: the answer does not match the request".to_owned()));
     };
@@ -44,13 +44,13 @@ pub(super) async fn answer(
             term.agents.list(Duration::ZERO)
         )
     });
-    let answer = timeout(PATIENCE, asked).await.map_err(|late| failed(late.to_string()))?;
+    let answer = timeout(TIMEOUT, asked).await.map_err(|late| failed(late.to_string()))?;
     let ((cluster, agents), view) = (answer.map_err(|error| failed(error.to_string()))?, term.view());
-    let forecast = spawn_blocking(move || {
+    let estimate = spawn_blocking(move || {
         let agents: Vec<FreeAgent<'_>> = agents.iter().filter_map(free).collect();
-        view.forecast(id, spec, &cluster, &agents, now().wall)
+        view.estimate_start(id, spec, &cluster, &agents, now().wall)
     });
-    forecast.await.map(Json).map_err(|error| internal(error.to_string()))
+    estimate.await.map(Json).map_err(|error| internal(error.to_string()))
 }
 
 /// None unless the agent takes jobs.

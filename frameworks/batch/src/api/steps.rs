@@ -2,21 +2,21 @@
 
 use super::{
     Failure,
-    jobs::{Answered, Leading, change, read},
+    jobs::{JsonResult, LeaderTerm, change, read},
 };
 use axum::{Extension, body::Bytes, extract::Path, http::StatusCode};
-use batch_core::{Command, JobId, Recognition, View, slurm::StepReport};
+use batch_core::{CallerIdentity, Command, JobId, View, slurm::StepReport};
 
 pub(crate) async fn record(
-    Extension(term): Leading,
+    Extension(term): LeaderTerm,
     Extension(caller): Extension<proffer_server::gate::Caller>,
     Path(job): Path<JobId>,
     body: Bytes,
-) -> Answered {
+) -> JsonResult {
     let report: Result<StepReport, Failure> = read(&body, "report of steps");
     let is_proved = |report: &StepReport| has_stored_key(&term.view(), job, &report.key);
-    // Strangers must neither learn which jobs exist nor keep the core busy.
-    if Recognition::from(&*caller) == Recognition::Stranger && !report.as_ref().is_ok_and(is_proved) {
+    // Unauthenticated clients must neither learn which jobs exist nor keep the core busy.
+    if CallerIdentity::from(&*caller) == CallerIdentity::Unauthenticated && !report.as_ref().is_ok_and(is_proved) {
         return Err(Failure::new(StatusCode::UNAUTHORIZED, "a report of steps needs the credential of the job's task"));
     }
     change(&term, Command::RecordSteps { job, report: report? }).await

@@ -42,7 +42,7 @@ impl Allocation {
     pub fn position(&self, host: &str) -> Result<usize, Error> {
         let exact = self.hosts.iter().position(|one| one.name == host);
         // Open MPI and `hostname -s` drop the domain.
-        let short = || self.hosts.iter().position(|one| hostlist::means(host, &one.name));
+        let short = || self.hosts.iter().position(|one| hostlist::matches_host(host, &one.name));
         exact.or_else(short).ok_or_else(|| {
             let names: Vec<&str> = self.hosts.iter().map(|one| one.name.as_str()).collect();
             Error::Usage(format!("{host} is not an agent of this job; its agents are {}", names.join(", ")))

@@ -1,10 +1,10 @@
-//! Orders for a running job as a whole.
+//! Holds, signals and measures a running job as a whole.
 
 use crate::{
     Allocation, Error,
     protocol::{
         connection::{self, Link},
-        messages::{Order, Reach, Usage},
+        messages::{Operation, SignalScope, Usage},
         wire::{self, Kind},
     },
 };
@@ -33,7 +33,7 @@ impl Allocation {
     /// # Errors
     /// Its first agent cannot be reached.
     pub async fn hold(&self) -> Result<Hold, Error> {
-        self.order(0, Order::Hold, Variables::new()).await.map(Hold)
+        self.request(0, Operation::Hold, Variables::new()).await.map(Hold)
     }
 
     /// Lets a job without a script outlive its [`Hold`].
@@ -41,7 +41,7 @@ impl Allocation {
     /// # Errors
     /// Its first agent cannot be reached.
     pub async fn keep(&self) -> Result<(), Error> {
-        connection::closed(&mut self.order(0, Order::Keep, Variables::new()).await?).await;
+        connection::closed(&mut self.request(0, Operation::Keep, Variables::new()).await?).await;
         Ok(())
     }
 
@@ -49,10 +49,11 @@ impl Allocation {
     ///
     /// # Errors
     /// An agent cannot be reached.
-    pub async fn signal(&self, signal: i32, reach: Reach) -> Result<(), Error> {
-        let nodes = if matches!(reach, Reach::Script | Reach::All) { 1 } else { self.hosts.len() };
+    pub async fn signal(&self, signal: i32, scope: SignalScope) -> Result<(), Error> {
+        let nodes = if matches!(scope, SignalScope::Script | SignalScope::All) { 1 } else { self.hosts.len() };
         for node in 0..nodes {
-            connection::closed(&mut self.order(node, Order::Signal(signal, reach), Variables::new()).await?).await;
+            connection::closed(&mut self.request(node, Operation::Signal(signal, scope), Variables::new()).await?)
+                .await;
         }
         Ok(())
     }
@@ -64,7 +65,7 @@ impl Allocation {
     pub async fn usage(&self) -> Result<Vec<(String, Usage)>, Error> {
         let mut all = Vec::new();
         for (node, host) in self.hosts.iter().enumerate() {
-            let mut link = self.order(node, Order::Measure, Variables::new()).await?;
+            let mut link = self.request(node, Operation::Measure, Variables::new()).await?;
             let tasks: Vec<Usage> = wire::read_json(&mut link).await.map_err(self.broken(node))?;
             all.extend(tasks.into_iter().map(|usage| (host.name.clone(), usage)));
         }

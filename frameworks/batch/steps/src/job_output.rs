@@ -1,6 +1,6 @@
 //! Runs the command of a job that names its output files, and copies the output there.
 
-use crate::{Error, process::oom, supervisor::end_like};
+use crate::{Error, process::oom, supervisor::exit_like};
 use proffer_os::{relay::Relay, signals::UsualSignals};
 use std::{fs::File, io, os::fd::AsFd, process::ExitStatus, time::Duration};
 use tokio::{
@@ -30,7 +30,7 @@ pub async fn run_with_output(command: &[String]) -> Result<i32, Error> {
     if status.success() {
         copied.map_err(Error::here("cannot write the job's output"))?;
     }
-    Ok(end_like(status))
+    Ok(exit_like(status))
 }
 
 async fn run(command: &[String]) -> io::Result<(ExitStatus, io::Result<()>)> {
@@ -57,7 +57,7 @@ async fn run(command: &[String]) -> io::Result<(ExitStatus, io::Result<()>)> {
     drop(shell);
     let status = child.wait().await?;
     // The command's children may still use the grace period.
-    let patience = if status.success() { Duration::ZERO } else { SIGNAL_SPREAD };
-    let is_ending = timeout(patience, ending.recv()).await.is_ok();
+    let limit = if status.success() { Duration::ZERO } else { SIGNAL_SPREAD };
+    let is_ending = timeout(limit, ending.recv()).await.is_ok();
     Ok((status, relay.finish(is_ending).await))
 }

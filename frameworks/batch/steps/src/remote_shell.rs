@@ -6,7 +6,7 @@ use crate::{
     process::{gpus, inherited},
     protocol::{
         connection::{self, Link},
-        messages::{Order, Stream, Task},
+        messages::{Operation, Stream, Task},
         wire::{self, Kind, Request},
     },
 };
@@ -95,7 +95,7 @@ async fn run(
     if job.is_supervised {
         let task = Task { input: Stream::Null, ..Task::new(vec!["/bin/sh".to_owned(), "-c".to_owned(), line]) };
         let variables = inherited::variables().into_iter().chain(environment).collect();
-        let link = job.order(position, Order::Run(Box::new(task)), variables).await?;
+        let link = job.request(position, Operation::Run(Box::new(task)), variables).await?;
         return relay(link).await.map_err(job.broken(position));
     }
     if position == 0 {
@@ -103,7 +103,7 @@ async fn run(
             .await
             .map_err(|source| Error::Here { what: "cannot run /bin/sh", source });
     }
-    let request = Request { key: job.key.clone(), line, environment, order: None };
+    let request = Request { key: job.key.clone(), line, environment, operation: None };
     let link = connection::open(&job.hosts[position], position, &request).await.map_err(job.broken(position))?;
     relay(link).await.map_err(job.broken(position))
 }

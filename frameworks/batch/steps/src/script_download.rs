@@ -14,7 +14,7 @@ use std::{
 };
 
 /// A job waits this long for a framework that is down.
-const PATIENCE: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 /// The pause between two attempts.
 const PAUSE: Duration = Duration::from_secs(1);
@@ -45,7 +45,7 @@ pub(crate) async fn script(own: &Variables) -> Result<String, Error> {
     let answer = loop {
         match servers.ask(&Method::GET, url, None).await {
             Ok(answer) if !matches!(answer.status.as_u16(), 429 | 502..=504) => break answer,
-            last if started.elapsed() >= PATIENCE => break last.map_err(|why| failed(why.to_string()))?,
+            last if started.elapsed() >= TIMEOUT => break last.map_err(|why| failed(why.to_string()))?,
             _ => tokio::time::sleep(PAUSE).await,
         }
     };

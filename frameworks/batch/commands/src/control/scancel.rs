@@ -14,7 +14,7 @@ use batch_core::{
     listing::{Part, Selection, State, ranges},
     spec::Array,
 };
-use batch_steps::protocol::messages::Reach;
+use batch_steps::protocol::messages::SignalScope;
 use clap::Parser;
 use nix::sys::signal::Signal;
 use reqwest::Method;
@@ -165,13 +165,13 @@ impl Options {
         if step.is_some() && !allocation.usage().await?.iter().any(|(_, task)| Some(Step::of(task)) == step) {
             return Ok(false);
         }
-        let reach = match step {
-            Some(Step::Numbered(number)) => Reach::Step(number),
-            None if self.full && job.request.script => Reach::All,
-            None if !self.batch => Reach::Steps,
-            _ => Reach::Script,
+        let scope = match step {
+            Some(Step::Numbered(number)) => SignalScope::Step(number),
+            None if self.full && job.request.script => SignalScope::All,
+            None if !self.batch => SignalScope::Steps,
+            _ => SignalScope::Script,
         };
-        allocation.signal(signal, reach).await?;
+        allocation.signal(signal, scope).await?;
         Ok(true)
     }
 }

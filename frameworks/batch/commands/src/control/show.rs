@@ -139,7 +139,7 @@ fn hosts(entity: &str, list: Option<&str>) -> Result<(), Failure> {
 
 /// Prints the settings that a Slurm with the same behaviour would have.
 async fn configuration(client: &BatchClient) -> Result<(), Failure> {
-    reach(client).await?;
+    probe_leader(client).await?;
     let settings: [(&str, &str); 16] = [
         ("AccountingStorageEnforce", "none"),
         ("AccountingStorageType", "accounting_storage/slurmdbd"),
@@ -164,7 +164,7 @@ async fn configuration(client: &BatchClient) -> Result<(), Failure> {
 
 /// Prints whether the framework answers, and returns the exit code.
 pub(super) async fn ping(client: &BatchClient) -> Result<i32, Failure> {
-    let reached = reach(client).await;
+    let reached = probe_leader(client).await;
     print(&status_line(if reached.is_ok() { "UP" } else { "DOWN" }))?;
     reached.map(|()| 0)
 }
@@ -174,6 +174,6 @@ fn status_line(state: &str) -> String {
 }
 
 /// Looks up a number that no job has. Unlike `/health`, this needs a leader.
-async fn reach(client: &BatchClient) -> Result<(), Failure> {
+async fn probe_leader(client: &BatchClient) -> Result<(), Failure> {
     entry::find(client, &Target { number: JobId(0), elements: None }).await.map(drop)
 }

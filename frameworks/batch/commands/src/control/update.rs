@@ -33,13 +33,13 @@ const SETTINGS: [&str; 16] = [
 
 /// All that one call changes.
 #[derive(Debug, Default)]
-struct Wanted {
+struct Changes {
     jobs: Option<String>,
     priority: Option<Change>,
     update: Update,
 }
 
-impl Wanted {
+impl Changes {
     /// Reads one setting. None if its value is wrong.
     fn set(&mut self, setting: &str, value: &str) -> Option<()> {
         let update = &mut self.update;
@@ -70,8 +70,8 @@ fn time_limit(text: &str) -> Option<u64> {
     Some(limit.as_secs().next_multiple_of(if text.contains(':') { 60 } else { 1 }))
 }
 
-fn read(words: &[String]) -> Result<Wanted, Failure> {
-    let (mut wanted, mut words) = (Wanted::default(), words.iter());
+fn read(words: &[String]) -> Result<Changes, Failure> {
+    let (mut wanted, mut words) = (Changes::default(), words.iter());
     while let Some(word) = words.next() {
         let (name, value) = word.split_once('=').map_or((word.as_str(), None), |(name, value)| (name, Some(value)));
         let setting = keyword(name, &SETTINGS).ok_or_else(|| {
@@ -89,7 +89,7 @@ fn read(words: &[String]) -> Result<Wanted, Failure> {
 
 /// Changes jobs, and returns the exit code. It changes nothing if a setting is not supported.
 pub(super) async fn update(client: &BatchClient, words: &[String]) -> Result<i32, Failure> {
-    let Wanted { jobs, priority, update } = read(words)?;
+    let Changes { jobs, priority, update } = read(words)?;
     let update = (update != Update::default()).then(|| Change::Settings(Box::new(update)));
     let changes: Vec<Change> = update.into_iter().chain(priority).collect();
     let jobs = jobs.filter(|_| !changes.is_empty());

@@ -12,13 +12,13 @@ use tokio::{
 };
 
 /// The user is told that the job waits if it has not started after this time.
-const PROMPT: Duration = Duration::from_secs(1);
+const NOTICE_AFTER: Duration = Duration::from_secs(1);
 
 /// How long a command that is ending tries to cancel its job.
-const CANCEL_PATIENCE: Duration = Duration::from_secs(5);
+const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A running job that this process holds.
-pub(super) struct Held {
+pub(super) struct InteractiveJob {
     pub(super) id: JobId,
     /// The job's variables.
     pub(super) variables: Variables,
@@ -26,16 +26,16 @@ pub(super) struct Held {
 }
 
 /// Submits a job without a script, and waits until it runs. A signal or any failure cancels it.
-pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[String]) -> Result<Held, Failure> {
+pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[String]) -> Result<InteractiveJob, Failure> {
     let command = if tool == Tool::Srun { "srun" } else { "salloc" };
     let variable = if tool == Tool::Srun { "SLURM_IMMEDIATE" } else { "SALLOC_IMMEDIATE" };
     if let Some(seconds) = crate::report::arguments::variable(variable).filter(|_| options.text("immediate").is_none())
     {
         options.set("immediate", seconds);
     }
-    let patience = match options.text("immediate") {
-        Some("") => PROMPT,
-        _ => options.get("immediate")?.map_or(Duration::MAX, Duration::from_secs).max(PROMPT),
+    let limit = match options.text("immediate") {
+        Some("") => NOTICE_AFTER,
+        _ => options.get("immediate")?.map_or(Duration::MAX, Duration::from_secs).max(NOTICE_AFTER),
     };
     let job = Submission::new(tool, options, words.to_vec(), None, &inherited::variables())?;
     let (client, mut interrupted) = (BatchClient::from_environment()?, pin!(interruption()?));
@@ -44,7 +44,7 @@ pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[Strin
     let id = tokio::select! {
         id = &mut submitted => id.map_err(|refusal| failed(refusal.to_string()))?,
         () = &mut interrupted => {
-            if let Ok(Ok(id)) = timeout(PROMPT, submitted).await {
+            if let Ok(Ok(id)) = timeout(NOTICE_AFTER, submitted).await {
                 cancel(&client, id).await;
             }
             return Err(failed("interrupted".to_owned()));
@@ -58,7 +58,7 @@ pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[Strin
     let speaker = (!job.options.has("quiet")).then_some(command);
     let taken = with_reasons(&client, id, speaker, take(&client, id, say));
     let held = tokio::select! {
-        held = timeout(patience, taken) => held.unwrap_or_else(|_| Err(failed("Requested nodes are busy".to_owned()))),
+        held = timeout(limit, taken) => held.unwrap_or_else(|_| Err(failed("Requested nodes are busy".to_owned()))),
         () = interrupted => Err(Failure::Other(format!("Job allocation {id} has been revoked"))),
     };
     if held.is_err() {
@@ -69,10 +69,10 @@ pub(super) async fn allocate(tool: Tool, mut options: JobOptions, words: &[Strin
 
 /// If this fails, the job ends by itself because nobody holds it.
 async fn cancel(client: &BatchClient, id: JobId) {
-    let _ = timeout(CANCEL_PATIENCE, client.ask::<Value>(Method::DELETE, &[&id.to_string()], &[], None)).await;
+    let _ = timeout(CANCEL_TIMEOUT, client.ask::<Value>(Method::DELETE, &[&id.to_string()], &[], None)).await;
 }
 
-async fn take(client: &BatchClient, id: JobId, say: impl Fn(&str)) -> Result<Held, Failure> {
+async fn take(client: &BatchClient, id: JobId, say: impl Fn(&str)) -> Result<InteractiveJob, Failure> {
     let mut started = pin!(async {
         match client.wait(id, "running").await? {
             Progress::Running { variables } => Ok(variables),
@@ -80,14 +80,14 @@ async fn take(client: &BatchClient, id: JobId, say: impl Fn(&str)) -> Result<Hel
             Progress::Waiting => unreachable!("the client waits until it is not"),
         }
     });
-    let variables = match timeout(PROMPT, &mut started).await {
+    let variables = match timeout(NOTICE_AFTER, &mut started).await {
         Ok(variables) => variables?,
         Err(_) => {
             say("queued and waiting for resources");
             started.await.inspect(|_| say("has been allocated resources"))?
         }
     };
-    Ok(Held { id, hold: Allocation::of(&variables)?.hold().await?, variables })
+    Ok(InteractiveJob { id, hold: Allocation::of(&variables)?.hold().await?, variables })
 }
 
 /// Installs handlers for the signals that ask a command to end. The future waits for the first of them.

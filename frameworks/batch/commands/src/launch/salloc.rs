@@ -1,6 +1,6 @@
 //! `salloc`.
 
-use super::allocation::{Held, allocate, termination};
+use super::allocation::{InteractiveJob, allocate, termination};
 use crate::{Failure, options::Tool, submission};
 use batch_steps::{Allocation, mpi::Launchers, process::inherited, symlinks};
 use nix::{
@@ -20,7 +20,7 @@ pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
     };
     let has_shell = !options.has("no-shell");
     let name = words.first().map_or(if has_shell { "interactive" } else { "no-shell" }, String::as_str).to_owned();
-    let Held { id, variables: of_job, mut hold } = allocate(Tool::Salloc, options, &[name]).await?;
+    let InteractiveJob { id, variables: of_job, mut hold } = allocate(Tool::Salloc, options, &[name]).await?;
     say(format!("Granted job allocation {id}"));
     if !has_shell {
         Allocation::of(&of_job)?.keep().await?;

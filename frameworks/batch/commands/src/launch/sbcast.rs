@@ -4,7 +4,7 @@ use crate::{Failure, report::arguments};
 use batch_steps::{
     Allocation,
     process::inherited,
-    protocol::messages::{Mpi, Wish},
+    protocol::messages::{Mpi, StepRequest},
     step::Step,
 };
 use clap::Parser;
@@ -62,7 +62,13 @@ pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
     let (force, time) = (if force { "force" } else { "" }, if preserve { &time } else { "" });
     let nodes = job.hosts.len() as u32;
     let step = Step {
-        wish: Wish { name: "sbcast".to_owned(), tasks: nodes, nodes: (nodes, nodes), overlap: true, ..Wish::default() },
+        request: StepRequest {
+            name: "sbcast".to_owned(),
+            tasks: nodes,
+            nodes: (nodes, nodes),
+            overlap: true,
+            ..StepRequest::default()
+        },
         command: ["/bin/sh", "-c", RECEIVE, "sbcast", &destination, &mode, force, time].map(str::to_owned).into(),
         variables,
         directory: std::env::current_dir()?.display().to_string(),

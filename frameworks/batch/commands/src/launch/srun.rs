@@ -73,16 +73,16 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
     let job = job.ok_or_else(|| {
         Failure::Other("steps need a job started by sbatch or salloc; in other jobs, use `proffer job step`".to_owned())
     })?;
-    step.wish = if is_own_job {
+    step.request = if is_own_job {
         step_request::of_whole_job(options, &variables, &job)?
     } else {
         step_request::of(options, &variables, &job)?
     };
     distribute(&mut step, options, &variables, &job)?;
     let program = step.command[0].rsplit('/').next().unwrap_or_default();
-    step.wish.name = options.text("job-name").unwrap_or(program).to_owned();
+    step.request.name = options.text("job-name").unwrap_or(program).to_owned();
     if options.has("multi-prog") {
-        step.commands = multi_prog::read(&step.command, step.wish.tasks)?;
+        step.commands = multi_prog::read(&step.command, step.request.tasks)?;
     }
     let is_always_passed = |name: &str| name.starts_with("SLURM_") || name.starts_with("PROFFER_");
     step.variables = submission::exported("ALL", &variables, is_always_passed);
@@ -94,9 +94,9 @@ async fn run(mut step: Step, options: &JobOptions, variables: Variables, is_own_
     }
     step.variables.extend(options.text("job-name").map(|name| ("SLURM_JOB_NAME".to_owned(), name.to_owned())));
     if options.text("cpus-per-task").is_some() {
-        step.variables.insert("SLURM_CPUS_PER_TASK".to_owned(), step.wish.cpus_per_task.max(1).to_string());
+        step.variables.insert("SLURM_CPUS_PER_TASK".to_owned(), step.request.cpus_per_task.max(1).to_string());
     }
-    if !step.wish.overlap {
+    if !step.request.overlap {
         step.variables.insert(step_request::IN_RESERVING_STEP.to_owned(), "1".to_owned());
     }
     Ok(step.run(job).await?)
@@ -108,7 +108,7 @@ fn distribute(step: &mut Step, options: &JobOptions, variables: &Variables, job:
         Order::Block => Distribution::Block,
         Order::Cyclic => Distribution::Plane(1),
         Order::Plane(size) => {
-            step.wish.plane = size;
+            step.request.plane = size;
             Distribution::Plane(size)
         }
         Order::Arbitrary(mut hosts) => {
@@ -119,8 +119,8 @@ fn distribute(step: &mut Step, options: &JobOptions, variables: &Variables, job:
             let nodes = hosts.iter().map(|host| job.position(host)).collect::<Result<Vec<_>, _>>()?;
             let mut counts: BTreeMap<usize, u32> = BTreeMap::new();
             nodes.iter().for_each(|node| *counts.entry(*node).or_default() += 1);
-            (step.wish.tasks, step.wish.nodes) = (nodes.len() as u32, (counts.len() as u32, counts.len() as u32));
-            step.wish.counts = counts.into_iter().collect();
+            (step.request.tasks, step.request.nodes) = (nodes.len() as u32, (counts.len() as u32, counts.len() as u32));
+            step.request.counts = counts.into_iter().collect();
             Distribution::Arbitrary(nodes)
         }
     };

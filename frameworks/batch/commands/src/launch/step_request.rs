@@ -9,13 +9,13 @@ use crate::{
     submission::{GpuRequest, distribution, hosts},
 };
 use batch_core::slurm::Variables;
-use batch_steps::{Allocation, protocol::messages::Wish};
+use batch_steps::{Allocation, protocol::messages::StepRequest};
 
 /// The variable that the tasks of a step have if that step reserves cpus.
 pub(super) const IN_RESERVING_STEP: &str = "PROFFER_STEP_RESERVES";
 
-/// The wish of a step in an existing job.
-pub(super) fn of(options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<Wish, Failure> {
+/// The request of a step in an existing job.
+pub(super) fn of(options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<StepRequest, Failure> {
     check_gres(options, variables)?;
     let inherited = |name: &str| variables.get(name)?.parse::<u32>().ok().filter(|count| *count > 0);
     let required = hosts(options, "nodelist")?.iter().map(|host| job.position(host)).collect::<Result<Vec<_>, _>>()?;
@@ -41,22 +41,22 @@ pub(super) fn of(options: &JobOptions, variables: &Variables, job: &Allocation) 
     if tasks_per_node != per_node {
         eprintln!("srun: Warning: can't honor --ntasks-per-node with {tasks} tasks on {most} nodes; set --ntasks too");
     }
-    let mut wish = Wish {
+    let mut request = StepRequest {
         tasks,
         nodes: (least.min(tasks), most.min(tasks)),
         tasks_per_node,
         required,
         excluded,
-        ..Wish::default()
+        ..StepRequest::default()
     };
-    if wish.required.len() > wish.nodes.1 as usize {
+    if request.required.len() > request.nodes.1 as usize {
         // More hosts than the step needs are a choice.
-        let listed = std::mem::take(&mut wish.required);
-        wish.excluded.extend((0..job.hosts.len()).filter(|node| !listed.contains(node)));
+        let listed = std::mem::take(&mut request.required);
+        request.excluded.extend((0..job.hosts.len()).filter(|node| !listed.contains(node)));
     }
     // A terminal or an outer step must not block the steps that are started in it.
-    wish.overlap = options.has("overlap") || options.has("pty") || variables.contains_key(IN_RESERVING_STEP);
-    add_amounts(wish, options, variables, job)
+    request.overlap = options.has("overlap") || options.has("pty") || variables.contains_key(IN_RESERVING_STEP);
+    add_amounts(request, options, variables, job)
 }
 
 /// Checks that the job has the custom resources that the step asks for. All its steps share them.
@@ -83,40 +83,49 @@ fn tasks_that_fill(variables: &Variables, nodes: u32, cpus: u32) -> Option<u32> 
     Some(counts.flatten().take(nodes as usize).sum()).filter(|tasks| *tasks > 0)
 }
 
-/// The wish of the step for which the job was made.
-pub(super) fn of_whole_job(options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<Wish, Failure> {
+/// The request of the step for which the job was made.
+pub(super) fn of_whole_job(
+    options: &JobOptions,
+    variables: &Variables,
+    job: &Allocation,
+) -> Result<StepRequest, Failure> {
     let of_job = distribution::complete(JobOptions::of_variables(Tool::Srun, variables), variables)?;
-    Ok(Wish { overlap: options.has("pty"), ..of(&of_job, variables, job)? })
+    Ok(StepRequest { overlap: options.has("pty"), ..of(&of_job, variables, job)? })
 }
 
-fn add_amounts(wish: Wish, options: &JobOptions, variables: &Variables, job: &Allocation) -> Result<Wish, Failure> {
+fn add_amounts(
+    request: StepRequest,
+    options: &JobOptions,
+    variables: &Variables,
+    job: &Allocation,
+) -> Result<StepRequest, Failure> {
     // The job's amounts per task only apply while the step has no more tasks than the job has on such agents.
     let mut slots: Vec<u32> = job.hosts.iter().map(|host| host.slots).collect();
     slots.sort_unstable();
     // In a job of one task, exact steps are meant to divide its cpus.
     let divides = slots == [1] && (options.has("exact") || options.has("exclusive"));
-    let is_like_job = !divides && wish.tasks <= slots.iter().rev().take(wish.nodes.1 as usize).sum();
+    let is_like_job = !divides && request.tasks <= slots.iter().rev().take(request.nodes.1 as usize).sum();
     let inherited = |name: &str| variables.get(name).filter(|_| is_like_job);
     let cpus = options.get::<f64>("cpus-per-task")?.map(|cpus| (cpus as u32).max(1));
     let gpus = GpuRequest::of(options)?;
     let of_whole_job = variables.get("SLURM_GPUS").and_then(|text| text.parse::<Gpus>().ok()).map(|gpus| gpus.count);
     // The job's GPUs may be spread unevenly. A step that reserves none sees all that each agent has.
-    let to_divide = gpus.total.filter(|total| wish.nodes.1 == 1 || Some(*total) != of_whole_job);
-    let divided = to_divide.map(|total| total.div_ceil(wish.nodes.1.max(1)));
+    let to_divide = gpus.total.filter(|total| request.nodes.1 == 1 || Some(*total) != of_whole_job);
+    let divided = to_divide.map(|total| total.div_ceil(request.nodes.1.max(1)));
     let shared = gpus.per_node.or(divided).filter(|_| gpus.per_task.is_none());
     let of_job = inherited("SLURM_GPUS_PER_TASK")
         .filter(|_| shared.or(gpus.total).is_none())
         .and_then(|text| text.parse::<Gpus>().ok());
-    let in_all = shared.map(|each| each.saturating_mul(wish.nodes.1)).or(gpus.total);
-    let gpus_each = gpus.per_task.or(in_all.map(|all| all / wish.tasks.max(1)));
+    let in_all = shared.map(|each| each.saturating_mul(request.nodes.1)).or(gpus.total);
+    let gpus_each = gpus.per_task.or(in_all.map(|all| all / request.tasks.max(1)));
     let by_gpus = options.count("cpus-per-gpu")?.zip(gpus_each).map(|(cpus, gpus)| cpus.saturating_mul(gpus).max(1));
     let cpus = cpus.or(by_gpus).or(inherited("SLURM_CPUS_PER_TASK").and_then(|text| text.parse().ok())).unwrap_or(1);
-    Ok(Wish {
+    Ok(StepRequest {
         // A total of GPUs was divided among all these agents.
-        nodes: if gpus.total.is_some() { (wish.nodes.1, wish.nodes.1) } else { wish.nodes },
+        nodes: if gpus.total.is_some() { (request.nodes.1, request.nodes.1) } else { request.nodes },
         cpus_per_task: if options.has("overcommit") { 0 } else { cpus },
         gpus_per_task: gpus.per_task.or(of_job.map(|gpus| gpus.count)).unwrap_or(0),
         gpus_per_node: shared.unwrap_or(0),
-        ..wish
+        ..request
     })
 }

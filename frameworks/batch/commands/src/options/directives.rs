@@ -1,6 +1,6 @@
 //! Lines of a script that contain options: `#SBATCH -n 4` or `#PROFFER --time 2h`.
 
-use super::{JobOptions, Origin, Tool, parser::complaint};
+use super::{JobOptions, Origin, Tool, parser::error_message};
 use crate::Failure;
 use clap::Command;
 use std::collections::BTreeSet;
@@ -35,7 +35,7 @@ pub(crate) fn read(script: &str) -> Result<Directives, Failure> {
         let parser = parser.get_or_insert_with(|| {
             Tool::Submit.augment(Command::new("script").no_binary_name(true).disable_help_flag(true))
         });
-        let matches = parser.try_get_matches_from_mut(words).map_err(|error| wrong(&complaint(&error)))?;
+        let matches = parser.try_get_matches_from_mut(words).map_err(|error| wrong(&error_message(&error)))?;
         found.options.0.extend(Tool::Submit.collect(&matches, origin).0);
         found.is_for_slurm |= origin == Origin::Slurm;
     }

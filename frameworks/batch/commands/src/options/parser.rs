@@ -108,7 +108,7 @@ impl Tool {
         });
         let matches = self.command().try_get_matches_from(respelled).map_err(|error| match error.kind() {
             ErrorKind::DisplayHelp => error.print().map_or_else(Failure::from, |()| Failure::Exit(0)),
-            _ => Failure::Usage(complaint(&error)),
+            _ => Failure::Usage(error_message(&error)),
         })?;
         let words = matches.get_many::<String>(WORDS).map_or(0, |words| words.len());
         Ok((self.collect(&matches, Origin::Slurm), arguments[arguments.len() - words..].to_vec()))
@@ -116,7 +116,7 @@ impl Tool {
 }
 
 /// One line that says what is wrong with the options.
-pub(super) fn complaint(error: &clap::Error) -> String {
+pub(super) fn error_message(error: &clap::Error) -> String {
     match error.get(ContextKind::InvalidArg).filter(|_| error.kind() == ErrorKind::UnknownArgument) {
         Some(word) => format!("unrecognized option '{word}'"),
         None => error.to_string().lines().next().unwrap_or_default().trim_start_matches("error: ").to_owned(),

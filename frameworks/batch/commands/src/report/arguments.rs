@@ -25,12 +25,12 @@ pub(crate) fn parse<T: Parser>(name: &'static str, arguments: &[String]) -> Resu
     let help = Arg::new("help").long("help").short(letter).alias("usage").action(ArgAction::Help).help("Print help");
     let command = command.disable_help_flag(true).arg(help).max_term_width(120);
     command.try_get_matches_from(arguments).and_then(|matches| T::from_arg_matches(&matches)).map_err(|error| {
-        let complaint = match (error.kind(), error.get(ContextKind::InvalidArg)) {
+        let error_message = match (error.kind(), error.get(ContextKind::InvalidArg)) {
             (ErrorKind::DisplayHelp, _) => return error.print().map_or_else(Failure::from, |()| Failure::Exit(0)),
             (ErrorKind::UnknownArgument, Some(word)) => format!("unrecognized option '{word}'"),
             _ => error.to_string().split("\n\n").next().unwrap_or_default().to_owned(),
         };
-        plain_failure(format!("{name}: {complaint}\nTry \"{name} --help\" for more information"))
+        plain_failure(format!("{name}: {error_message}\nTry \"{name} --help\" for more information"))
     })
 }
 

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{BatchClient, Failure, Refusal};
 use batch_core::{
-    Consumed, JobId, Outcome, Progress,
+    JobId, Outcome, Progress, ResourceUsage,
     listing::{Amounts, Details, Listing, Part, Reason, Request, Row, Selection, State, Target},
     slurm::{PARTITION, STEP_KEY, hostlist},
 };
@@ -287,7 +287,7 @@ impl Entry {
         format!("{}:{}", self.derived_status() >> 8, self.derived_status() & 0xff)
     }
 
-    pub(super) fn consumed(&self) -> Option<Consumed> {
+    pub(super) fn consumed(&self) -> Option<ResourceUsage> {
         self.row.run.as_ref()?.consumed
     }
 

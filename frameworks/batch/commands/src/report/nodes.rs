@@ -19,7 +19,7 @@ pub(crate) async fn fetch(client: &BatchClient) -> Result<Vec<Node>, Failure> {
 
 /// Whether a user's name, which may lack the domain, means this agent.
 pub(crate) fn is_named(node: &Node, name: &str) -> bool {
-    hostlist::means(name, &node.name)
+    hostlist::matches_host(name, &node.name)
 }
 
 /// The sort key of a hostname.

@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{BatchClient, Failure};
 use batch_core::{
-    Consumed, Outcome,
+    Outcome, ResourceUsage,
     listing::{Amounts, Run, Selection, State},
     slurm::{CLUSTER, StepRecord},
     spec::Array,
@@ -18,7 +18,7 @@ use batch_core::{
 use std::collections::BTreeSet;
 
 /// The default format of `squeue --steps`.
-const USUAL: &str = "%.15i %.8j %.9P %.8u %.9M %N";
+const DEFAULT_FORMAT: &str = "%.15i %.8j %.9P %.8u %.9M %N";
 
 /// The columns of `squeue --steps`.
 const COLUMNS: &[Column<StepEntry>] = &[
@@ -84,7 +84,7 @@ pub(super) async fn running(
 ) -> Result<String, Failure> {
     let layout = match formats {
         (None, Some(names)) => Layout::of_names(names, COLUMNS),
-        (letters, _) => Layout::of_letters(letters.unwrap_or(USUAL), COLUMNS),
+        (letters, _) => Layout::of_letters(letters.unwrap_or(DEFAULT_FORMAT), COLUMNS),
     };
     layout.invalid.iter().for_each(|name| eprintln!("squeue: error: Invalid job step format specification: {name}"));
     selection.jobs.extend(ids.iter().map(|id| id.target.clone()));
@@ -103,7 +103,8 @@ fn script(job: &Entry, records: &[StepRecord]) -> Option<StepEntry> {
     (entry.row.name, entry.row.submitted_ms) = ("batch".to_owned(), start_ms);
     let run = entry.row.run.as_mut()?;
     run.hosts.truncate(1);
-    let steps = records.iter().filter_map(|record| record.result?.consumed).fold(Consumed::default(), Consumed::plus);
+    let steps =
+        records.iter().filter_map(|record| record.result?.consumed).fold(ResourceUsage::default(), ResourceUsage::plus);
     if let Some(all) = &mut run.consumed {
         all.user_ms = all.user_ms.saturating_sub(steps.user_ms);
         all.system_ms = all.system_ms.saturating_sub(steps.system_ms);

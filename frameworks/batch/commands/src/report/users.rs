@@ -2,7 +2,7 @@
 
 use super::arguments::items;
 use crate::{BatchClient, Refusal, submission::whoami};
-use batch_core::{ANONYMOUS, Recognition};
+use batch_core::{ANONYMOUS, CallerIdentity};
 use nix::unistd::{Gid, Group, Uid, User};
 use std::{
     cell::RefCell,
@@ -45,7 +45,7 @@ pub(crate) fn selected(lists: &[String], me: bool) -> BTreeSet<String> {
 
 /// The owners that a command means if it names none: the caller, or everybody for root where no credential is needed.
 pub(crate) async fn usual(client: &BatchClient) -> Result<BTreeSet<String>, Refusal> {
-    let is_root = Uid::current().is_root() && client.recognition().await? == Recognition::Unchecked;
+    let is_root = Uid::current().is_root() && client.caller_identity().await? == CallerIdentity::Unchecked;
     Ok(selected(&[], !is_root))
 }
 
@@ -54,10 +54,10 @@ pub(super) async fn as_owners(client: &BatchClient, mut users: BTreeSet<String>)
     if users.is_empty() {
         return Ok(users);
     }
-    let owner = match client.recognition().await? {
-        Recognition::Known { owner, .. } => Some(owner),
-        Recognition::Task => std::env::var("PROFFER_JOB_USER").ok(),
-        Recognition::Unchecked | Recognition::Stranger => None,
+    let owner = match client.caller_identity().await? {
+        CallerIdentity::Known { owner, .. } => Some(owner),
+        CallerIdentity::Task => std::env::var("PROFFER_JOB_USER").ok(),
+        CallerIdentity::Unchecked | CallerIdentity::Unauthenticated => None,
     };
     let own = selected(&[], true);
     if let Some(owner) = owner.filter(|_| own.is_subset(&users)) {

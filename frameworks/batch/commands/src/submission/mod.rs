@@ -22,7 +22,7 @@ use crate::{
     report::{arguments::plain_failure, format::notation::moment},
 };
 use batch_core::{
-    ANONYMOUS, Forecast, JobId, Recognition, Spec, Starts, Submitted,
+    ANONYMOUS, CallerIdentity, JobId, Spec, StartEstimate, Starts, Submitted,
     slurm::{PARTITION, Variables, hostlist, is_credential},
 };
 use batch_steps::process::inherited;
@@ -113,13 +113,13 @@ impl Submission {
         let unchecked = names::check(client, &self.hosts, &self.spec).await?;
         let (user, body) = self.request(client, user).await?;
         let verdict = match client.ask(Method::POST, &["test"], &[("user", user)], Some(&body)).await {
-            Ok(Forecast::Starts { id, start_ms, hosts, cpus }) => format!(
+            Ok(StartEstimate::Starts { id, start_ms, hosts, cpus }) => format!(
                 "Job {id} to start at {} using {cpus} processors on nodes {} in partition {}",
                 moment(start_ms, "Unknown"),
                 hostlist::compress(&hosts),
                 self.spec.label("partition").unwrap_or(PARTITION)
             ),
-            Ok(Forecast::Never { why }) => {
+            Ok(StartEstimate::Never { why }) => {
                 self.print_notes(command, unchecked);
                 eprintln!("allocation failure: Requested node configuration is not available. {why}");
                 return Ok(false);
@@ -143,8 +143,8 @@ impl Submission {
 
     /// The job's owner and description as the framework gets them.
     async fn request(&self, client: &BatchClient, user: Option<String>) -> Result<(String, Value), Refusal> {
-        let (user, body) = match client.recognition().await? {
-            Recognition::Known { owner, unix_user } => {
+        let (user, body) = match client.caller_identity().await? {
+            CallerIdentity::Known { owner, unix_user } => {
                 (user.or(Some(owner)), serde_json::to_value(self.mapped_to(unix_user)))
             }
             _ => (user.or_else(whoami), serde_json::to_value(&self.spec)),

@@ -27,7 +27,7 @@ pub(super) async fn check(
 
 fn wrong_host(name: &str, nodes: &[Node]) -> Option<String> {
     let meant: BTreeSet<&str> =
-        nodes.iter().map(|node| &*node.name).filter(|host| hostlist::means(name, host)).collect();
+        nodes.iter().map(|node| &*node.name).filter(|host| hostlist::matches_host(name, host)).collect();
     let why = match meant.len() {
         0 => format!("no agent is called {name}; `sinfo -N` and `proffer agents` list them"),
         2.. if !meant.contains(name) => {

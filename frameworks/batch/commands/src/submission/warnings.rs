@@ -48,7 +48,7 @@ pub(super) fn of_job(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Res
         }
         names.extend(ONLY_FOR_SLURM.into_iter().filter(|name| options.text(name).is_some()));
     }
-    names.extend(outweighed(spec, options, is_wrapped));
+    names.extend(overridden_options(spec, options, is_wrapped));
     let mut notes = Vec::from_iter(no_effect(&names, "here"));
     if let Some((NodeCount(least, _), nodes)) =
         options.get("nodes")?.zip(spec.nodes).filter(|(NodeCount(least, _), nodes)| least > nodes)
@@ -64,7 +64,7 @@ pub(super) fn of_job(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Res
 }
 
 /// The options that others override, or that depend on a missing one.
-fn outweighed(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Vec<&'static str> {
+fn overridden_options(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Vec<&'static str> {
     let has = |name: &str| options.text(name).is_some();
     let slurm = spec.slurm.as_deref();
     let has_gpus = spec.gpus > 0.0 || slurm.is_some_and(|slurm| slurm.gpus_per_node > 0);

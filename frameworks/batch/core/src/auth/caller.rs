@@ -39,7 +39,7 @@ impl UnixUser {
     }
 
     /// Fills in the users that a submission leaves open. It may name others, such as the user of the agents, but not root.
-    fn sign(&self, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
+    fn authorise_submission(&self, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
         if user == ANONYMOUS {
             user.clone_from(&self.name);
         }
@@ -96,15 +96,15 @@ impl Caller {
     ///
     /// # Errors
     /// The permission that is missing.
-    pub fn require_sight(&self, view: &View, job: &Job) -> Result<(), Refused> {
-        self.checked(view).map_or(Ok(()), |checked| checked.require_sight(job))
+    pub fn require_view(&self, view: &View, job: &Job) -> Result<(), Refused> {
+        self.checked(view).map_or(Ok(()), |checked| checked.require_view(job))
     }
 
     /// Checks that the caller may see a job on which they are about to act.
     ///
     /// # Errors
     /// The permission for acting on it, because that for seeing it would only lead to the next refusal.
-    pub fn require_sight_to_act(&self, view: &View, job: &Job) -> Result<(), Refused> {
+    pub fn require_view_to_act(&self, view: &View, job: &Job) -> Result<(), Refused> {
         let hidden = self.checked(view).filter(|checked| !checked.sees(job));
         hidden.map_or(Ok(()), |checked| Err(checked.not_own(job, &Permission::AllJobs)))
     }
@@ -149,8 +149,8 @@ impl Batch {
             Command::Submit { user, spec } | Command::Test { user, spec } => {
                 return match caller {
                     Caller::Unknown => Ok(()),
-                    Caller::Local(local) => local.sign(user, spec),
-                    Caller::Checked(identity) => Checked { identity, view }.sign(user, spec),
+                    Caller::Local(local) => local.authorise_submission(user, spec),
+                    Caller::Checked(identity) => Checked { identity, view }.authorise_submission(user, spec),
                 };
             }
             Command::As { command, .. } | Command::Once { command, .. } => return self.authorise(caller, command),

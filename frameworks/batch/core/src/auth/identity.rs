@@ -7,11 +7,12 @@ use serde::{Deserialize, Serialize};
 /// Whom the framework takes a client for.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "caller")]
-pub enum Recognition {
+pub enum CallerIdentity {
     /// It needs no credential.
     Unchecked,
     /// It needs a credential, and has shown no valid one.
-    Stranger,
+    #[serde(rename = "stranger")]
+    Unauthenticated,
     /// It has shown the credential of a task.
     Task,
     /// It has shown another credential.
@@ -23,11 +24,11 @@ pub enum Recognition {
     },
 }
 
-impl From<&Identity> for Recognition {
+impl From<&Identity> for CallerIdentity {
     fn from(identity: &Identity) -> Self {
         match identity.kind {
             Kind::Anonymous if identity.is_unchecked() => Self::Unchecked,
-            Kind::Anonymous => Self::Stranger,
+            Kind::Anonymous => Self::Unauthenticated,
             Kind::Task => Self::Task,
             _ => Self::Known { owner: owner(identity).to_owned(), unix_user: identity.unix_user.clone() },
         }

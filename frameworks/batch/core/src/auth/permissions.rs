@@ -37,7 +37,7 @@ impl Checked<'_> {
         self.identity.may(&Permission::View) || self.controls(job)
     }
 
-    pub(crate) fn require_sight(self, job: &Job) -> Result<(), Refused> {
+    pub(crate) fn require_view(self, job: &Job) -> Result<(), Refused> {
         if self.sees(job) { Ok(()) } else { Err(self.not_own(job, &Permission::View)) }
     }
 
@@ -56,7 +56,7 @@ impl Checked<'_> {
     }
 
     /// Checks a submission, and fills in the users that it leaves open.
-    pub(crate) fn sign(self, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
+    pub(crate) fn authorise_submission(self, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
         self.identity.require(&Permission::Jobs)?;
         if user == ANONYMOUS {
             owner(self.identity).clone_into(user);
@@ -99,7 +99,7 @@ impl Checked<'_> {
     /// A dependency tells when and how the other job ends, and keeps it from being forgotten.
     fn require_dependencies(self, dependencies: &Dependencies) -> Result<(), Refused> {
         let mut others = dependencies.jobs.iter().filter_map(|dependency| self.view.resolve(dependency.job));
-        others.try_for_each(|(other, _)| self.require_sight(other))
+        others.try_for_each(|(other, _)| self.require_view(other))
     }
 
     fn require_for(self, reason: &str, permission: &Permission) -> Result<(), Refused> {

@@ -56,7 +56,7 @@ impl Batch {
             Command::Test { user, spec } => {
                 self.checked_spec(&user, *spec).map(|_| Answer::Submitted(JobId(self.last.0 + 1)))
             }
-            Command::Cancel { job, elements } => match self.meant(job, elements) {
+            Command::Cancel { job, elements } => match self.resolve_target(job, elements) {
                 (job, None) => self.cancel_all(job, uid),
                 (job, Some(elements)) => self.cancel_some(job, &elements, uid),
             },
@@ -67,7 +67,7 @@ impl Batch {
             Command::RecordSteps { job, report } => self.record_steps(job, report),
             Command::Update { job, update } => self.update(job, *update),
             Command::Requeue { job, elements } => {
-                let (job, elements) = self.meant(job, elements);
+                let (job, elements) = self.resolve_target(job, elements);
                 self.requeue(job, elements.as_ref())
             }
         }
@@ -125,7 +125,7 @@ impl Batch {
     }
 
     /// The job and elements that a request means, whose number may be that of one element.
-    fn meant(&self, number: JobId, elements: Option<Array>) -> (JobId, Option<Array>) {
+    fn resolve_target(&self, number: JobId, elements: Option<Array>) -> (JobId, Option<Array>) {
         match self.view.resolve(number) {
             Some((job, Some(index))) if elements.is_none() => (job.id, Some(index.into())),
             _ => (number, elements),
@@ -144,7 +144,7 @@ impl Batch {
     }
 
     fn hold_number(&mut self, number: JobId, is_held: bool) -> Result<Answer, Refused> {
-        let (job, elements) = self.meant(number, None);
+        let (job, elements) = self.resolve_target(number, None);
         self.hold(job, elements.as_ref(), is_held)
     }
 
@@ -250,7 +250,7 @@ impl Batch {
                 Some(known) if known.is_active() => self.end_attempt(element, Ending::Requeued),
                 Some(known) if known.phase == Phase::Over => {
                     let fresh = crate::Element { failures: 0, ..known };
-                    self.make_wait(element, fresh, self.now.wall.0);
+                    self.retry_at(element, fresh, self.now.wall.0);
                 }
                 Some(_) | None => continue,
             }

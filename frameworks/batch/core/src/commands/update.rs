@@ -115,18 +115,18 @@ impl Batch {
     /// Takes a job out of everything that is ordered by its description, and lets it enter anew.
     fn replace_spec(&mut self, before: &Job, spec: Spec) {
         let id = before.id;
-        self.waiting.remove(before);
+        self.dependencies.remove(before);
         self.queue.remove(id);
         for (index, element) in before.elements.iter().filter(|(_, element)| element.is_active()) {
             let element_id = ElementId { job: id, index: *index };
-            self.releases.replace(element_id, &before.spec, Some(element), &Element::new(0));
-            self.releases.replace(element_id, &spec, None, element);
+            self.end_times.replace(element_id, &before.spec, Some(element), &Element::new(0));
+            self.end_times.replace(element_id, &spec, None, element);
         }
         if let Some(begin) = spec.begin_ms.filter(|begin| *begin > self.now.wall.0) {
             self.queue.wake_at(begin, ElementId { job: id, index: 0 });
         }
         self.change_job(id, |job| {
-            if !job.spec.dependency.counterparts().is_empty() && job.cancelled.is_none() {
+            if !job.spec.dependency.aftercorr_jobs().is_empty() && job.cancelled.is_none() {
                 let unstarted = before.indices().filter(|index| !before.elements.contains_key(index));
                 unstarted.for_each(|index| job.set_ready(index, true));
             }

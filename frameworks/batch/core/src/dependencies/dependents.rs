@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The state of a dependency, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Standing {
+pub(crate) enum DependencyState {
     /// It can never be met.
     Never,
     /// It may still be met.
@@ -25,14 +25,14 @@ pub(super) struct Dependents(BTreeMap<Dependency, Watch>);
 #[derive(Debug, Clone)]
 struct Watch {
     /// The state that these jobs know.
-    standing: Standing,
+    state: DependencyState,
     jobs: BTreeSet<JobId>,
 }
 
 impl Dependents {
     /// The distinct dependencies on a job and its elements, from this element on. Those on the whole job come first.
     pub(super) fn on(&self, job: JobId, index: Option<u32>) -> impl Iterator<Item = Dependency> {
-        let from = self.0.range(Dependency { index, ..Dependency::on(job, Condition::Begun) }..);
+        let from = self.0.range(Dependency { index, ..Dependency::on(job, Condition::After) }..);
         from.map(|(dependency, _)| *dependency).take_while(move |dependency| dependency.job == job)
     }
 
@@ -50,11 +50,11 @@ impl Dependents {
 
 impl Job {
     /// The dependency that keeps the job from starting. Dependencies don't count once it has started.
-    pub(crate) fn obstacle(&self) -> Option<(Standing, Dependency)> {
+    pub(crate) fn obstacle(&self) -> Option<(DependencyState, Dependency)> {
         let decisive = if self.spec.dependency.any { self.dependencies.get_max() } else { self.dependencies.get_min() };
-        let unmet = decisive.copied().filter(|(standing, _)| *standing != Standing::Met);
-        let namesake = self.predecessor.map(|job| (Standing::Open, Dependency::on(job, Condition::Over)));
-        unmet.or(namesake).filter(|_| self.begun_ms.is_none())
+        let unmet = decisive.copied().filter(|(state, _)| *state != DependencyState::Met);
+        let singleton = self.predecessor.map(|job| (DependencyState::Open, Dependency::on(job, Condition::AfterAny)));
+        unmet.or(singleton).filter(|_| self.begun_ms.is_none())
     }
 }
 
@@ -65,10 +65,10 @@ impl Batch {
             return;
         }
         let watched = job.spec.dependency.jobs.iter().map(|dependency| {
-            let new = Watch { standing: self.standing(*dependency), jobs: BTreeSet::new() };
-            let watch = self.waiting.dependents.0.entry(*dependency).or_insert(new);
+            let new = Watch { state: self.dependency_state(*dependency), jobs: BTreeSet::new() };
+            let watch = self.dependencies.dependents.0.entry(*dependency).or_insert(new);
             watch.jobs.insert(job.id);
-            (watch.standing, *dependency)
+            (watch.state, *dependency)
         });
         let dependencies = watched.collect();
         if let Some(job) = self.view.job_mut(job.id) {
@@ -77,51 +77,51 @@ impl Batch {
     }
 
     /// Evaluates the dependencies on a job or an element that has changed.
-    pub(super) fn tell_dependents(&mut self, id: JobId, index: Option<u32>) {
+    pub(super) fn notify_dependents(&mut self, id: JobId, index: Option<u32>) {
         // Elements that never started end with their job, without a change of their own.
         let concerns_all = index.is_none() && self.job(id).is_some_and(|job| job.is_over());
-        let concerned = self.waiting.dependents.on(id, index).take_while(|one| concerns_all || one.index == index);
+        let concerned = self.dependencies.dependents.on(id, index).take_while(|one| concerns_all || one.index == index);
         for dependency in concerned.collect::<Vec<_>>() {
             self.evaluate(dependency);
         }
     }
 
     fn evaluate(&mut self, dependency: Dependency) {
-        let standing = self.standing(dependency);
-        let Some(watch) = self.waiting.dependents.0.get_mut(&dependency) else { return };
-        let before = std::mem::replace(&mut watch.standing, standing);
-        if before == standing {
+        let state = self.dependency_state(dependency);
+        let Some(watch) = self.dependencies.dependents.0.get_mut(&dependency) else { return };
+        let before = std::mem::replace(&mut watch.state, state);
+        if before == state {
             return;
         }
         for id in &watch.jobs {
             let Some(job) = self.view.job_mut(*id) else { continue };
             job.dependencies.remove(&(before, dependency));
-            job.dependencies.insert((standing, dependency));
-            self.waiting.touched.insert(*id);
+            job.dependencies.insert((state, dependency));
+            self.dependencies.touched.insert(*id);
         }
     }
 
     /// The state of a dependency. Sets a timer if it only waits for a delay.
-    fn standing(&mut self, dependency: Dependency) -> Standing {
+    fn dependency_state(&mut self, dependency: Dependency) -> DependencyState {
         let (started_ms, outcome) = self.progress(dependency);
         let when_over = |is_so: bool| match (outcome, is_so) {
-            (None, _) => Standing::Open,
-            (Some(_), true) => Standing::Met,
-            (Some(_), false) => Standing::Never,
+            (None, _) => DependencyState::Open,
+            (Some(_), true) => DependencyState::Met,
+            (Some(_), false) => DependencyState::Never,
         };
         let delay_ms = u64::from(dependency.delay_minutes) * 60_000;
         match (dependency.condition, started_ms) {
-            (Condition::Begun, None) => Standing::Open,
-            (Condition::Begun, Some(at)) if delay_ms > 0 && at + delay_ms > self.now.wall.0 => {
+            (Condition::After, None) => DependencyState::Open,
+            (Condition::After, Some(at)) if delay_ms > 0 && at + delay_ms > self.now.wall.0 => {
                 self.queue
                     .wake_at(at + delay_ms, ElementId { job: dependency.job, index: dependency.index.unwrap_or(0) });
-                Standing::Open
+                DependencyState::Open
             }
             // `aftercorr` holds back single elements, not the job.
-            (Condition::Begun | Condition::Corresponding, _) => Standing::Met,
-            (Condition::Over, _) => when_over(true),
-            (Condition::Succeeded, _) => when_over(outcome == Some(Outcome::Completed)),
-            (Condition::Failed, _) => when_over(outcome != Some(Outcome::Completed)),
+            (Condition::After | Condition::AfterCorr, _) => DependencyState::Met,
+            (Condition::AfterAny, _) => when_over(true),
+            (Condition::AfterOk, _) => when_over(outcome == Some(Outcome::Completed)),
+            (Condition::AfterNotOk, _) => when_over(outcome != Some(Outcome::Completed)),
         }
     }
 

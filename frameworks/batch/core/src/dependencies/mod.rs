@@ -1,33 +1,33 @@
 //! Decides which jobs may start, and keeps the queue in line with that.
 //!
-//! Changes only mark their jobs. [`Batch::follow`] looks at the marked jobs after each input, in a loop, because jobs may
+//! Changes only mark their jobs. [`Batch::propagate_changes`] looks at the marked jobs after each input, in a loop, because jobs may
 //! form long chains. Each index below tells exactly which other jobs a change concerns.
 
 mod aftercorr;
 mod dependents;
 mod singleton;
 
-pub(crate) use dependents::Standing;
+pub(crate) use dependents::DependencyState;
 
 use crate::{Batch, ElementId, Job, JobId};
-use aftercorr::Counterparts;
+use aftercorr::AftercorrIndex;
 use dependents::Dependents;
-use singleton::Namesakes;
+use singleton::Singletons;
 use std::collections::BTreeSet;
 
 /// The relations between jobs, and the changes that have not been followed yet.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Waiting {
+pub(crate) struct DependencyTracker {
     /// The jobs in the indexes: all that have not ended.
     indexed: BTreeSet<JobId>,
     dependents: Dependents,
-    counterparts: Counterparts,
-    namesakes: Namesakes,
+    aftercorr: AftercorrIndex,
+    singletons: Singletons,
     touched: BTreeSet<JobId>,
     touched_elements: BTreeSet<ElementId>,
 }
 
-impl Waiting {
+impl DependencyTracker {
     /// Whether a job that has not ended depends on this one.
     pub(crate) fn is_awaited(&self, job: JobId) -> bool {
         self.dependents.on(job, None).next().is_some()
@@ -37,9 +37,9 @@ impl Waiting {
     pub(crate) fn remove(&mut self, job: &Job) {
         self.indexed.remove(&job.id);
         self.dependents.remove(job);
-        self.touched.extend(self.namesakes.remove(job));
-        self.touched_elements.extend(self.counterparts.awaited_of(job.id));
-        self.counterparts.remove(job);
+        self.touched.extend(self.singletons.remove(job));
+        self.touched_elements.extend(self.aftercorr.awaited_of(job.id));
+        self.aftercorr.remove(job);
     }
 
     /// Marks a job as changed.
@@ -58,15 +58,15 @@ impl Waiting {
 
 impl Batch {
     /// Follows all changes to the jobs that they concern.
-    pub(crate) fn follow(&mut self) {
+    pub(crate) fn propagate_changes(&mut self) {
         loop {
-            if let Some(element) = self.waiting.touched_elements.pop_first() {
-                self.tell_counterparts(element);
-                self.tell_dependents(element.job, Some(element.index));
-            } else if let Some(id) = self.waiting.touched.pop_first() {
+            if let Some(element) = self.dependencies.touched_elements.pop_first() {
+                self.notify_aftercorr(element);
+                self.notify_dependents(element.job, Some(element.index));
+            } else if let Some(id) = self.dependencies.touched.pop_first() {
                 self.index(id);
-                self.file(id);
-                self.tell_dependents(id, None);
+                self.update_queue(id);
+                self.notify_dependents(id, None);
             } else {
                 return;
             }
@@ -75,30 +75,30 @@ impl Batch {
 
     /// Adds a new or requeued job to the indexes, and removes one that has ended.
     fn index(&mut self, id: JobId) {
-        let is_indexed = self.waiting.indexed.contains(&id);
+        let is_indexed = self.dependencies.indexed.contains(&id);
         let Some(job) = self.job(id).filter(|job| job.is_over() == is_indexed).cloned() else { return };
         if is_indexed {
-            self.waiting.remove(&job);
+            self.dependencies.remove(&job);
             self.view.unended.remove(&id);
             self.record_end(&job);
         } else {
-            self.waiting.indexed.insert(id);
+            self.dependencies.indexed.insert(id);
             self.view.unended.insert(id);
             self.await_dependencies(&job);
-            self.waiting.touched.extend(self.waiting.namesakes.insert(&job));
-            self.await_counterparts(&job);
+            self.dependencies.touched.extend(self.dependencies.singletons.insert(&job));
+            self.await_aftercorr(&job);
         }
     }
 
     /// Puts a job into the queue or takes it out. Cancels it if its dependencies can never be met.
-    pub(crate) fn file(&mut self, id: JobId) {
+    pub(crate) fn update_queue(&mut self, id: JobId) {
         self.find_predecessor(id);
         let Some(job) = self.view.jobs.get(&id) else { return };
         if job.may_start(self.now.wall.0) && !self.view.restore.stops_queue() {
-            self.has_news |= self.queue.insert(job);
+            self.has_changes |= self.queue.insert(job);
             return;
         }
-        if let Some((Standing::Never, dependency)) =
+        if let Some((DependencyState::Never, dependency)) =
             job.obstacle().filter(|_| !job.is_over() && !job.survives_invalid_dependency())
         {
             self.cancel_job(id, &self.never_met(dependency));
@@ -119,6 +119,6 @@ impl Job {
     #[must_use]
     pub fn may_start(&self, now_ms: u64) -> bool {
         let is_due = self.spec.begin_ms.is_none_or(|begin| begin <= now_ms) && self.spec.schedule.is_none();
-        is_due && !self.spec.held && !self.ready.is_empty() && self.room() > 0 && self.obstacle().is_none()
+        is_due && !self.spec.held && !self.ready.is_empty() && self.free_array_slots() > 0 && self.obstacle().is_none()
     }
 }

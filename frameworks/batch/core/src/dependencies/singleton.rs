@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 /// The jobs that have not ended, by user and name, and whether each is a singleton.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Namesakes(BTreeMap<(String, String), BTreeMap<JobId, bool>>);
+pub(super) struct Singletons(BTreeMap<(String, String), BTreeMap<JobId, bool>>);
 
 fn key(job: &Job) -> (String, String) {
     (job.user.clone(), job.spec.title().to_owned())
@@ -16,7 +16,7 @@ fn singleton((id, is_singleton): (&JobId, &bool)) -> Option<JobId> {
     is_singleton.then_some(*id)
 }
 
-impl Namesakes {
+impl Singletons {
     /// Adds a job. Returns the job whose predecessor changes.
     pub(super) fn insert(&mut self, job: &Job) -> Option<JobId> {
         // A schedule never ends, so its own runs would wait forever.
@@ -49,7 +49,7 @@ impl Batch {
     /// Updates the job that a singleton waits for.
     pub(super) fn find_predecessor(&mut self, id: JobId) {
         let Some(job) = self.job(id).filter(|job| job.spec.dependency.singleton) else { return };
-        let predecessor = self.waiting.namesakes.before(job);
+        let predecessor = self.dependencies.singletons.before(job);
         if job.predecessor != predecessor
             && let Some(job) = self.view.job_mut(id)
         {

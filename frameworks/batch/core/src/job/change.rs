@@ -19,20 +19,20 @@ impl Batch {
         let Some(job) = self.view.jobs.get_mut(&id) else { return };
         change(Arc::make_mut(job));
         self.outbox.put(&Key::Job(id), crate::store::job(job));
-        self.waiting.touch(id);
+        self.dependencies.touch(id);
     }
 
     /// An element is this from now on.
     pub(crate) fn put_element(&mut self, id: ElementId, element: Element) {
         self.outbox.put(&Key::Element(id), crate::store::element(&element));
-        self.waiting.touch_element(id);
+        self.dependencies.touch_element(id);
         self.show_element(id, element);
     }
 
-    /// The same without storing it: what it says of its tasks' state is heard again.
+    /// The same without storing it: what it says of its tasks' state is reported again.
     pub(crate) fn show_element(&mut self, id: ElementId, element: Element) {
         if let Some(job) = self.view.job_mut(id.job) {
-            self.releases.replace(id, &job.spec, job.elements.get(&id.index).map(Arc::as_ref), &element);
+            self.end_times.replace(id, &job.spec, job.elements.get(&id.index).map(Arc::as_ref), &element);
             job.put(id.index, element);
         }
     }
@@ -43,7 +43,7 @@ impl Batch {
             return;
         };
         Arc::make_mut(job).set_ready(id.index, is_ready);
-        self.waiting.touch(id.job);
+        self.dependencies.touch(id.job);
     }
 
     /// An element that does not run is over.

@@ -1,7 +1,7 @@
 //! An element: one run of a job, from pending to its end.
 
 use crate::{
-    Consumed,
+    ResourceUsage,
     slurm::{Capacity, StepRecord},
 };
 use serde::{Deserialize, Serialize};
@@ -39,7 +39,7 @@ pub struct Element {
     pub key: String,
     /// What the last attempt has used. None until it has ended, and on agents without cgroups.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub consumed: Option<Consumed>,
+    pub consumed: Option<ResourceUsage>,
     /// Whether the last attempt waits, or waited, on its agent for the resources of another element.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_successor: bool,

@@ -8,10 +8,10 @@ pub(crate) mod usage;
 
 use crate::{
     Element, End, JobId, Outcome, Phase, Rank, Spec,
-    dependencies::Standing,
+    dependencies::DependencyState,
     scheduler::placement::Shape,
     spec::{Array, Dependency},
-    tasks::successors::LineLength,
+    tasks::successors::ChainLength,
 };
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
@@ -45,7 +45,7 @@ pub struct Job {
     /// Those that were begun at least once, or are over.
     pub elements: OrdMap<u32, Arc<Element>>,
     /// How many elements stand where.
-    pub tally: Tally,
+    pub tally: ElementCounts,
     /// What its running elements have requested.
     pub requested: Requested,
     /// When it was begun first, in milliseconds since 1970; what it waited for counts no more then.
@@ -63,11 +63,11 @@ pub struct Job {
     /// How many of its elements have only waited as successors.
     only_waited: u32,
     /// How many successors its elements get.
-    pub(crate) line_length: LineLength,
+    pub(crate) chain_length: ChainLength,
     /// What its elements need.
     pub(crate) shape: Arc<Shape>,
     /// Its dependencies with their states, the worst first.
-    pub(crate) dependencies: OrdSet<(Standing, Dependency)>,
+    pub(crate) dependencies: OrdSet<(DependencyState, Dependency)>,
     /// For a singleton: the latest earlier job of the same user and name that has not ended.
     pub(crate) predecessor: Option<JobId>,
 }
@@ -92,7 +92,7 @@ pub struct Requested {
 
 /// How many elements stand where.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Tally {
+pub struct ElementCounts {
     /// All.
     pub total: u32,
     /// Being launched, or running.
@@ -111,7 +111,7 @@ pub struct Tally {
     pub failed: u32,
 }
 
-impl Tally {
+impl ElementCounts {
     /// How many wait.
     #[must_use]
     pub const fn waiting(&self) -> u32 {
@@ -174,7 +174,7 @@ impl Job {
             held_elements: OrdSet::new(),
             ready_when_released: OrdSet::new(),
             elements: OrdMap::new(),
-            tally: Tally::default(),
+            tally: ElementCounts::default(),
             requested: Requested::default(),
             begun_ms: None,
             failures: 0,
@@ -183,7 +183,7 @@ impl Job {
             steps: 0,
             last_end_ms: submitted_ms,
             only_waited: 0,
-            line_length: LineLength::default(),
+            chain_length: ChainLength::default(),
             shape,
             dependencies: OrdSet::new(),
             predecessor: None,
@@ -285,7 +285,7 @@ impl Job {
 
     /// How many more of it may be begun now.
     #[must_use]
-    pub fn room(&self) -> u32 {
+    pub fn free_array_slots(&self) -> u32 {
         let at_once = self.spec.array.as_ref().and_then(|array| array.at_once);
         at_once.map_or(u32::MAX, |at_once| at_once.get().saturating_sub(self.tally.active))
     }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 /// Cpu time and memory.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Consumed {
+pub struct ResourceUsage {
     /// Cpu time in the programs, in milliseconds, summed over all tasks.
     pub user_ms: u64,
     /// Cpu time in the kernel, likewise.
@@ -14,7 +14,7 @@ pub struct Consumed {
     pub peak_bytes: u64,
 }
 
-impl Consumed {
+impl ResourceUsage {
     /// Adds up the labels of the tasks' last updates. None if no task was measured.
     pub(crate) fn of<'a>(tasks: impl Iterator<Item = &'a Labels>) -> Option<Self> {
         let read = |labels: &Labels| {

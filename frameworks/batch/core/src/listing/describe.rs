@@ -3,7 +3,7 @@
 use super::{Amounts, Details, Request, Run};
 use crate::{
     Element, Job, Outcome, Phase, Rank, Spec,
-    dependencies::Standing,
+    dependencies::DependencyState,
     slurm::{Memory, StepRecord, hostlist},
 };
 use proto_types::{AgentInfo, ResourceName};
@@ -147,10 +147,10 @@ fn all_of(conditions: &[String]) -> String {
 }
 
 fn unmet_dependencies(job: &Job) -> String {
-    let unmet = job.dependencies.iter().filter_map(|(standing, dependency)| match standing {
-        Standing::Never => Some(format!("{dependency}(failed)")),
-        Standing::Open => Some(format!("{dependency}(unfulfilled)")),
-        Standing::Met => None,
+    let unmet = job.dependencies.iter().filter_map(|(state, dependency)| match state {
+        DependencyState::Never => Some(format!("{dependency}(failed)")),
+        DependencyState::Open => Some(format!("{dependency}(unfulfilled)")),
+        DependencyState::Met => None,
     });
     let all: Vec<String> = unmet.chain(job.predecessor.map(|_| "singleton(unfulfilled)".to_owned())).collect();
     all.join(if job.spec.dependency.any { "?" } else { "," })

@@ -1,7 +1,7 @@
 //! The answer to a selection. All times are milliseconds since 1970.
 
 use super::{Reason, State};
-use crate::{Consumed, Ending, JobId, slurm::StepRecord};
+use crate::{Ending, JobId, ResourceUsage, slurm::StepRecord};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -160,7 +160,7 @@ pub struct Run {
     pub step_status: i32,
     /// Its usage. None until it has ended, and on agents without cgroups.
     #[serde(skip_serializing_if = "is_default")]
-    pub consumed: Option<Consumed>,
+    pub consumed: Option<ResourceUsage>,
     /// Its steps, if the selection asks for them.
     #[serde(skip_serializing_if = "is_default")]
     pub steps: Vec<StepRecord>,

@@ -28,7 +28,7 @@ struct Lister<'a> {
     admitted_memory: BTreeMap<&'a Shape, describe::LeastMemory>,
     now: Now,
     /// Why jobs of each shape could not start even on empty agents.
-    misfits: BTreeMap<&'a Shape, Option<Reason>>,
+    unsatisfiable: BTreeMap<&'a Shape, Option<Reason>>,
     /// Why the current job waits. Finding that out may read all its elements, so its rows share the text.
     explanation: Option<String>,
     listing: Listing,
@@ -54,7 +54,7 @@ impl View {
             least_memory: describe::LeastMemory::of(agents),
             admitted_memory: BTreeMap::new(),
             now,
-            misfits: BTreeMap::new(),
+            unsatisfiable: BTreeMap::new(),
             explanation: None,
             listing,
         };
@@ -159,7 +159,7 @@ impl<'a> Lister<'a> {
         if state != State::Pending {
             return element.and_then(|one| one.outcome().and(one.end.as_ref())).map_or(Reason::None, Reason::of_end);
         }
-        match Reason::of_waiting(job, index, element, self.now.wall.0).or_else(|| self.misfit(job)) {
+        match Reason::of_waiting(job, index, element, self.now.wall.0).or_else(|| self.unsatisfiable(job)) {
             Some(reason) => reason,
             None if self.view.restore.is_held() => Reason::JobHeldAdmin,
             None if self.view.expected.is_some_and(|(first, _)| first != job.id) => Reason::Priority,
@@ -178,10 +178,10 @@ impl<'a> Lister<'a> {
         })
     }
 
-    fn misfit(&mut self, job: &'a Job) -> Option<Reason> {
-        let may_compare = self.misfits.len() * self.agents.len() < COMPARISONS_MAX;
-        *self.misfits.entry(&*job.shape).or_insert_with(|| {
-            if may_compare && job.misfit(self.agents.iter().copied()).is_some() {
+    fn unsatisfiable(&mut self, job: &'a Job) -> Option<Reason> {
+        let may_compare = self.unsatisfiable.len() * self.agents.len() < COMPARISONS_MAX;
+        *self.unsatisfiable.entry(&*job.shape).or_insert_with(|| {
+            if may_compare && job.unsatisfiable(self.agents.iter().copied()).is_some() {
                 return Some(Reason::PartitionConfig);
             }
             let is_blocked = may_compare && self.view.maintenance.blocks(job, self.agents, self.now.wall.0);
@@ -191,9 +191,9 @@ impl<'a> Lister<'a> {
 
     fn explain(&mut self, job: &'a Job, element: Option<&Element>, state: State) -> String {
         if state == State::Pending && self.explanation.is_none() {
-            let is_misfit = self.misfit(job) == Some(Reason::PartitionConfig);
-            let misfit = is_misfit.then(|| job.misfit(self.agents.iter().copied())).flatten();
-            self.explanation = misfit.or_else(|| self.view.why(job.id, self.now));
+            let is_unsatisfiable = self.unsatisfiable(job) == Some(Reason::PartitionConfig);
+            let unsatisfiable = is_unsatisfiable.then(|| job.unsatisfiable(self.agents.iter().copied())).flatten();
+            self.explanation = unsatisfiable.or_else(|| self.view.why(job.id, self.now));
         }
         let text = match (state, element) {
             (State::Pending, _) => self.explanation.as_ref(),

@@ -133,7 +133,8 @@ impl Selection {
         overlaps(job.submitted_ms, end)
             && self.states.as_ref().is_none_or(|states| states.iter().any(was_in))
             && (self.hosts.is_empty()
-                || ranks.any(|rank| self.hosts.iter().any(|name| crate::slurm::hostlist::means(name, &rank.host))))
+                || ranks
+                    .any(|rank| self.hosts.iter().any(|name| crate::slurm::hostlist::matches_host(name, &rank.host))))
     }
 
     fn bounds(&self, now_ms: u64) -> (u64, u64) {

@@ -1,6 +1,6 @@
 //! States of jobs and the reasons for them, in Slurm's words.
 
-use crate::{Element, End, Job, Outcome, Phase, dependencies::Standing};
+use crate::{Element, End, Job, Outcome, Phase, dependencies::DependencyState};
 use serde::{Deserialize, Serialize};
 
 /// The state of a row.
@@ -119,10 +119,10 @@ impl Reason {
         let retry_ms = element.and_then(retry_ms);
         Some(match job.obstacle() {
             _ if job.is_held(index) => Self::JobHeldUser,
-            Some((Standing::Never, _)) => Self::DependencyNeverSatisfied,
+            Some((DependencyState::Never, _)) => Self::DependencyNeverSatisfied,
             Some(_) => Self::Dependency,
             None if job.next_ms.is_some() || job.spec.begin_ms.max(retry_ms) > Some(now_ms) => Self::BeginTime,
-            None if job.room() == 0 => Self::JobArrayTaskLimit,
+            None if job.free_array_slots() == 0 => Self::JobArrayTaskLimit,
             None if job.ready.is_empty() && element.is_none() => Self::Dependency,
             None => return None,
         })

@@ -3,7 +3,7 @@
 
 use super::{
     nodes::Node,
-    placement::{Demand, Room, is_whole},
+    placement::{Demand, NodeResources, is_whole},
 };
 use proto_types::{AgentId, AgentInfo, resources::Quantities};
 use std::{collections::BTreeMap, sync::Arc};
@@ -13,7 +13,7 @@ pub(crate) const NEVER: u64 = u64::MAX;
 
 /// Something that runs will be over.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Release {
+pub(crate) struct EndTime {
     /// When at the latest, in milliseconds since 1970.
     pub(crate) at_ms: u64,
     pub(crate) agent: AgentId,
@@ -32,7 +32,7 @@ pub(crate) struct Reservation {
 
 /// What an agent will have.
 #[derive(Clone)]
-struct Outlook {
+struct FutureNode {
     info: Arc<AgentInfo>,
     free: Quantities,
 }
@@ -44,60 +44,60 @@ impl Reservation {
         demand: &Demand<'_>,
         nodes: &[Node],
         known: &BTreeMap<AgentId, Arc<AgentInfo>>,
-        mut coming: impl Iterator<Item = Release>,
+        mut coming: impl Iterator<Item = EndTime>,
     ) -> Option<Self> {
         if !could_fit(demand, known) {
             return None;
         }
-        let mut now: BTreeMap<AgentId, Outlook> = nodes
+        let mut now: BTreeMap<AgentId, FutureNode> = nodes
             .iter()
             .map(|node| {
-                let outlook = Outlook { info: Arc::clone(&node.info), free: node.packing.left().quantities() };
-                (node.agent.clone(), outlook)
+                let future = FutureNode { info: Arc::clone(&node.info), free: node.packing.left().quantities() };
+                (node.agent.clone(), future)
             })
             .collect();
         // More ends give more room. So their number is doubled until it is enough, and then narrowed down by halves.
-        let (mut releases, mut few) = (Vec::new(), 0);
+        let (mut end_times, mut few) = (Vec::new(), 0);
         let mut place = loop {
-            if let Some(found) = place(demand, &after(&now, &releases)) {
+            if let Some(found) = place(demand, &after(&now, &end_times)) {
                 break found;
             }
-            few = releases.len() + 1;
-            for release in coming.by_ref().take(few) {
-                if let Some(info) = known.get(&release.agent) {
-                    let nothing = || Outlook { info: Arc::clone(info), free: Quantities::default() };
-                    now.entry(release.agent.clone()).or_insert_with(nothing);
+            few = end_times.len() + 1;
+            for end_time in coming.by_ref().take(few) {
+                if let Some(info) = known.get(&end_time.agent) {
+                    let nothing = || FutureNode { info: Arc::clone(info), free: Quantities::default() };
+                    now.entry(end_time.agent.clone()).or_insert_with(nothing);
                 }
-                releases.push(release);
+                end_times.push(end_time);
             }
-            if releases.len() < few {
-                return Self::gather(demand, nodes, known);
+            if end_times.len() < few {
+                return Self::hold_for_gang(demand, nodes, known);
             }
         };
-        let mut enough = releases.len();
+        let mut enough = end_times.len();
         while few < enough {
             let half = few.midpoint(enough);
-            match self::place(demand, &after(&now, &releases[..half])) {
+            match self::place(demand, &after(&now, &end_times[..half])) {
                 Some(found) => (enough, place) = (half, found),
                 None => few = half + 1,
             }
         }
-        let at_ms = enough.checked_sub(1).map_or(0, |last| releases[last].at_ms);
+        let at_ms = enough.checked_sub(1).map_or(0, |last| end_times[last].at_ms);
         Some(Self { at_ms, spare: place })
     }
 
     /// Tasks that start together may have to wait for what others have. All agents are held that would do for some of them,
     /// so that one day there are enough at once; nobody else is kept from using them. None if there would not be enough even if
     /// nobody had anything.
-    fn gather(demand: &Demand<'_>, nodes: &[Node], known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> Option<Self> {
-        let empty = |info: &Arc<AgentInfo>| Outlook { info: Arc::clone(info), free: info.resources.quantities() };
+    fn hold_for_gang(demand: &Demand<'_>, nodes: &[Node], known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> Option<Self> {
+        let empty = |info: &Arc<AgentInfo>| FutureNode { info: Arc::clone(info), free: info.resources.quantities() };
         let all = known.iter().map(|(agent, info)| (agent.clone(), empty(info))).collect();
         if demand.tasks == 1 || place(demand, &all).is_none() {
             return None;
         }
         let spare = nodes.iter().filter_map(|node| {
             let free = node.packing.left().quantities();
-            let fits = demand.fits(&Room { info: &node.info, free: &free, is_whole: node.is_whole });
+            let fits = demand.fits(&NodeResources { info: &node.info, free: &free, is_whole: node.is_whole });
             (fits > 0).then(|| (node.agent.clone(), free))
         });
         let spare: BTreeMap<AgentId, Quantities> = spare.collect();
@@ -136,28 +136,31 @@ fn could_fit(demand: &Demand<'_>, known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> 
     known.values().any(|info| {
         let free = info.resources.quantities();
         // Masters of earlier releases don't tell an agent's total resources.
-        let fits = if free.is_empty() { missing } else { demand.fits(&Room { info, free: &free, is_whole: true }) };
+        let fits =
+            if free.is_empty() { missing } else { demand.fits(&NodeResources { info, free: &free, is_whole: true }) };
         missing = missing.saturating_sub(fits);
         missing == 0
     })
 }
 
 /// The agents when these are over.
-fn after(now: &BTreeMap<AgentId, Outlook>, releases: &[Release]) -> BTreeMap<AgentId, Outlook> {
+fn after(now: &BTreeMap<AgentId, FutureNode>, end_times: &[EndTime]) -> BTreeMap<AgentId, FutureNode> {
     let mut then = now.clone();
-    for Release { agent, amounts, .. } in releases {
-        if let Some(outlook) = then.get_mut(agent) {
-            amounts.iter().for_each(|(name, amount)| outlook.free.set(name, outlook.free.get(name) + *amount));
+    for EndTime { agent, amounts, .. } in end_times {
+        if let Some(future) = then.get_mut(agent) {
+            amounts.iter().for_each(|(name, amount)| future.free.set(name, future.free.get(name) + *amount));
         }
     }
     then
 }
 
 /// The agents on which a demand has its place, with what is left of them; none: there is none.
-fn place(demand: &Demand<'_>, agents: &BTreeMap<AgentId, Outlook>) -> Option<BTreeMap<AgentId, Quantities>> {
+fn place(demand: &Demand<'_>, agents: &BTreeMap<AgentId, FutureNode>) -> Option<BTreeMap<AgentId, Quantities>> {
     let fits: Vec<(usize, u32)> = agents
         .values()
-        .map(|one| demand.fits(&Room { info: &one.info, free: &one.free, is_whole: is_whole(&one.info, &one.free) }))
+        .map(|one| {
+            demand.fits(&NodeResources { info: &one.info, free: &one.free, is_whole: is_whole(&one.info, &one.free) })
+        })
         .enumerate()
         .collect();
     let spread: BTreeMap<usize, u32> =
@@ -184,36 +187,36 @@ mod tests {
         text.parse::<Resources>().unwrap().quantities()
     }
 
-    fn release(at_ms: u64, agent: &str, text: &str) -> Release {
-        Release { at_ms, agent: AgentId::new(agent).unwrap(), amounts: amounts(text) }
+    fn end_time(at_ms: u64, agent: &str, text: &str) -> EndTime {
+        EndTime { at_ms, agent: AgentId::new(agent).unwrap(), amounts: amounts(text) }
     }
 
     /// Two agents of four processors, of which the first has one free and the second three.
-    fn find(spec: &str, mut releases: Vec<Release>) -> Option<Reservation> {
-        releases.sort_by_key(|release| release.at_ms);
+    fn find(spec: &str, mut end_times: Vec<EndTime>) -> Option<Reservation> {
+        end_times.sort_by_key(|end_time| end_time.at_ms);
         let mut nodes = Nodes::default();
         nodes.add(&offer("1", "a", "cpus:4", "cpus:1"), Monotonic::default());
         nodes.add(&offer("2", "b", "cpus:4", "cpus:3"), Monotonic::default());
         let nodes = nodes.take();
         let known = nodes.iter().map(|node| (node.agent.clone(), Arc::clone(&node.info))).collect();
         let spec: Spec = serde_json::from_str(spec).unwrap();
-        Reservation::find(&Demand::of(&spec), &nodes, &known, releases.into_iter())
+        Reservation::find(&Demand::of(&spec), &nodes, &known, end_times.into_iter())
     }
 
     #[test]
     fn a_job_waits_for_the_first_agent_that_will_do() {
-        let releases = vec![release(50, "a", "cpus:3"), release(20, "b", "cpus:1"), release(10, "a", "cpus:1")];
-        let found = find(r#"{"cpus": 4, "mem": 0}"#, releases.clone()).unwrap();
+        let end_times = vec![end_time(50, "a", "cpus:3"), end_time(20, "b", "cpus:1"), end_time(10, "a", "cpus:1")];
+        let found = find(r#"{"cpus": 4, "mem": 0}"#, end_times.clone()).unwrap();
         assert_eq!((found.at_ms, found.needs(&AgentId::new("b").unwrap())), (20, true));
         assert!(!found.needs(&AgentId::new("a").unwrap()));
-        let gang = find(r#"{"cpus": 1, "mem": 0, "tasks": 6}"#, releases).unwrap();
+        let gang = find(r#"{"cpus": 1, "mem": 0, "tasks": 6}"#, end_times).unwrap();
         assert_eq!(gang.at_ms, 20);
-        assert_eq!(find(r#"{"cpus": 5, "mem": 0}"#, vec![release(1, "a", "cpus:3")]), None);
+        assert_eq!(find(r#"{"cpus": 5, "mem": 0}"#, vec![end_time(1, "a", "cpus:3")]), None);
     }
 
     #[test]
     fn others_may_use_what_is_spare_or_free_again_in_time() {
-        let mut found = find(r#"{"cpus": 3, "mem": 0}"#, vec![release(10, "a", "cpus:3")]).unwrap();
+        let mut found = find(r#"{"cpus": 3, "mem": 0}"#, vec![end_time(10, "a", "cpus:3")]).unwrap();
         let b = AgentId::new("b").unwrap();
         assert_eq!(found.at_ms, 0, "it could begin at once");
         found.at_ms = 10;

@@ -2,16 +2,16 @@
 
 use super::{
     maintenance::Maintenance,
-    placement::{Demand, Room, Shape, is_whole},
+    placement::{Demand, NodeResources, Shape, is_whole},
 };
-use crate::{Element, ElementId, Ending, Job, Phase, RankId, View, tasks::launch::plain};
+use crate::{Element, ElementId, Ending, Job, Phase, RankId, View, tasks::launch::unreserved};
 use durable_core::dry_run::{Scenario, TaskOutcome, TaskOutcomes};
 use framework_core::Packing;
 use proto_types::{AgentId, AgentInfo, Offer, Resources, Role, resources::Quantities, time::Wall, wording::count};
 use std::{cmp::Reverse, collections::BTreeSet, sync::Arc};
 
 /// An agent that stays.
-struct Place {
+struct RemainingAgent {
     agent: AgentId,
     info: Arc<AgentInfo>,
     packing: Packing,
@@ -19,8 +19,8 @@ struct Place {
 }
 
 /// The agents that stay, and the shapes for which they have no more room.
-struct Stage<'a> {
-    places: Vec<Place>,
+struct Simulation<'a> {
+    places: Vec<RemainingAgent>,
     unplaceable: BTreeSet<&'a Shape>,
     maintenance: Maintenance,
     now_ms: u64,
@@ -30,7 +30,7 @@ impl View {
     /// What would become of every task of the elements that have a task on the missing agents. Higher priorities choose
     /// first. Waiting jobs, which might take the room before them, are left out.
     #[must_use]
-    pub fn rehearse(&self, mut scenario: Scenario, role: &Role, now: Wall) -> TaskOutcomes {
+    pub fn dry_run(&self, mut scenario: Scenario, role: &Role, now: Wall) -> TaskOutcomes {
         let Some(framework) = &self.framework else { return TaskOutcomes::new() };
         let mut hit = self.elements_on(&scenario.without);
         hit.sort_by_key(|(job, ..)| Reverse(job.spec.priority));
@@ -39,17 +39,17 @@ impl View {
         }
         let (offers, mut maintenance) = (scenario.offers(framework, role), Maintenance::default());
         offers.iter().for_each(|offer| maintenance.offered(offer));
-        let places = offers.iter().map(Place::of).collect();
-        let mut stage = Stage { places, unplaceable: BTreeSet::new(), maintenance, now_ms: now.0 };
-        let mut fates = TaskOutcomes::new();
+        let places = offers.iter().map(RemainingAgent::of).collect();
+        let mut simulation = Simulation { places, unplaceable: BTreeSet::new(), maintenance, now_ms: now.0 };
+        let mut outcomes = TaskOutcomes::new();
         for (job, index, element) in hit {
             let ranks = (0_u32..).take(element.ranks.len());
             let id = |rank| RankId { element: ElementId { job: job.id, index }, attempt: element.attempt, rank };
-            fates.extend(
-                ranks.map(|rank| id(rank).task(job.spec.array.is_some())).zip(stage.fates(job, index, element)),
+            outcomes.extend(
+                ranks.map(|rank| id(rank).task(job.spec.array.is_some())).zip(simulation.outcomes(job, index, element)),
             );
         }
-        fates
+        outcomes
     }
 
     /// The active elements with a task on one of these agents, with their jobs and indices.
@@ -66,15 +66,15 @@ impl View {
 fn release(scenario: &mut Scenario, job: &Job, element: &Element) {
     let demand = Demand::of(&job.spec);
     for rank in &element.ranks {
-        let Some(vacancy) = scenario.agents.get_mut(rank.agent.as_str()) else { continue };
+        let Some(agent) = scenario.agents.get_mut(rank.agent.as_str()) else { continue };
         match job.spec.exclusive {
-            true => vacancy.free = vacancy.info.resources.clone(),
-            false => vacancy.free.add(&plain(&demand.amounts_on(&vacancy.info, job.spec.pieces_at(rank)))),
+            true => agent.free = agent.info.resources.clone(),
+            false => agent.free.add(&unreserved(&demand.amounts_on(&agent.info, job.spec.pieces_at(rank)))),
         }
     }
 }
 
-impl Place {
+impl RemainingAgent {
     fn of(offer: &Offer) -> Self {
         let packing = Packing::new(offer);
         let free = packing.left().quantities();
@@ -84,24 +84,24 @@ impl Place {
     /// Takes the resources of so many pieces.
     fn take(&mut self, demand: &Demand<'_>, pieces: u32) -> Resources {
         let needed = if demand.exclusive { self.free.clone() } else { demand.amounts_on(&self.info, pieces) };
-        let taken = self.packing.take(&plain(&needed)).unwrap_or_default();
+        let taken = self.packing.take(&unreserved(&needed)).unwrap_or_default();
         self.free = self.packing.left().quantities();
         taken
     }
 }
 
-impl<'a> Stage<'a> {
-    /// The fate of each task of an element.
-    fn fates(&mut self, job: &'a Job, index: u32, element: &Element) -> Vec<TaskOutcome> {
-        let same = |fate: TaskOutcome| vec![fate; element.ranks.len()];
-        let stranded = |why: &str| same(TaskOutcome::Unplaceable(format!("job {} {why}", job.id)));
+impl<'a> Simulation<'a> {
+    /// The outcome for each task of an element.
+    fn outcomes(&mut self, job: &'a Job, index: u32, element: &Element) -> Vec<TaskOutcome> {
+        let same = |outcome: TaskOutcome| vec![outcome; element.ranks.len()];
+        let unplaceable = |why: &str| same(TaskOutcome::Unplaceable(format!("job {} {why}", job.id)));
         match element.phase {
             Phase::Active { ending: Some(Ending::Cancelled) } => return same(TaskOutcome::Unneeded),
             _ if element.waits_on_agent() => return same(TaskOutcome::Unneeded),
             Phase::Active { ending: None } if !job.spec.requeue => {
-                return stranded("may not be requeued, so it would end as NODE_FAIL");
+                return unplaceable("may not be requeued, so it would end as NODE_FAIL");
             }
-            _ if job.is_held(index) => return stranded("is held, so it would wait until it is released"),
+            _ if job.is_held(index) => return unplaceable("is held, so it would wait until it is released"),
             _ => {}
         }
         let demand = Demand::of(&job.spec);
@@ -110,17 +110,17 @@ impl<'a> Stage<'a> {
             let constrained = if job.spec.constraints.is_empty() { "" } else { " within its constraints" };
             let maintenance = self.maintenance.explain(job, self.now_ms).map(|why| format!("; {why}"));
             let (needs, maintenance) = (job.needs(), maintenance.unwrap_or_default());
-            return stranded(&format!("needs {needs}, and has no room on the {agents}{constrained}{maintenance}"));
+            return unplaceable(&format!("needs {needs}, and has no room on the {agents}{constrained}{maintenance}"));
         };
-        let mut fates = Vec::new();
+        let mut outcomes = Vec::new();
         for (at, pieces) in spread {
             let place = &mut self.places[at];
             let (tasks, each) = if demand.needs_port { (1, pieces) } else { (pieces, 1) };
-            fates.extend((0..tasks).map(|_| TaskOutcome::Moves(place.agent.clone(), place.take(&demand, each))));
+            outcomes.extend((0..tasks).map(|_| TaskOutcome::Moves(place.agent.clone(), place.take(&demand, each))));
         }
         // One task stands for all pieces on its agent, so the element may now have fewer tasks.
-        fates.resize(element.ranks.len(), TaskOutcome::Unneeded);
-        fates
+        outcomes.resize(element.ranks.len(), TaskOutcome::Unneeded);
+        outcomes
     }
 
     /// How many pieces go to which place.
@@ -129,9 +129,10 @@ impl<'a> Stage<'a> {
             return None;
         }
         let mut fits = Vec::new();
-        for (at, Place { agent, info, free, .. }) in self.places.iter().enumerate() {
+        for (at, RemainingAgent { agent, info, free, .. }) in self.places.iter().enumerate() {
             let is_open = self.maintenance.admits(agent, &job.spec, self.now_ms);
-            let fit = if is_open { demand.fits(&Room { info, free, is_whole: is_whole(info, free) }) } else { 0 };
+            let fit =
+                if is_open { demand.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) } else { 0 };
             fits.push((at, fit));
             if demand.nodes.is_none() && fit >= demand.tasks {
                 break;

@@ -2,7 +2,7 @@
 //! as far as it needs to.
 
 use super::{
-    backfill::{NEVER, Release},
+    backfill::{EndTime, NEVER},
     placement::Demand,
 };
 use crate::{Batch, Element, ElementId, Rank, Spec};
@@ -14,11 +14,11 @@ const OFFERED_WITHIN: Duration = Duration::from_secs(5);
 
 /// The ends of running tasks.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Releases {
+pub(crate) struct EndTimes {
     /// The number of an element's tasks on an agent, by their latest end in milliseconds since 1970.
     running: BTreeMap<(u64, AgentId, ElementId), u32>,
     /// Resources of ended tasks that have not been offered yet, with the time of the last end.
-    freed: BTreeMap<AgentId, (Monotonic, Release)>,
+    freed: BTreeMap<AgentId, (Monotonic, EndTime)>,
 }
 
 /// The keys of an element's tasks, with their numbers of slots. Nothing unless it is active.
@@ -32,7 +32,7 @@ fn entries(id: ElementId, spec: &Spec, element: &Element) -> impl Iterator<Item 
     ranks.iter().filter_map(move |rank| Some(((at_ms, AgentId::new(&rank.agent).ok()?, id), spec.pieces_at(rank))))
 }
 
-impl Releases {
+impl EndTimes {
     /// Follows the change of an element.
     pub(crate) fn replace(&mut self, id: ElementId, spec: &Spec, before: Option<&Element>, after: &Element) {
         for (key, _) in before.into_iter().flat_map(|before| entries(id, spec, before)) {
@@ -56,30 +56,30 @@ impl Releases {
 
 impl Batch {
     /// All resources that will be free again, the earliest first.
-    pub(crate) fn releases(&self) -> impl Iterator<Item = Release> {
-        let running = self.releases.running.iter().filter_map(|((at_ms, agent, id), slots)| {
-            Some(self.release(*at_ms, agent.clone(), &self.job(id.job)?.spec, *slots))
+    pub(crate) fn end_times(&self) -> impl Iterator<Item = EndTime> {
+        let running = self.end_times.running.iter().filter_map(|((at_ms, agent, id), slots)| {
+            Some(self.end_time(*at_ms, agent.clone(), &self.job(id.job)?.spec, *slots))
         });
-        self.releases.freed.values().map(|(_, release)| release.clone()).chain(running)
+        self.end_times.freed.values().map(|(_, end_time)| end_time.clone()).chain(running)
     }
 
     /// Expects offers of the resources of an element that is ending.
     pub(crate) fn free(&mut self, id: ElementId, spec: &Spec, element: &Element) {
         for ((_, agent, _), slots) in entries(id, spec, element) {
-            let mut release = self.release(self.now.wall.0, agent.clone(), spec, slots);
-            if let Some((_, earlier)) = self.releases.freed.get(&agent).filter(|_| !spec.exclusive) {
-                release.amounts.join(&earlier.amounts);
+            let mut end_time = self.end_time(self.now.wall.0, agent.clone(), spec, slots);
+            if let Some((_, earlier)) = self.end_times.freed.get(&agent).filter(|_| !spec.exclusive) {
+                end_time.amounts.join(&earlier.amounts);
             }
-            self.releases.freed.insert(agent, (self.now.monotonic, release));
+            self.end_times.freed.insert(agent, (self.now.monotonic, end_time));
         }
     }
 
-    fn release(&self, at_ms: u64, agent: AgentId, spec: &Spec, slots: u32) -> Release {
+    fn end_time(&self, at_ms: u64, agent: AgentId, spec: &Spec, slots: u32) -> EndTime {
         let info = self.known.get(&agent).cloned().unwrap_or_default();
         let mut amounts = Demand::of(spec).amounts_on(&info, slots);
         if spec.exclusive {
             info.resources.quantities().iter().for_each(|(name, total)| amounts.set(name, *total));
         }
-        Release { at_ms, agent, amounts }
+        EndTime { at_ms, agent, amounts }
     }
 }

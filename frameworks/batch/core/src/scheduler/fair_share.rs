@@ -35,7 +35,7 @@ pub(crate) struct Shares {
     running: OrdMap<String, f64>,
 }
 
-/// One user's standing.
+/// One user's fair share.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Share {
     /// The user.
@@ -106,7 +106,7 @@ impl Shares {
     }
 
     /// Forgets the users whose usage has faded to less than one second, and returns them.
-    pub(crate) fn forget_faded(&mut self, now_ms: u64) -> Vec<String> {
+    pub(crate) fn forget_decayed(&mut self, now_ms: u64) -> Vec<String> {
         let faded = self.used.iter().filter(|(_, usage)| usage.at(now_ms) < 1.0);
         let faded: Vec<String> = faded.map(|(user, _)| user.clone()).collect();
         for user in &faded {
@@ -151,8 +151,8 @@ mod tests {
         assert_eq!(shares.score("ann", 100_000), 200.0);
         let week = 7 * 86_400_000;
         assert_eq!(shares.score("ann", 100_000 + week), 100.0);
-        assert_eq!(shares.forget_faded(7 * week).len(), 0);
-        assert_eq!(shares.forget_faded(8 * week), ["ann"]);
+        assert_eq!(shares.forget_decayed(7 * week).len(), 0);
+        assert_eq!(shares.forget_decayed(8 * week), ["ann"]);
     }
 
     #[test]

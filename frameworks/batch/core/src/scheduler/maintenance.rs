@@ -1,6 +1,6 @@
 //! Planned maintenance and drains. A job starts only where it can end before the maintenance.
 
-use super::placement::{Demand, Room};
+use super::placement::{Demand, NodeResources};
 use crate::{Job, Spec, status::pending_reason::span};
 use imbl::OrdMap;
 use proto_types::{AgentId, AgentInfo, Offer, agent::Unavailability, drain::AgentNotices, wording::count};
@@ -12,7 +12,7 @@ const UNLIMITED_MS: u64 = 365 * 86_400_000;
 /// The time limit counts from the task's start, which follows the launch. A successor waits up to a second for it.
 const START_MS: u64 = 2000;
 
-/// What the master has said about the agents' future. It is not stored: every session hears it again.
+/// What the master has said about the agents' future. It is not stored: every session receives it again.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Maintenance {
     planned: OrdMap<AgentId, (Arc<AgentInfo>, Unavailability)>,
@@ -22,18 +22,18 @@ pub(crate) struct Maintenance {
 impl Maintenance {
     /// Returns whether anything may have changed.
     pub(crate) fn note(&mut self, all: AgentNotices) -> bool {
-        let mut is_news = all.snapshot;
+        let mut is_changed = all.snapshot;
         if all.snapshot {
             *self = Self::default();
         }
         for notice in all.notices {
-            is_news |= self.plan(&notice.agent, &notice.agent_info, notice.unavailability);
-            is_news |= match notice.drain {
+            is_changed |= self.plan(&notice.agent, &notice.agent_info, notice.unavailability);
+            is_changed |= match notice.drain {
                 Some(_) => self.draining.insert(notice.agent, notice.agent_info).is_none(),
                 None => self.draining.remove(&notice.agent).is_some(),
             };
         }
-        is_news
+        is_changed
     }
 
     /// Offers say the same as notices, and masters of earlier releases send only offers.
@@ -45,14 +45,14 @@ impl Maintenance {
     }
 
     fn plan(&mut self, agent: &AgentId, info: &Arc<AgentInfo>, planned: Option<Unavailability>) -> bool {
-        let is_news = self.planned.get(agent).map(|(_, known)| *known) != planned;
-        if is_news {
+        let is_changed = self.planned.get(agent).map(|(_, known)| *known) != planned;
+        if is_changed {
             match planned {
                 Some(planned) => self.planned.insert(agent.clone(), (Arc::clone(info), planned)),
                 None => self.planned.remove(agent),
             };
         }
-        is_news
+        is_changed
     }
 
     /// Whether a job that starts on this agent at this time could end there undisturbed.
@@ -78,7 +78,7 @@ impl Maintenance {
         // Masters of earlier releases do not tell all of an agent's resources.
         let suits = move |info: &AgentInfo| {
             let free = info.resources.quantities();
-            free.is_empty() || demand.fits(&Room { info, free: &free, is_whole: true }) > 0
+            free.is_empty() || demand.fits(&NodeResources { info, free: &free, is_whole: true }) > 0
         };
         let all = self.planned.values().map(|(info, planned)| (&**info, *planned));
         all.filter(move |(info, planned)| overlaps(*planned, &job.spec, now_ms) && suits(info))
@@ -92,7 +92,7 @@ impl Maintenance {
         }
         hosts.extend(self.draining.values().map(|info| info.hostname.as_str()));
         let others = agents.iter().copied().filter(|info| !hosts.contains(info.hostname.as_str()));
-        others.clone().next().is_none() || job.misfit(others).is_some()
+        others.clone().next().is_none() || job.unsatisfiable(others).is_some()
     }
 
     /// Why maintenance keeps the job off some agents, with numbers. None if it does not.

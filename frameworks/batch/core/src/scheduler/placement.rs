@@ -77,7 +77,7 @@ impl Shape {
         Self {
             amounts: [spec.cpus, spec.mem, spec.disk, spec.gpus].map(f64::to_bits),
             gres: spec.gres.clone(),
-            layout: (spec.tasks(), spec.nodes, spec.tasks_per_node, spec.exclusive, spec.is_led()),
+            layout: (spec.tasks(), spec.nodes, spec.tasks_per_node, spec.exclusive, spec.has_launcher()),
             time_limit_seconds: spec.time_limit_seconds,
             constraints: spec.constraints.clone(),
             slurm: spec.slurm.as_ref().map(|slurm| (slurm.memory, slurm.gpus_per_node, slurm.nodes_max)),
@@ -93,7 +93,7 @@ impl Shape {
 
 /// What an agent has for a demand.
 #[derive(Debug, Clone, Copy)]
-pub(crate) struct Room<'a> {
+pub(crate) struct NodeResources<'a> {
     pub(crate) info: &'a AgentInfo,
     pub(crate) free: &'a Quantities,
     pub(crate) is_whole: bool,
@@ -120,7 +120,7 @@ impl<'a> Demand<'a> {
             nodes: spec.nodes,
             per_node: spec.tasks_per_node.unwrap_or(u32::MAX),
             exclusive: spec.exclusive,
-            needs_port: spec.is_led(),
+            needs_port: spec.has_launcher(),
             constraints: &spec.constraints,
             required_hosts: spec.slurm.as_ref().map(|slurm| &slurm.required_hosts).filter(|hosts| !hosts.is_empty()),
             tasks_by_host: spec.slurm.as_ref().map(|slurm| &slurm.tasks_by_host).filter(|counts| !counts.is_empty()),
@@ -131,7 +131,7 @@ impl<'a> Demand<'a> {
     }
 
     /// How many of the tasks fit there.
-    pub(crate) fn fits(&self, room: &Room<'_>) -> u32 {
+    pub(crate) fn fits(&self, room: &NodeResources<'_>) -> u32 {
         let is_admitted = self.constraints.iter().all(|constraint| constraint.admits(room.info));
         let (each, fixed) = self.parts_on(room.info);
         if !is_admitted
@@ -211,7 +211,7 @@ impl<'a> Demand<'a> {
         others.sort_by_key(|(_, count)| Reverse(*count));
         let mut chosen: Vec<(usize, u32)> = Vec::new();
         for name in self.required_hosts.into_iter().flatten() {
-            let found = others.iter().position(|(at, _)| hostlist::means(name, &agents[*at].hostname))?;
+            let found = others.iter().position(|(at, _)| hostlist::matches_host(name, &agents[*at].hostname))?;
             chosen.push(others.remove(found));
         }
         let features = |at: usize| self.counted.iter().filter(|(feature, _)| feature.admits(agents[at])).count();
@@ -290,7 +290,8 @@ fn as_listed(
 ) -> Option<Vec<(usize, u32)>> {
     let mut places = BTreeMap::new();
     for (name, count) in counts {
-        let (at, _) = fits.iter().find(|(at, fit)| fit >= count && hostlist::means(name, &agents[*at].hostname))?;
+        let (at, _) =
+            fits.iter().find(|(at, fit)| fit >= count && hostlist::matches_host(name, &agents[*at].hostname))?;
         places.insert(*at, *count);
     }
     (places.len() == counts.len()).then(|| places.into_iter().collect())
@@ -309,7 +310,8 @@ mod tests {
     fn as_many_fit_as_the_scarcest_resource_allows() {
         let free = "cpus:4;mem:2000".parse::<Resources>().unwrap().quantities();
         let info = AgentInfo::default();
-        let fits = |text: &str, is_whole| Demand::of(&spec(text)).fits(&Room { info: &info, free: &free, is_whole });
+        let fits =
+            |text: &str, is_whole| Demand::of(&spec(text)).fits(&NodeResources { info: &info, free: &free, is_whole });
         assert_eq!(fits(r#"{"tasks": 9, "cpus": 1, "mem": 600}"#, true), 3);
         assert_eq!(fits(r#"{"tasks": 2, "cpus": 1, "mem": 0}"#, true), 2);
         assert_eq!(fits(r#"{"tasks": 9, "cpus": 1, "mem": 0, "tasks_per_node": 1}"#, true), 1);

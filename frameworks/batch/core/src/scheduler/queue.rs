@@ -11,21 +11,21 @@ use std::{
 /// The jobs that may begin, and the elements that may later.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Queue {
-    /// Only the first job of a lane can start, so a round never looks at the others.
-    lanes: BTreeMap<Arc<Lane>, BTreeSet<JobId>>,
-    /// The first job of each lane, by priority and user.
+    /// Only the first job of a bucket can start, so a round never looks at the others.
+    buckets: BTreeMap<Arc<Bucket>, BTreeSet<JobId>>,
+    /// The first job of each bucket, by priority and user.
     heads: BTreeMap<i32, BTreeMap<Arc<str>, BTreeSet<JobId>>>,
-    /// The number of lanes of each shape.
+    /// The number of buckets of each shape.
     shapes: BTreeMap<Arc<Shape>, usize>,
-    /// The lane of each job.
-    places: BTreeMap<JobId, Arc<Lane>>,
+    /// The bucket of each job.
+    places: BTreeMap<JobId, Arc<Bucket>>,
     /// Elements and jobs that wait for a time, in milliseconds since 1970.
     later: BTreeSet<(u64, ElementId)>,
 }
 
 /// Names the jobs that only differ in age, as far as a round is concerned.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct Lane {
+struct Bucket {
     priority: i32,
     user: Arc<str>,
     shape: Arc<Shape>,
@@ -34,27 +34,29 @@ struct Lane {
 impl Queue {
     /// Adds a job, or moves it to its present priority. Returns whether a round could now decide differently.
     pub(crate) fn insert(&mut self, job: &Job) -> bool {
-        if self.places.get(&job.id).is_some_and(|lane| lane.priority == job.spec.priority) {
+        if self.places.get(&job.id).is_some_and(|bucket| bucket.priority == job.spec.priority) {
             return false;
         }
         self.remove(job.id);
-        let lane = Lane { priority: job.spec.priority, user: job.user.as_str().into(), shape: Arc::clone(&job.shape) };
-        let lane = self.lanes.get_key_value(&lane).map_or_else(|| Arc::new(lane), |(known, _)| Arc::clone(known));
-        let is_first = self.change(&lane, |jobs| jobs.insert(job.id));
-        self.places.insert(job.id, lane);
+        let bucket =
+            Bucket { priority: job.spec.priority, user: job.user.as_str().into(), shape: Arc::clone(&job.shape) };
+        let bucket =
+            self.buckets.get_key_value(&bucket).map_or_else(|| Arc::new(bucket), |(known, _)| Arc::clone(known));
+        let is_first = self.change(&bucket, |jobs| jobs.insert(job.id));
+        self.places.insert(job.id, bucket);
         is_first
     }
 
     /// Removes a job, if it is in the queue.
     pub(crate) fn remove(&mut self, job: JobId) {
-        if let Some(lane) = self.places.remove(&job) {
-            self.change(&lane, |jobs| jobs.remove(&job));
+        if let Some(bucket) = self.places.remove(&job) {
+            self.change(&bucket, |jobs| jobs.remove(&job));
         }
     }
 
-    /// Changes the jobs of a lane. Returns whether its first job has changed.
-    fn change(&mut self, lane: &Arc<Lane>, change: impl FnOnce(&mut BTreeSet<JobId>) -> bool) -> bool {
-        let jobs = self.lanes.entry(Arc::clone(lane)).or_default();
+    /// Changes the jobs of a bucket. Returns whether its first job has changed.
+    fn change(&mut self, bucket: &Arc<Bucket>, change: impl FnOnce(&mut BTreeSet<JobId>) -> bool) -> bool {
+        let jobs = self.buckets.entry(Arc::clone(bucket)).or_default();
         let before = jobs.first().copied();
         change(jobs);
         let after = jobs.first().copied();
@@ -62,26 +64,26 @@ impl Queue {
             return false;
         }
         if after.is_none() {
-            self.lanes.remove(lane);
+            self.buckets.remove(bucket);
         }
-        let lanes = self.shapes.entry(Arc::clone(&lane.shape)).or_default();
-        *lanes = *lanes + usize::from(before.is_none()) - usize::from(after.is_none());
-        if *lanes == 0 {
-            self.shapes.remove(&lane.shape);
+        let buckets = self.shapes.entry(Arc::clone(&bucket.shape)).or_default();
+        *buckets = *buckets + usize::from(before.is_none()) - usize::from(after.is_none());
+        if *buckets == 0 {
+            self.shapes.remove(&bucket.shape);
         }
-        self.replace_head(lane, before, after);
+        self.replace_head(bucket, before, after);
         true
     }
 
-    fn replace_head(&mut self, lane: &Lane, before: Option<JobId>, after: Option<JobId>) {
-        let level = self.heads.entry(lane.priority).or_default();
-        let heads = level.entry(Arc::clone(&lane.user)).or_default();
+    fn replace_head(&mut self, bucket: &Bucket, before: Option<JobId>, after: Option<JobId>) {
+        let level = self.heads.entry(bucket.priority).or_default();
+        let heads = level.entry(Arc::clone(&bucket.user)).or_default();
         heads.extend(after);
         if before.is_some_and(|before| heads.remove(&before)) && heads.is_empty() {
-            level.remove(&lane.user);
+            level.remove(&bucket.user);
         }
         if level.is_empty() {
-            self.heads.remove(&lane.priority);
+            self.heads.remove(&bucket.priority);
         }
     }
 

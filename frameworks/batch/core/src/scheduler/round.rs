@@ -4,11 +4,11 @@ use super::{
     backfill::{NEVER, Reservation},
     maintenance::Maintenance,
     nodes::Node,
-    placement::{Demand, Room, Shape},
+    placement::{Demand, NodeResources, Shape},
 };
 use crate::{
     Batch, Body, ElementId, Job, JobId,
-    tasks::{launch::Gang, successors::First},
+    tasks::{launch::Gang, successors::ChainHead},
 };
 use proto_types::{
     AgentId, Filters, ResourceName, Scalar, resources::Quantities, scheduling::Acceptance, task::Launch,
@@ -53,7 +53,7 @@ pub(crate) struct Round {
     /// The job that has the reservation.
     pub(crate) reserved_for: Option<JobId>,
     /// The launched tasks that may get successors.
-    pub(crate) firsts: Vec<First>,
+    pub(crate) chain_heads: Vec<ChainHead>,
     /// The shapes that have no place.
     blocked: BTreeSet<Arc<Shape>>,
     pub(crate) turns: u32,
@@ -61,11 +61,11 @@ pub(crate) struct Round {
     /// Single tasks of the same shape, and the first node where another may fit.
     searches: Vec<(Arc<Shape>, usize)>,
     /// Whether a gang has no place because agents were used for others in this round.
-    is_cramped: bool,
+    is_gang_blocked: bool,
 }
 
 /// What became of the turn of a job.
-enum Turn {
+enum StartResult {
     /// An element was begun, and there may be more of it.
     Begun,
     /// Nothing more of it may begin now.
@@ -100,22 +100,24 @@ impl Batch {
             let Some(job) = self.queue.next(priority, &user, after).and_then(|id| self.job(id).cloned()) else {
                 continue;
             };
-            let after = match self.take_turn(round, &job) {
-                Turn::Begun => after,
-                Turn::Done => Some(job.id),
-                Turn::Blocked if round.blocked.len() == self.queue.shapes() || round.is_over() => return false,
-                Turn::Blocked => Some(job.id),
+            let after = match self.try_start(round, &job) {
+                StartResult::Begun => after,
+                StartResult::Done => Some(job.id),
+                StartResult::Blocked if round.blocked.len() == self.queue.shapes() || round.is_over() => return false,
+                StartResult::Blocked => Some(job.id),
             };
             turns.push(Reverse((score(self, &user), user, after)));
         }
         true
     }
 
-    fn take_turn(&mut self, round: &mut Round, job: &Job) -> Turn {
-        let Some(index) = job.ready.get_min().copied().filter(|_| job.room() > 0) else { return Turn::Done };
+    fn try_start(&mut self, round: &mut Round, job: &Job) -> StartResult {
+        let Some(index) = job.ready.get_min().copied().filter(|_| job.free_array_slots() > 0) else {
+            return StartResult::Done;
+        };
         round.turns += 1;
         if round.blocked.contains(&job.shape) {
-            return Turn::Blocked;
+            return StartResult::Blocked;
         }
         let demand = Demand::of(&job.spec);
         let ends_ms = job.spec.time_limit().map_or(NEVER, |limit| {
@@ -125,7 +127,7 @@ impl Batch {
             self.view.expected.take_if(|(id, _)| *id == job.id);
             self.view.reserved_for.take_if(|id| *id == job.id);
             self.launch(round, job, ElementId { job: job.id, index }, &demand, &places, ends_ms);
-            return Turn::Begun;
+            return StartResult::Begun;
         }
         round.blocked.insert(Arc::clone(&job.shape));
         if round.reservation.is_none() && round.tried < RESERVATIONS_TRIED {
@@ -136,7 +138,7 @@ impl Batch {
             self.view.expected =
                 round.reservation.as_ref().map(|one| (job.id, one.at_ms)).filter(|(_, at)| *at != NEVER);
         }
-        Turn::Blocked
+        StartResult::Blocked
     }
 
     /// Finds a reservation on agents where the job would end before their maintenance.
@@ -145,12 +147,12 @@ impl Batch {
         let mut closed = maintenance.closed(&job.spec, now_ms);
         for _ in 0..RESERVATIONS_TRIED {
             let found = if closed.is_empty() {
-                Reservation::find(demand, nodes, &self.known, self.releases())
+                Reservation::find(demand, nodes, &self.known, self.end_times())
             } else {
                 let nodes: Vec<Node> = nodes.iter().filter(|node| !closed.contains(&node.agent)).cloned().collect();
                 let mut known = self.known.clone();
                 known.retain(|agent, _| !closed.contains(agent));
-                Reservation::find(demand, &nodes, &known, self.releases())
+                Reservation::find(demand, &nodes, &known, self.end_times())
             }?;
             // By the time that the reservation starts, it may be too late for more agents.
             let start_ms = if found.at_ms == NEVER { now_ms } else { found.at_ms.max(now_ms) };
@@ -165,12 +167,12 @@ impl Batch {
 
     /// Tells the master what is done with all offers of a round.
     fn use_offers(&mut self, round: Round) {
-        let Round { nodes, gangs, reservation, is_cramped, .. } = round;
+        let Round { nodes, gangs, reservation, is_gang_blocked, .. } = round;
         let needs = |agent: &AgentId| reservation.as_ref().is_some_and(|one| one.needs(agent));
         let refusal = |agent: &AgentId| if needs(agent) { REFUSE_NEEDED } else { REFUSE };
         let accept = |node: Node| {
             // Jobs that only had to stand back because of this round's messages take the rest in the next round.
-            let wants_rest = is_cramped || !node.is_open();
+            let wants_rest = is_gang_blocked || !node.is_open();
             let filters = Filters { refuse: if wants_rest { Duration::ZERO } else { refusal(&node.agent) } };
             let launches = vec![Launch { executor: None, tasks: node.launched, group: false }];
             Acceptance { offers: node.offers, launches, filters }
@@ -207,12 +209,12 @@ impl Round {
             gangs: Vec::new(),
             reservation: None,
             reserved_for: None,
-            firsts: Vec::new(),
+            chain_heads: Vec::new(),
             blocked: BTreeSet::new(),
             turns: 0,
             tried: 0,
             searches: Vec::new(),
-            is_cramped: false,
+            is_gang_blocked: false,
         }
     }
 
@@ -235,7 +237,7 @@ impl Round {
         let fit = |index| if is_free(index) { self.fit(index, demand, job, ends_ms) } else { 0 };
         let fits: Vec<_> = (0..self.nodes.len()).map(|index| (index, fit(index))).collect();
         let found = demand.place(&fits, self.nodes.iter().map(|node| &*node.info));
-        self.is_cramped |= found.is_none() && !(0..self.nodes.len()).all(is_free);
+        self.is_gang_blocked |= found.is_none() && !(0..self.nodes.len()).all(is_free);
         found
     }
 
@@ -257,7 +259,7 @@ impl Round {
         if lacks_port || !self.maintenance.admits(&node.agent, &job.spec, self.now_ms) {
             return 0;
         }
-        let room = |free| demand.fits(&Room { info: &node.info, free, is_whole: node.is_whole });
+        let room = |free| demand.fits(&NodeResources { info: &node.info, free, is_whole: node.is_whole });
         let spare = self.reservation.as_ref().and_then(|kept| kept.spare(&node.agent, ends_ms));
         let fits = room(&self.free[index]);
         spare.map_or(fits, |spare| fits.min(room(spare)))

@@ -2,7 +2,7 @@
 
 use super::{
     backfill::NEVER,
-    placement::{Demand, Room, is_whole},
+    placement::{Demand, NodeResources, is_whole},
 };
 use crate::{Cluster, Job, JobId, Spec, View};
 use proto_types::{AgentId, AgentInfo, ResourceName, resources::Quantities, time::Wall};
@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 /// What would become of a job.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "forecast")]
-pub enum Forecast {
+pub enum StartEstimate {
     /// It can start.
     Starts {
         /// The number that it would get.
@@ -48,20 +48,20 @@ type Ends<'a> = BTreeMap<&'a str, Vec<(u64, Quantities)>>;
 impl View {
     /// What would become of a job with this number and description.
     #[must_use]
-    pub fn forecast(
+    pub fn estimate_start(
         &self,
         id: JobId,
         mut spec: Spec,
         cluster: &Cluster,
         agents: &[FreeAgent<'_>],
         now: Wall,
-    ) -> Forecast {
+    ) -> StartEstimate {
         spec.admit_further_hosts();
         let job = Job::new(id, String::new(), now.0, spec);
         let is_empty = cluster.agents.is_empty();
         if let Some(why) = cluster.why_never(&job).or_else(|| is_empty.then(|| "The cluster has no agents.".to_owned()))
         {
-            return Forecast::Never { why };
+            return StartEstimate::Never { why };
         }
         let (demand, ends) = (Demand::of(&job.spec), self.ends(agents));
         let place_at = |at_ms: u64| {
@@ -79,7 +79,7 @@ impl View {
             let empty = cluster.agents.iter().map(|info| (info, info.resources.quantities()));
             (None, place(&demand, empty.collect()).unwrap_or_default())
         });
-        Forecast::Starts { id, start_ms, hosts, cpus }
+        StartEstimate::Starts { id, start_ms, hosts, cpus }
     }
 
     fn ends(&self, agents: &[FreeAgent<'_>]) -> Ends<'_> {
@@ -114,7 +114,8 @@ fn free_at(agent: &FreeAgent<'_>, ends: &Ends<'_>, at_ms: u64) -> Quantities {
 
 /// The hostnames and the cpus of a placement on these agents.
 fn place(demand: &Demand<'_>, agents: Vec<(&AgentInfo, Quantities)>) -> Option<(Vec<String>, u64)> {
-    let fits = agents.iter().map(|(info, free)| demand.fits(&Room { info, free, is_whole: is_whole(info, free) }));
+    let fits =
+        agents.iter().map(|(info, free)| demand.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }));
     let places = demand.place(&fits.enumerate().collect::<Vec<_>>(), agents.iter().map(|(info, _)| *info))?;
     let cpus = places.iter().map(|(at, pieces)| taken(demand, agents[*at].0, *pieces).get(&ResourceName::Cpus).milli());
     Some((places.iter().map(|(at, _)| agents[*at].0.hostname.clone()).collect(), cpus.sum::<u64>().div_ceil(1000)))

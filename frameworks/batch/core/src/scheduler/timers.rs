@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 impl Batch {
     /// An element waits to be begun again, from this time on.
-    pub(crate) fn make_wait(&mut self, id: ElementId, element: Element, not_before_ms: u64) {
+    pub(crate) fn retry_at(&mut self, id: ElementId, element: Element, not_before_ms: u64) {
         self.put_element(id, Element { phase: Phase::Waiting { not_before_ms }, ..element });
         if not_before_ms <= self.now.wall.0 {
             self.set_ready(id, true);
@@ -15,7 +15,7 @@ impl Batch {
     }
 
     /// The time of an element, or of its job, has come.
-    pub(crate) fn come_due(&mut self, id: ElementId) {
+    pub(crate) fn on_timer(&mut self, id: ElementId) {
         let now = self.now.wall.0;
         let is_due =
             |element: &Element| matches!(element.phase, Phase::Waiting { not_before_ms } if not_before_ms <= now);
@@ -23,7 +23,7 @@ impl Batch {
             self.set_ready(id, true);
         }
         self.submit_again(id.job);
-        self.waiting.touch_element(id);
+        self.dependencies.touch_element(id);
     }
 
     /// A job is there from now on.
@@ -42,7 +42,7 @@ impl Batch {
         self.record_submission(&job);
         self.view.jobs.insert(id, Arc::new(job));
         self.await_next_time(id);
-        self.waiting.touch(id);
+        self.dependencies.touch(id);
         id
     }
 

@@ -74,7 +74,7 @@ fn numbers(ranges: &str, most: usize) -> Option<Vec<String>> {
 
 /// Whether a user's name means this host: the hostname in any case, or the hostname without its domain.
 #[must_use]
-pub fn means(name: &str, hostname: &str) -> bool {
+pub fn matches_host(name: &str, hostname: &str) -> bool {
     let short = hostname.split_once('.').map(|(short, _)| short);
     let is_short = short.is_some_and(|short| short.eq_ignore_ascii_case(name));
     name.eq_ignore_ascii_case(hostname) || (is_short && hostname.parse::<std::net::Ipv4Addr>().is_err())
@@ -131,8 +131,8 @@ mod tests {
     #[test]
     fn a_name_may_lack_the_domain() {
         let names = ["n1", "N1", "n1.lab.test", "n", "n1.lab", "n1.other"];
-        assert_eq!(names.map(|name| means(name, "n1.lab.test")), [true, true, true, false, false, false]);
-        assert!(!means("10", "10.0.0.1"));
+        assert_eq!(names.map(|name| matches_host(name, "n1.lab.test")), [true, true, true, false, false, false]);
+        assert!(!matches_host("10", "10.0.0.1"));
     }
 
     proptest::proptest! {

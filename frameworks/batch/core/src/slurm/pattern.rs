@@ -11,7 +11,7 @@ const WIDTH_MAX: usize = 10;
 
 /// The values for the placeholders of a pattern.
 #[derive(Debug, Clone, Copy, Default)]
-pub struct Particulars<'a> {
+pub struct Placeholders<'a> {
     /// `%j`.
     pub job: u64,
     /// `%A` and `%a`.
@@ -32,7 +32,7 @@ pub struct Particulars<'a> {
     pub restarts: u32,
 }
 
-impl Particulars<'_> {
+impl Placeholders<'_> {
     /// Replaces the placeholders. As in Slurm, a backslash anywhere turns all of them off.
     #[must_use]
     pub fn expand(&self, pattern: &str) -> String {
@@ -101,7 +101,7 @@ impl Job {
     /// The path of a file of an element's script, below the working directory unless the pattern is absolute.
     #[must_use]
     pub fn file(&self, pattern: &str, index: u32, element: Option<&crate::Element>) -> String {
-        let particulars = Particulars {
+        let placeholders = Placeholders {
             job: self.number(index),
             array: self.spec.array.as_ref().map(|_| (self.id.0, index)),
             name: self.spec.title(),
@@ -110,9 +110,9 @@ impl Job {
                 .and_then(|element| element.ranks.first())
                 .map_or("%N", |rank| rank.launch_host.as_ref().unwrap_or(&rank.host)),
             restarts: element.map_or(0, crate::Element::restarts),
-            ..Particulars::default()
+            ..Placeholders::default()
         };
-        let name = particulars.expand(pattern);
+        let name = placeholders.expand(pattern);
         match self.spec.directory.as_ref().filter(|_| !name.starts_with('/')) {
             Some(directory) => format!("{}/{name}", directory.trim_end_matches('/')),
             None => name,
@@ -126,10 +126,10 @@ mod tests {
 
     #[test]
     fn placeholders_are_replaced_as_in_slurm() {
-        let script = Particulars { job: 9, array: Some((7, 12)), name: "a%j", host: "n1", ..Particulars::default() };
+        let script = Placeholders { job: 9, array: Some((7, 12)), name: "a%j", host: "n1", ..Placeholders::default() };
         assert_eq!(script.expand("%A_%3a-%b-%4j-%J-%s-%N-%x-%%-%q-%é%"), "7_012-2-0009-9-batch-n1-a%j-%-%q-%é%");
-        assert_eq!(Particulars { step: Some(2), rank: 3, ..script }.expand("%J-%2t-%99s"), "9.2-03-0000000002");
-        assert_eq!(Particulars { array: None, ..script }.expand("%A_%a"), "9_4294967294");
+        assert_eq!(Placeholders { step: Some(2), rank: 3, ..script }.expand("%J-%2t-%99s"), "9.2-03-0000000002");
+        assert_eq!(Placeholders { array: None, ..script }.expand("%A_%a"), "9_4294967294");
         assert_eq!(script.expand("a\\%j-%j"), "a%j-%j");
     }
 
@@ -137,7 +137,7 @@ mod tests {
         #![proptest_config(proptest::test_runner::Config { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
         #[test]
         fn escaped_text_stays_as_it_is(text in "[%0-9ajé_]{0,30}") {
-            let expand = |pattern: &str| Particulars::default().expand(pattern);
+            let expand = |pattern: &str| Placeholders::default().expand(pattern);
             assert!(expand(&text).len() <= text.len() * WIDTH_MAX);
             assert_eq!(expand(&text.replace('%', "%%")), text);
         }

@@ -1,6 +1,6 @@
 //! The records of a job's steps. Its first supervisor reports them, and `sacct` and `squeue` show them.
 
-use crate::{Answer, Batch, Consumed, Element, ElementId, JobId, Refused, commands::invalid};
+use crate::{Answer, Batch, Element, ElementId, JobId, Refused, ResourceUsage, commands::invalid};
 use serde::{Deserialize, Serialize};
 
 /// Only so many steps of a job are recorded.
@@ -53,7 +53,7 @@ pub struct StepResult {
     /// The signal that this exit code stands for, or 0.
     pub signal: i32,
     /// The usage of its tasks and of the children that they waited for. The peak is that of the largest process.
-    pub consumed: Option<Consumed>,
+    pub consumed: Option<ResourceUsage>,
     /// Whether the kernel killed one of its processes for lack of memory.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub out_of_memory: bool,

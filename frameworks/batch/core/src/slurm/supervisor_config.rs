@@ -3,8 +3,8 @@
 use super::{Inherited, Warning};
 use serde::{Deserialize, Serialize};
 
-/// The variable with the [`Briefing`], as JSON.
-pub const BRIEFING: &str = "PROFFER_BRIEFING";
+/// The variable with the [`SupervisorConfig`], as JSON.
+pub const SUPERVISOR_CONFIG: &str = "PROFFER_BRIEFING";
 
 /// The variable with the text of the script.
 pub const SCRIPT: &str = "PROFFER_SCRIPT";
@@ -16,10 +16,10 @@ pub const SCRIPT_JOB: &str = "PROFFER_SCRIPT_JOB";
 /// the supervisor, and `/bin/sh` does not drop bash's exported functions, such as `module`.
 pub const EXPORTED: &str = "PROFFER_EXPORTED_";
 
-/// The orders of a supervisor.
+/// The configuration of a supervisor.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Briefing {
+pub struct SupervisorConfig {
     /// The agent's position in the job, from 0.
     pub node: u32,
     /// What the job has on each agent. Only the first agent is told, because it places the steps.

@@ -53,7 +53,7 @@ impl Job {
             ("NNODES", ranks.len().to_string()),
             ("NODELIST", hosts.clone()),
         ];
-        shared.extend(self.array_facts(index));
+        shared.extend(self.array_variables(index));
         let mut own = vec![
             ("SLURM_JOB_ID", number.clone()),
             ("SLURM_JOBID", number),
@@ -95,7 +95,7 @@ impl Job {
     }
 
     /// The variables of an array's element, without a prefix.
-    pub(crate) fn array_facts(&self, index: u32) -> Vec<(&'static str, String)> {
+    pub(crate) fn array_variables(&self, index: u32) -> Vec<(&'static str, String)> {
         let Some(array) = &self.spec.array else { return Vec::new() };
         let (lowest, highest) = array.bounds();
         vec![

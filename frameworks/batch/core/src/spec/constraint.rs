@@ -25,8 +25,8 @@ impl NodeConstraint {
     #[must_use]
     pub fn admits(&self, agent: &AgentInfo) -> bool {
         self.0.iter().any(|alternative| match (&alternative.selector, &alternative.predicate) {
-            (Selector::Hostname, Predicate::Equals(name)) => hostlist::means(name, &agent.hostname),
-            (Selector::Hostname, Predicate::NotEquals(name)) => !hostlist::means(name, &agent.hostname),
+            (Selector::Hostname, Predicate::Equals(name)) => hostlist::matches_host(name, &agent.hostname),
+            (Selector::Hostname, Predicate::NotEquals(name)) => !hostlist::matches_host(name, &agent.hostname),
             _ => alternative.admits(agent),
         })
     }

@@ -8,15 +8,15 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Condition {
     /// All of it has begun, or will never.
-    Begun,
+    After,
     /// It is over.
-    Over,
+    AfterAny,
     /// All of it succeeded.
-    Succeeded,
+    AfterOk,
     /// It is over, and not all of it succeeded.
-    Failed,
+    AfterNotOk,
     /// Of two arrays, the element of the same index succeeded.
-    Corresponding,
+    AfterCorr,
 }
 
 /// One job that another waits for.
@@ -41,7 +41,7 @@ impl Dependency {
 
     /// Reads `12`, `12_3`, `12_*` or `12+5`.
     fn read(condition: Condition, text: &str) -> Option<Self> {
-        let (text, delay) = text.split_once('+').filter(|_| condition == Condition::Begun).unwrap_or((text, "0"));
+        let (text, delay) = text.split_once('+').filter(|_| condition == Condition::After).unwrap_or((text, "0"));
         let (job, index) = text.split_once('_').unwrap_or((text, "*"));
         let index = if index == "*" { None } else { Some(index.parse().ok()?) };
         Some(Self { job: job.parse().ok()?, index, condition, delay_minutes: delay.parse().ok()? })
@@ -81,25 +81,25 @@ pub struct Dependencies {
 pub struct InvalidDependency(pub String);
 
 impl Condition {
-    const ALL: [Self; 5] = [Self::Begun, Self::Over, Self::Succeeded, Self::Failed, Self::Corresponding];
+    const ALL: [Self; 5] = [Self::After, Self::AfterAny, Self::AfterOk, Self::AfterNotOk, Self::AfterCorr];
 
     /// The word for it.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
-            Self::Begun => "after",
-            Self::Over => "afterany",
-            Self::Succeeded => "afterok",
-            Self::Failed => "afternotok",
-            Self::Corresponding => "aftercorr",
+            Self::After => "after",
+            Self::AfterAny => "afterany",
+            Self::AfterOk => "afterok",
+            Self::AfterNotOk => "afternotok",
+            Self::AfterCorr => "aftercorr",
         }
     }
 }
 
 impl Dependencies {
     /// The jobs that are named with `aftercorr`.
-    pub(crate) fn counterparts(&self) -> BTreeSet<JobId> {
-        self.jobs.iter().filter(|one| one.condition == Condition::Corresponding).map(|one| one.job).collect()
+    pub(crate) fn aftercorr_jobs(&self) -> BTreeSet<JobId> {
+        self.jobs.iter().filter(|one| one.condition == Condition::AfterCorr).map(|one| one.job).collect()
     }
 
     /// Whether nothing is waited for.
@@ -121,7 +121,7 @@ impl FromStr for Dependencies {
                 dependencies.singleton = true;
                 continue;
             }
-            let (word, jobs) = part.split_once(':').unwrap_or((Condition::Over.name(), part));
+            let (word, jobs) = part.split_once(':').unwrap_or((Condition::AfterAny.name(), part));
             let condition =
                 Condition::ALL.into_iter().find(|one| one.name().eq_ignore_ascii_case(word)).ok_or_else(wrong)?;
             for job in jobs.split(':') {

@@ -26,7 +26,7 @@ pub const TASKS_MAX: u32 = 5000;
 const TASK_BYTES: usize = 1500;
 
 /// The most pairs of elements that a job may link with `aftercorr`.
-const COUNTERPARTS_MAX: usize = 10 * ELEMENTS_MAX;
+const AFTERCORR_PAIRS_MAX: usize = 10 * ELEMENTS_MAX;
 
 /// A job as its user describes it. What is left out has the default that stands with it.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -198,13 +198,13 @@ impl Spec {
         if texts.chain(&self.output).chain(&self.error).any(|text| text.contains('\0')) {
             return wrong("command", "must not contain a NUL character");
         }
-        if self.dependency.any && (self.dependency.singleton || !self.dependency.counterparts().is_empty()) {
+        if self.dependency.any && (self.dependency.singleton || !self.dependency.aftercorr_jobs().is_empty()) {
             return wrong("dependency", "singleton and aftercorr cannot be combined with '?'; use a comma");
         }
-        let pairs = self.dependency.counterparts().len() * self.array.as_ref().map_or(1, Array::count) as usize;
-        if pairs > COUNTERPARTS_MAX {
+        let pairs = self.dependency.aftercorr_jobs().len() * self.array.as_ref().map_or(1, Array::count) as usize;
+        if pairs > AFTERCORR_PAIRS_MAX {
             let message =
-                format!("aftercorr would link {pairs} pairs of elements, and the limit is {COUNTERPARTS_MAX}");
+                format!("aftercorr would link {pairs} pairs of elements, and the limit is {AFTERCORR_PAIRS_MAX}");
             return wrong("dependency", &message);
         }
         self.check_amounts()?;
@@ -273,7 +273,7 @@ impl Spec {
         if self.slurm.as_ref().is_some_and(|slurm| !slurm.counted.is_empty()) && (self.nodes.is_none() || tasks == 1) {
             return wrong("slurm", "counts of features need several tasks and a number of nodes".to_owned());
         }
-        if self.is_led() && self.docker.is_some() {
+        if self.has_launcher() && self.docker.is_some() {
             return wrong("starts", "tasks in containers can only start together; set it to \"all\"".to_owned());
         }
         if self.time_limit_seconds == Some(0) {
@@ -304,7 +304,7 @@ impl Spec {
     }
 
     /// Whether the first task starts the others, be they on its own agent or elsewhere.
-    pub(crate) fn is_led(&self) -> bool {
+    pub(crate) fn has_launcher(&self) -> bool {
         self.slurm.is_some() || (self.starts() == Starts::First && self.tasks() > 1)
     }
 
@@ -366,7 +366,7 @@ impl Spec {
     fn launch_weight(&self) -> usize {
         let bare = self.weight() - self.script.as_ref().map_or(0, String::len);
         let first = bare + self.inline_script().map_or(0, str::len);
-        if !self.is_led() {
+        if !self.has_launcher() {
             return self.tasks() as usize * first;
         }
         let further = if self.slurm.is_some() { TASK_BYTES } else { bare };

@@ -115,7 +115,7 @@ impl Batch {
             at: self.now.wall,
             kind,
             subject: self.view.subject(job),
-            summary: format!("{} {what}", job.mention()),
+            summary: format!("{} {what}", job.display_name()),
             is_failure: false,
             owner: principal(&job.user),
             details: Vec::new(),

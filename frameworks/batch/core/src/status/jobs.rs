@@ -1,9 +1,9 @@
 //! Jobs as the REST API shows them. The server writes these types, and the command line reads them.
 
 use crate::{
-    Caller, Element, ElementId, End, Job, JobId, Outcome, RankId, Refused, Spec, Tally, View,
+    Caller, Element, ElementCounts, ElementId, End, Job, JobId, Outcome, RankId, Refused, Spec, View,
     job::element::is_zero,
-    slurm::{Particulars, Slurm},
+    slurm::{Placeholders, Slurm},
 };
 use proto_types::Now;
 use serde::{Deserialize, Serialize};
@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 
 /// A job in a list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct ShownJob {
+pub struct JobSummary {
     /// Its number.
     pub id: JobId,
     /// What people call it.
@@ -31,7 +31,7 @@ pub struct ShownJob {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_ms: Option<u64>,
     /// How many of its elements stand where.
-    pub elements: Tally,
+    pub elements: ElementCounts,
     /// Why it, or what is left of it, waits; or why it was cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
@@ -48,7 +48,7 @@ pub struct ShownJob {
 pub struct JobDetail {
     /// As in a list.
     #[serde(flatten)]
-    pub job: ShownJob,
+    pub job: JobSummary,
     /// The framework's id, by which the master knows its tasks.
     pub framework: String,
     /// What it is.
@@ -60,12 +60,12 @@ pub struct JobDetail {
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub gres: BTreeMap<String, u64>,
     /// Those of its elements that were begun.
-    pub runs: Vec<ShownRun>,
+    pub runs: Vec<RunDetail>,
 }
 
 /// An element that was begun.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct ShownRun {
+pub struct RunDetail {
     /// Its index in the array; 0 without one.
     pub index: u32,
     /// `PENDING`, `STARTING`, `RUNNING`, `COMPLETING`, or with what it is over.
@@ -73,7 +73,7 @@ pub struct ShownRun {
     /// How often it was begun.
     pub attempt: u32,
     /// The tasks of the last attempt.
-    pub tasks: Vec<ShownTask>,
+    pub tasks: Vec<TaskDetail>,
     /// When the last attempt was begun, in milliseconds since 1970.
     pub begun_ms: u64,
     /// How the last attempt ended.
@@ -89,7 +89,7 @@ pub struct ShownRun {
 
 /// A task of an attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ShownTask {
+pub struct TaskDetail {
     /// Its id.
     pub id: String,
     /// Its agent's id.
@@ -98,7 +98,7 @@ pub struct ShownTask {
     pub host: String,
 }
 
-impl ShownJob {
+impl JobSummary {
     /// Every state that a job can have.
     pub fn states() -> impl Iterator<Item = &'static str> {
         ["PENDING", "RUNNING", "SCHEDULED"].into_iter().chain(Outcome::ALL.map(Outcome::name))
@@ -121,22 +121,22 @@ impl JobDetail {
     /// The file to which a task of a run writes its standard output or error. A relative path is below the task's sandbox.
     /// None if the stream is the task's own.
     #[must_use]
-    pub fn file(&self, run: &ShownRun, rank: usize, is_error: bool) -> Option<String> {
+    pub fn file(&self, run: &RunDetail, rank: usize, is_error: bool) -> Option<String> {
         let spec = &self.spec;
         if self.slurm.is_some() {
             return run.error.clone().filter(|_| is_error).or_else(|| run.output.clone()).filter(|_| rank == 0);
         }
         let pattern = spec.error.as_ref().filter(|_| is_error).or(spec.output.as_ref());
-        let particulars = Particulars {
+        let placeholders = Placeholders {
             job: self.job.id.0,
             array: spec.array.as_ref().map(|_| (self.job.id.0, run.index)),
             name: &self.job.name,
             user: &self.job.user,
             host: &run.tasks.get(rank)?.host,
             rank: rank as u32,
-            ..Particulars::default()
+            ..Placeholders::default()
         };
-        let name = particulars.expand_plain(pattern.filter(|_| rank == 0 || !spec.is_led())?);
+        let name = placeholders.expand_plain(pattern.filter(|_| rank == 0 || !spec.has_launcher())?);
         Some(match spec.directory.as_ref().filter(|_| !name.starts_with('/')) {
             Some(directory) => format!("{}/{name}", directory.trim_end_matches('/')),
             None => name,
@@ -147,8 +147,8 @@ impl JobDetail {
 impl View {
     /// A job, as lists show it.
     #[must_use]
-    pub fn show(&self, job: &Job, now: Now) -> ShownJob {
-        ShownJob {
+    pub fn show(&self, job: &Job, now: Now) -> JobSummary {
+        JobSummary {
             id: job.id,
             name: job.spec.title().to_owned(),
             user: job.user.clone(),
@@ -182,7 +182,7 @@ impl View {
     pub fn brief(&self, caller: &Caller, id: JobId, now: Now) -> Result<JobDetail, Refused> {
         caller.require_lists(self)?;
         let job = self.jobs.get(&id).ok_or(Refused::NotFound(id))?;
-        caller.require_sight(self, job)?;
+        caller.require_view(self, job)?;
         let mut spec = Spec { slurm: None, gres: BTreeMap::new(), ..(*job.spec).clone() };
         if !caller.controls(self, job) {
             spec.environment.clear();
@@ -202,14 +202,14 @@ impl View {
 impl Job {
     /// One element as clients see it. None: it has never started.
     #[must_use]
-    pub fn run(&self, index: u32) -> Option<ShownRun> {
+    pub fn run(&self, index: u32) -> Option<RunDetail> {
         self.elements.get(&index).map(|element| run(self, index, element))
     }
 }
 
-fn run(job: &Job, index: u32, element: &Element) -> ShownRun {
+fn run(job: &Job, index: u32, element: &Element) -> RunDetail {
     let id = ElementId { job: job.id, index };
-    let tasks = (0_u32..).zip(&element.ranks).map(|(rank, place)| ShownTask {
+    let tasks = (0_u32..).zip(&element.ranks).map(|(rank, place)| TaskDetail {
         id: RankId { element: id, attempt: element.attempt, rank }.task(job.spec.array.is_some()).to_string(),
         agent: place.agent.clone(),
         host: place.host.clone(),
@@ -217,7 +217,7 @@ fn run(job: &Job, index: u32, element: &Element) -> ShownRun {
     let file = |pattern: &Option<String>| {
         job.spec.slurm.as_ref().and(pattern.as_ref()).map(|pattern| job.file(pattern, index, Some(element)))
     };
-    ShownRun {
+    RunDetail {
         index,
         state: element.state().to_owned(),
         attempt: element.attempt,

@@ -3,8 +3,8 @@
 use super::problems::amounts;
 use crate::{
     Job, JobId, Outcome, View,
-    dependencies::Standing,
-    scheduler::placement::{Demand, Room},
+    dependencies::DependencyState,
+    scheduler::placement::{Demand, NodeResources},
     spec::{Condition, Dependency},
 };
 use proto_types::{AgentInfo, Now, ResourceName, Resources, wording};
@@ -26,8 +26,8 @@ impl View {
             let wait = span(next.saturating_sub(now.wall.0));
             return Some(format!("it runs again in {wait}{}{last}", at.unwrap_or_default()));
         }
-        if let Some((standing, dependency)) = job.obstacle() {
-            if standing == Standing::Never {
+        if let Some((state, dependency)) = job.obstacle() {
+            if state == DependencyState::Never {
                 return Some(format!(
                     "{dependency} can never be met; change it with `scontrol update`, or cancel the job"
                 ));
@@ -37,7 +37,7 @@ impl View {
         if let Some(begin) = job.spec.begin_ms.filter(|begin| *begin > now.wall.0) {
             return Some(format!("its earliest start is in {}", span(begin - now.wall.0)));
         }
-        if job.room() == 0 {
+        if job.free_array_slots() == 0 {
             let at_once = job.spec.array.as_ref().and_then(|array| array.at_once).map_or(0, std::num::NonZeroU32::get);
             return Some(format!("its array is limited to {at_once} at a time"));
         }
@@ -64,7 +64,7 @@ impl View {
 
     /// The other job for which room is reserved, if this one only waits for room.
     #[must_use]
-    pub fn first_in_line(&self, job: &Job, now: Now) -> Option<JobId> {
+    pub fn reservation_holder(&self, job: &Job, now: Now) -> Option<JobId> {
         self.reserved_for.filter(|first| *first != job.id && self.subscribed && job.may_start(now.wall.0))
     }
 
@@ -75,13 +75,13 @@ impl View {
             .map(|tally| format!("; {} of {} elements ended", tally.over(), tally.total))
             .unwrap_or_default();
         let what = match dependency.condition {
-            Condition::Begun if dependency.delay_minutes > 0 => {
+            Condition::After if dependency.delay_minutes > 0 => {
                 &format!("has run for {} min", dependency.delay_minutes)
             }
-            Condition::Begun => "has started",
-            Condition::Over => "has ended",
-            Condition::Succeeded | Condition::Corresponding => "has succeeded",
-            Condition::Failed => "has failed",
+            Condition::After => "has started",
+            Condition::AfterAny => "has ended",
+            Condition::AfterOk | Condition::AfterCorr => "has succeeded",
+            Condition::AfterNotOk => "has failed",
         };
         format!("waiting until job {} {what}{progress}", dependency.target())
     }
@@ -99,9 +99,10 @@ fn cancelled(job: &Job) -> Option<String> {
 impl Job {
     /// Why the job would not fit on these agents even if they were empty, with numbers. None if it would.
     #[must_use]
-    pub fn misfit<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+    pub fn unsatisfiable<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
         let demand = Demand::of(&self.spec);
-        let fit = |info: &AgentInfo| demand.fits(&Room { info, free: &info.resources.quantities(), is_whole: true });
+        let fit =
+            |info: &AgentInfo| demand.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true });
         let fits: Vec<(usize, u32)> = agents.clone().map(fit).enumerate().collect();
         if fits.is_empty() || demand.place(&fits, agents.clone()).is_some() {
             return None;

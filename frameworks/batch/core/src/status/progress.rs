@@ -52,7 +52,7 @@ impl View {
     ) -> Result<Progress, Refused> {
         caller.require_lists(self)?;
         let (job, index) = self.resolve(number).ok_or(Refused::NotFound(number))?;
-        caller.require_sight(self, job)?;
+        caller.require_view(self, job)?;
         Ok(job.progress(index, |index, element| {
             let is_shown = !caller.only_views(self, job);
             let options = job.spec.environment.iter().filter(|(name, _)| is_shown && name.starts_with("SLURM_"));

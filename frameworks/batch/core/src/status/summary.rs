@@ -18,7 +18,7 @@ impl View {
 impl Job {
     /// The job at the start of a sentence: `Job 12 (train)`.
     #[must_use]
-    pub fn mention(&self) -> String {
+    pub fn display_name(&self) -> String {
         format!("Job {} ({:.60})", self.id, self.spec.title())
     }
 

@@ -43,37 +43,37 @@ impl Batch {
             let (key, bytes) = (key.as_ref(), bytes.as_ref());
             let Some(name) = Key::parse(key) else { continue };
             is_restored |= name == Key::Restored;
-            batch.take(name, bytes, &mut parts).map_err(|why| Unreadable { key: key.to_owned(), why })?;
+            batch.recover_object(name, bytes, &mut parts).map_err(|why| Unreadable { key: key.to_owned(), why })?;
         }
         for (id, script) in parts.scripts {
-            batch.take_up_script(id, script);
+            batch.recover_script(id, script);
         }
         for (id, element) in parts.elements {
-            batch.take_up(id, element);
+            batch.recover_element(id, element);
         }
         let jobs: Vec<JobId> = batch.view.jobs.keys().copied().collect();
         for id in jobs {
-            batch.take_up_job(id);
-            batch.waiting.touch(id);
+            batch.recover_job(id);
+            batch.dependencies.touch(id);
         }
-        batch.follow();
+        batch.propagate_changes();
         batch.check.last_recovered = Some(batch.last);
         if is_restored {
             batch.outbox.remove(&Key::Restored);
             batch.hold_queue();
-            batch.follow();
+            batch.propagate_changes();
         }
         Ok(batch)
     }
 
-    fn take_up_script(&mut self, id: JobId, script: String) {
+    fn recover_script(&mut self, id: JobId, script: String) {
         // An earlier release forgets a job without its script.
         let Some(job) = self.view.job_mut(id) else { return self.outbox.remove(&Key::Script(id)) };
         Arc::make_mut(&mut job.spec).script = Some(script);
         job.shape = Arc::new(Shape::of(&job.spec));
     }
 
-    fn take_up_job(&mut self, id: JobId) {
+    fn recover_job(&mut self, id: JobId) {
         let Some(job) = self.view.job_mut(id) else { return };
         // Only now it is known what was begun.
         if let Some(cancelled) = job.cancelled.take() {
@@ -85,7 +85,7 @@ impl Batch {
         }
     }
 
-    fn take(&mut self, key: Key, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
+    fn recover_object(&mut self, key: Key, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
         let text = || std::str::from_utf8(bytes).map_err(|error| error.to_string());
         match key {
             Key::Framework => {
@@ -114,15 +114,15 @@ impl Batch {
         Ok(())
     }
 
-    /// An element is where it was; what its tasks do is heard soon.
-    fn take_up(&mut self, id: ElementId, element: Element) {
+    /// An element is where it was; what its tasks do is reported soon.
+    fn recover_element(&mut self, id: ElementId, element: Element) {
         let Some(job) = self.job(id.job).cloned() else { return };
         match element.phase {
             Phase::Waiting { not_before_ms } => self.queue.wake_at(not_before_ms, id),
             Phase::Active { ending } => {
                 let mut attempt = Attempt::of(&element, &job.spec);
                 attempt.ranks.fill(RankState::Unknown(self.now.monotonic));
-                // Whoever was asked to end may not have heard it.
+                // Whoever was asked to end may not have received the kill.
                 attempt.killed = ending.map(|_| self.now.monotonic);
                 if !element.waits_on_agent() {
                     self.view.shares.begin(&job.user, attempt.cost);

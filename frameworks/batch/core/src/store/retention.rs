@@ -27,7 +27,7 @@ impl Batch {
         let mut kept: usize = over.iter().map(|(_, _, size)| size).sum();
         for (ended_ms, id, size) in over {
             let is_old = kept > self.config.keep_max || ended_ms.saturating_add(keep) <= self.now.wall.0;
-            if is_old && !self.waiting.is_awaited(id) {
+            if is_old && !self.dependencies.is_awaited(id) {
                 self.forget(id);
                 kept -= size;
             }
@@ -39,7 +39,7 @@ impl Batch {
             .flat_map(|element| element.ranks.iter().map(|rank| rank.agent.as_str()))
             .collect();
         self.known.retain(|agent, _| runs.contains(agent.as_str()) || self.nodes.has(agent));
-        for user in self.view.shares.forget_faded(self.now.wall.0) {
+        for user in self.view.shares.forget_decayed(self.now.wall.0) {
             self.outbox.remove(&Key::Usage(user));
         }
     }

@@ -11,10 +11,10 @@ use proto_types::{
 #[derive(Debug, Clone, PartialEq)]
 pub(crate) struct Attempt {
     pub(crate) ranks: Vec<RankState>,
-    /// The last words on tasks: acknowledged when what follows from them is stored.
-    pub(crate) last_words: Vec<TaskStatus>,
+    /// The terminal updates of tasks: acknowledged when what follows from them is stored.
+    pub(crate) terminal_updates: Vec<TaskStatus>,
     /// Why it ends, if not well.
-    pub(crate) cause: Option<Last>,
+    pub(crate) cause: Option<TaskEnd>,
     /// Whether the first task did all the work and is done: what becomes of the others, which served it, says nothing.
     pub(crate) is_done: bool,
     /// When its tasks were asked to end last.
@@ -23,8 +23,8 @@ pub(crate) struct Attempt {
     pub(crate) cost: f64,
     /// When its first task started, by the clock of that task's agent.
     pub(crate) started: Option<Wall>,
-    /// The number of tasks in the line of successors whose last one it is. None: it is not, or an earlier leader launched it.
-    pub(crate) ends_line: Option<u32>,
+    /// The number of tasks in the chain of successors whose last one it is. None: it is not, or an earlier leader launched it.
+    pub(crate) ends_chain: Option<u32>,
     /// Whether a successor gets its resources.
     pub(crate) is_followed: bool,
     /// Why its supervisor could not start the script.
@@ -36,7 +36,7 @@ pub(crate) struct Attempt {
 pub(crate) enum RankState {
     /// It is on its way.
     Launched,
-    /// An earlier leader launched it, and nothing has been heard of it since this one took over.
+    /// An earlier leader launched it, and no update has arrived since this one took over.
     Unknown(Monotonic),
     /// It runs.
     Running,
@@ -48,7 +48,7 @@ pub(crate) enum RankState {
 
 /// How a task ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Last {
+pub(crate) struct TaskEnd {
     pub(crate) verdict: Verdict,
     pub(crate) exit_code: Option<i32>,
     pub(crate) signal: Option<i32>,
@@ -75,20 +75,20 @@ impl Attempt {
     pub(crate) fn new(ranks: usize, cost: f64) -> Self {
         Self {
             ranks: vec![RankState::Launched; ranks],
-            last_words: Vec::new(),
+            terminal_updates: Vec::new(),
             cause: None,
             is_done: false,
             killed: None,
             cost,
             started: None,
-            ends_line: None,
+            ends_chain: None,
             is_followed: false,
             start_failure: None,
         }
     }
 
     /// A task is over. The first that did not end well says why the attempt ends; but that it never ran says least.
-    pub(crate) fn end(&mut self, rank: usize, last: Last) {
+    pub(crate) fn end(&mut self, rank: usize, last: TaskEnd) {
         self.ranks[rank] = RankState::Over;
         let says_more = self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::NeverRan);
         if last.verdict != Verdict::Succeeded && says_more && !self.is_done {
@@ -98,25 +98,28 @@ impl Attempt {
 
     /// A kill for lack of memory on any agent decides the outcome, also if the script went on or failed because of it.
     pub(crate) fn note_oom_kills(&mut self) {
-        let killed = self.last_words.iter().find(|status| status.reason == Some(Reason::ContainerLimitationMemory));
+        let killed =
+            self.terminal_updates.iter().find(|status| status.reason == Some(Reason::ContainerLimitationMemory));
         let says_more = self.cause.as_ref().is_none_or(|cause| cause.verdict == Verdict::Ended(Outcome::Failed));
         if let Some(status) = killed.filter(|_| says_more) {
             let (exit_code, signal) =
                 self.cause.as_ref().map_or((Some(0), None), |cause| (cause.exit_code, cause.signal));
             let (verdict, message) = (Verdict::Ended(Outcome::OutOfMemory), status.message.clone());
-            self.cause = Some(Last { verdict, exit_code, signal, message });
+            self.cause = Some(TaskEnd { verdict, exit_code, signal, message });
         }
     }
 
     /// How long an attempt with one task ran, in milliseconds. Its updates may have arrived together, so this uses the
     /// agent's clock. None: it did not run, or an earlier leader saw it start.
     pub(crate) fn ran_ms(&self) -> Option<u64> {
-        Some(self.last_words.last()?.timestamp.0.saturating_sub(self.started?.0))
+        Some(self.terminal_updates.last()?.timestamp.0.saturating_sub(self.started?.0))
     }
 
     /// Whether its last task was killed by its agent, which only does that before an executor has the task.
     pub(crate) fn was_killed_unstarted(&self) -> bool {
-        self.last_words.last().is_some_and(|status| status.state == TaskState::Killed && status.source == Source::Agent)
+        self.terminal_updates
+            .last()
+            .is_some_and(|status| status.state == TaskState::Killed && status.source == Source::Agent)
     }
 
     /// Whether all tasks are over.
@@ -130,7 +133,7 @@ impl Attempt {
     }
 }
 
-impl Last {
+impl TaskEnd {
     /// What the last report on a task means.
     pub(crate) fn of(status: &TaskStatus) -> Self {
         let verdict = match (status.state, status.reason) {
@@ -153,7 +156,7 @@ impl Last {
         Self { verdict, exit_code: status.exit_code, signal: status.signal, message }
     }
 
-    /// One of which nothing more will be heard.
+    /// The end of a task for which no more updates will come.
     pub(crate) fn lost(message: String) -> Self {
         Self { verdict: Verdict::Lost, exit_code: None, signal: None, message }
     }

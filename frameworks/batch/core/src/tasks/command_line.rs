@@ -2,7 +2,7 @@
 
 use super::{Attempt, program};
 use crate::Spec;
-use crate::slurm::Particulars;
+use crate::slurm::Placeholders;
 use proto_types::task::Command;
 use std::fmt::Write;
 
@@ -54,10 +54,10 @@ const THROUGH_PIPES: &str = r#"set --
 /// The job's agents, each with its number, its host and its count of tasks.
 fn agents<'a>(attempt: &'a Attempt<'_>) -> Vec<(u32, &'a str, u32)> {
     let mut agents: Vec<(u32, &str, u32)> = Vec::new();
-    for seat in attempt.seats {
+    for placement in attempt.placements {
         match agents.last_mut() {
-            Some((node, _, count)) if *node == seat.node => *count += seat.slots,
-            _ => agents.push((seat.node, &seat.host, seat.slots)),
+            Some((node, _, count)) if *node == placement.node => *count += placement.slots,
+            _ => agents.push((placement.node, &placement.host, placement.slots)),
         }
     }
     agents
@@ -89,9 +89,9 @@ fn hostfile(attempt: &Attempt<'_>) -> String {
 /// What one task runs. A mere program needs no shell, which its image may not have.
 pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
     let spec = &attempt.job.spec;
-    let serves = attempt.is_led() && rank > 0;
+    let serves = attempt.has_launcher() && rank > 0;
     let mut line = String::new();
-    let is_gang = attempt.seats.iter().map(|seat| seat.slots).sum::<u32>() > 1;
+    let is_gang = attempt.placements.iter().map(|placement| placement.slots).sum::<u32>() > 1;
     if is_gang {
         line.push_str(&hostfile(attempt));
     }
@@ -103,10 +103,10 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
         line.push_str("exec \"$PROFFER_PROGRAM\" step-server");
         return shell(line);
     }
-    if attempt.is_led() {
+    if attempt.has_launcher() {
         line.push_str(REMOTE_SHELL);
         line.push_str(&open_mpi(attempt));
-        if spec.gpus > 0.0 && attempt.seats.iter().any(|seat| seat.node > 0) {
+        if spec.gpus > 0.0 && attempt.placements.iter().any(|placement| placement.node > 0) {
             line.push_str(MPICH_WITH_GPUS);
         }
     }
@@ -118,18 +118,18 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
         let _ = writeln!(line, "{print} >{SCRIPT} && chmod 700 {SCRIPT} || exit");
         line.push_str("unset PROFFER_SCRIPT PROFFER_SCRIPT_JOB\n");
     }
-    let particulars = Particulars {
+    let placeholders = Placeholders {
         job: attempt.job.id.0,
         array: spec.array.as_ref().map(|_| (attempt.job.id.0, attempt.id.index)),
         name: spec.title(),
         user: &attempt.job.user,
-        host: &attempt.seats[rank as usize].host,
+        host: &attempt.placements[rank as usize].host,
         rank,
-        ..Particulars::default()
+        ..Placeholders::default()
     };
-    let file = |pattern: &String| quoted(&particulars.expand_plain(pattern));
+    let file = |pattern: &String| quoted(&placeholders.expand_plain(pattern));
     // Tasks that start together may write to one file, and must not empty it for each other.
-    let to = if is_gang && !attempt.is_led() { ">>" } else { ">" };
+    let to = if is_gang && !attempt.has_launcher() { ">>" } else { ">" };
     if let Some(output) = spec.output.as_ref().map(file) {
         let _ = writeln!(
             line,

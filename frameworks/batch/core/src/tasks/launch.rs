@@ -1,10 +1,10 @@
 //! Starts an element: assigns resources to its tasks, and stores that before the master gets the launch.
 
-use super::{attempts, successors::First};
+use super::{attempts, successors::ChainHead};
 use crate::{
     Batch, Element, ElementId, Job, JobId, Phase,
     scheduler::{nodes::Node, placement::Demand, round::Round},
-    tasks::{Attempt, Seat},
+    tasks::{Attempt, Placement},
 };
 use framework_core::Packing;
 use proto_types::{
@@ -29,38 +29,38 @@ impl Batch {
         ends_ms: u64,
     ) {
         let key = self.key_for(job.id);
-        let mut seats = Vec::new();
+        let mut placements = Vec::new();
         let mut at = Vec::new();
         for (number, (index, tasks)) in (0_u32..).zip(places) {
             let node = &mut round.nodes[*index];
-            seats.extend(take_seats(node, number, *tasks, demand, &key));
-            at.resize(seats.len(), *index);
+            placements.extend(place_tasks(node, number, *tasks, demand, &key));
+            at.resize(placements.len(), *index);
             round.free[*index] = node.packing.left().quantities();
             if let Some(kept) = &mut round.reservation {
                 kept.use_up(&node.agent, &demand.amounts_on(&node.info, *tasks), ends_ms);
             }
         }
-        let task = self.begin_attempt(round, id, (&seats, &at), key, None);
+        let task = self.begin_attempt(round, id, (&placements, &at), key, None);
         if demand.tasks > 1 || job.spec.exclusive {
             places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);
             round.gangs.push(Gang(places.iter().map(|(index, _)| *index).collect()));
-        } else if let Some((task, seat)) = task.zip(seats.pop()).filter(|_| job.successors() > 0) {
-            round.firsts.push(First { element: id, task, node: at[0], seat });
+        } else if let Some((task, placement)) = task.zip(placements.pop()).filter(|_| job.successors() > 0) {
+            round.chain_heads.push(ChainHead { element: id, task, node: at[0], placement });
         }
     }
 
     /// A new key for an attempt of this job. Empty if no task starts others.
     pub(crate) fn key_for(&self, job: JobId) -> String {
-        if self.job(job).is_some_and(|job| job.spec.is_led()) { (self.config.key)() } else { String::new() }
+        if self.job(job).is_some_and(|job| job.spec.has_launcher()) { (self.config.key)() } else { String::new() }
     }
 
     /// Stores a new attempt and adds its tasks to the round, as successors if `first` names a task. `at` has the node of each
-    /// seat. Returns the id of its last task.
+    /// placement. Returns the id of its last task.
     pub(crate) fn begin_attempt(
         &mut self,
         round: &mut Round,
         id: ElementId,
-        (seats, at): (&[Seat], &[usize]),
+        (placements, at): (&[Placement], &[usize]),
         key: String,
         first: Option<&TaskId>,
     ) -> Option<TaskId> {
@@ -69,13 +69,17 @@ impl Batch {
         let before = self.element(id).unwrap_or(&fresh);
         let element = Element {
             phase: Phase::Active { ending: None },
-            ranks: seats.iter().zip(at).map(|(seat, index)| seat.rank(round.nodes[*index].agent.to_string())).collect(),
+            ranks: placements
+                .iter()
+                .zip(at)
+                .map(|(placement, index)| placement.rank(round.nodes[*index].agent.to_string()))
+                .collect(),
             key,
             is_successor: first.is_some(),
             ..before.next_attempt(self.view.restore.next_attempt(id.job, before.attempt), self.now.wall.0)
         };
         let key = (self.config.derive_key)(&element.key);
-        let attempt = Attempt { job, id, element: &element, seats, address: &self.config.address, key: &key };
+        let attempt = Attempt { job, id, element: &element, placements, address: &self.config.address, key: &key };
         let mut last = None;
         for (mut task, index) in attempt.tasks().zip(at) {
             if let Some(first) = first {
@@ -85,7 +89,7 @@ impl Batch {
             round.nodes[*index].weight += task.weight();
             round.nodes[*index].launched.push(task);
         }
-        let attempt = attempts::Attempt { ends_line: Some(1), ..attempts::Attempt::of(&element, &job.spec) };
+        let attempt = attempts::Attempt { ends_chain: Some(1), ..attempts::Attempt::of(&element, &job.spec) };
         if first.is_none() {
             self.view.shares.begin(&job.user, attempt.cost);
         }
@@ -93,23 +97,23 @@ impl Batch {
         self.attempts.insert(id, attempt);
         self.put_element(id, element);
         // The round goes on with the jobs that may begin now.
-        self.file(id.job);
+        self.update_queue(id.job);
         last
     }
 }
 
-/// Takes what tasks need out of what a node has: a seat for each, or one for all that are started by another task.
-fn take_seats(place: &mut Node, node: u32, tasks: u32, demand: &Demand<'_>, key: &str) -> Vec<Seat> {
+/// Takes what tasks need out of what a node has: a placement for each, or one for all that are started by another task.
+fn place_tasks(place: &mut Node, node: u32, tasks: u32, demand: &Demand<'_>, key: &str) -> Vec<Placement> {
     let (count, slots) = if demand.needs_port { (1, tasks) } else { (tasks, 1) };
-    let needed = plain(&demand.amounts_on(&place.info, slots));
+    let needed = unreserved(&demand.amounts_on(&place.info, slots));
     let slots = if demand.spreads_gpus { 1 } else { slots };
-    let seat = |_| {
+    let placement = |_| {
         // It fits, as was found out just before.
         let resources = place.packing.take(&needed).unwrap_or_else(|| needed.clone());
-        Seat { node, host: place.info.hostname.clone(), slots, resources, port: None }
+        Placement { node, host: place.info.hostname.clone(), slots, resources, port: None }
     };
-    let mut seats: Vec<Seat> = (0..count).map(seat).collect();
-    if let Some(first) = seats.first_mut() {
+    let mut placements: Vec<Placement> = (0..count).map(placement).collect();
+    if let Some(first) = placements.first_mut() {
         if demand.needs_port
             && let Some((port, taken)) = take_port(&mut place.packing, key, node)
         {
@@ -117,11 +121,11 @@ fn take_seats(place: &mut Node, node: u32, tasks: u32, demand: &Demand<'_>, key:
             first.resources.add(&taken);
         }
         if demand.exclusive {
-            let rest = plain(&place.packing.left().quantities());
+            let rest = unreserved(&place.packing.left().quantities());
             first.resources.add(&place.packing.take(&rest).unwrap_or_default());
         }
     }
-    seats
+    placements
 }
 
 /// Takes a port that the attempt's random key selects, so that a port which a foreign program uses does not fail every job.
@@ -136,6 +140,6 @@ fn take_port(packing: &mut Packing, key: &str, node: u32) -> Option<(u16, Resour
 }
 
 /// Amounts as resources without a reservation.
-pub(crate) fn plain(amounts: &Quantities) -> Resources {
+pub(crate) fn unreserved(amounts: &Quantities) -> Resources {
     amounts.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect()
 }

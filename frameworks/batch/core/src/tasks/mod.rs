@@ -28,7 +28,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// Where a part of an attempt runs: one task, or several that the first one starts.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Seat {
+pub(crate) struct Placement {
     /// The number of its agent among those of the attempt.
     pub(crate) node: u32,
     /// The agent's hostname.
@@ -41,8 +41,8 @@ pub(crate) struct Seat {
     pub(crate) port: Option<u16>,
 }
 
-impl Seat {
-    /// The stored record of this seat on an agent.
+impl Placement {
+    /// The stored record of this placement on an agent.
     pub(crate) fn rank(&self, agent: String) -> Rank {
         let whole = |name| u32::try_from(self.resources.scalar(&name).milli() / 1000).unwrap_or(u32::MAX);
         let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(whole);
@@ -55,7 +55,7 @@ pub(crate) struct Attempt<'a> {
     pub(crate) job: &'a Job,
     pub(crate) id: ElementId,
     pub(crate) element: &'a Element,
-    pub(crate) seats: &'a [Seat],
+    pub(crate) placements: &'a [Placement],
     /// The address at which jobs reach the framework.
     pub(crate) address: &'a str,
     /// The key that admits a process to its agents.
@@ -63,29 +63,29 @@ pub(crate) struct Attempt<'a> {
 }
 
 impl Attempt<'_> {
-    /// Its tasks, one for each seat.
+    /// Its tasks, one for each placement.
     pub(crate) fn tasks(&self) -> impl Iterator<Item = Arc<TaskInfo>> + '_ {
-        (0_u32..).zip(self.seats).map(|(rank, seat)| Arc::new(self.task(rank, seat)))
+        (0_u32..).zip(self.placements).map(|(rank, placement)| Arc::new(self.task(rank, placement)))
     }
 
-    fn task(&self, rank: u32, seat: &Seat) -> TaskInfo {
+    fn task(&self, rank: u32, placement: &Placement) -> TaskInfo {
         let spec = &self.job.spec;
         let id = RankId { element: self.id, attempt: self.element.attempt, rank };
         let mut command = match &spec.slurm {
             Some(slurm) => supervised::command(self, slurm, rank),
             None => Command { environment: environment::environment(self, rank), ..command_line::command(self, rank) },
         };
-        for wish in [metering::EXCLUSIVE_CORES, metering::REPORT_USAGE] {
+        for name in [metering::EXCLUSIVE_CORES, metering::REPORT_USAGE] {
             command
                 .environment
-                .insert(wish.to_owned(), spec.environment.get(wish).map_or("1", String::as_str).to_owned());
+                .insert(name.to_owned(), spec.environment.get(name).map_or("1", String::as_str).to_owned());
         }
         command.user.clone_from(&spec.run_as);
         let grace = spec.kill_grace_seconds.map(Duration::from_secs);
         TaskInfo {
             id: id.task(spec.array.is_some()),
             name: spec.title().to_owned(),
-            resources: seat.resources.clone(),
+            resources: placement.resources.clone(),
             command,
             container: spec.docker.clone().map(|image| Container::Docker(Docker { image, ..Docker::default() })),
             health_check: None,
@@ -120,8 +120,8 @@ impl Attempt<'_> {
     }
 
     /// Whether the first task starts the others.
-    fn is_led(&self) -> bool {
-        self.job.spec.is_led()
+    fn has_launcher(&self) -> bool {
+        self.job.spec.has_launcher()
     }
 }
 

@@ -1,6 +1,6 @@
 //! Rejects jobs whose tasks are too large to be launched.
 
-use super::{Attempt, Seat};
+use super::{Attempt, Placement};
 use crate::{Element, ElementId, Job, JobId, Spec, spec::InvalidSpec};
 use proto_types::{
     task::ARGUMENT_BYTES_MAX,
@@ -8,19 +8,22 @@ use proto_types::{
 };
 
 /// Smaller jobs stay far below all limits, even if quoting makes them four times as long.
-const HARMLESS_BYTES: usize = 16 << 10;
+const UNCHECKED_BYTES: usize = 16 << 10;
 
 /// Checks the first task of a job against the limits of the master and of Linux.
 pub(crate) fn check_size(user: &str, spec: &Spec) -> Result<(), InvalidSpec> {
-    if spec.weight() < HARMLESS_BYTES {
+    if spec.weight() < UNCHECKED_BYTES {
         return Ok(());
     }
     let job = Job::new(JobId(u32::MAX.into()), user.to_owned(), 0, spec.clone());
-    let seat = Seat { node: 0, host: String::new(), slots: spec.tasks(), resources: spec.resources(), port: None };
-    let (id, element) =
-        (ElementId { job: job.id, index: 0 }, &Element { ranks: vec![seat.rank(String::new())], ..Element::new(0) });
-    let task =
-        Attempt { job: &job, id, element, seats: std::slice::from_ref(&seat), address: "", key: "" }.task(0, &seat);
+    let placement =
+        Placement { node: 0, host: String::new(), slots: spec.tasks(), resources: spec.resources(), port: None };
+    let (id, element) = (
+        ElementId { job: job.id, index: 0 },
+        &Element { ranks: vec![placement.rank(String::new())], ..Element::new(0) },
+    );
+    let task = Attempt { job: &job, id, element, placements: std::slice::from_ref(&placement), address: "", key: "" }
+        .task(0, &placement);
     let check = |field, what: &str, bytes: usize, limit: usize| {
         let message = || format!("{what} has {bytes} bytes, and the limit is {limit}; put large data into a file");
         if bytes > limit { Err(InvalidSpec { field, message: message() }) } else { Ok(()) }

@@ -1,6 +1,6 @@
 //! Handles the status updates of tasks: reconciles, kills, retries and ends elements.
 
-use super::attempts::{Attempt, Last, RankState, Verdict};
+use super::attempts::{Attempt, RankState, TaskEnd, Verdict};
 use crate::{
     Batch, Body, Element, ElementId, End, Ending, Outcome, Phase, RankId,
     scheduler::fair_share,
@@ -15,7 +15,7 @@ use std::time::Duration;
 const KILL_EVERY: Duration = Duration::from_secs(10);
 
 impl Batch {
-    /// All known tasks are asked about: what ended unheard is told, and what was stored and never launched is begun again.
+    /// All known tasks are asked about: the master reports those that ended unnoticed, and what was stored and never launched is begun again.
     pub(crate) fn on_subscribed(&mut self, framework: FrameworkId, resumed: bool) {
         if self.view.framework.as_ref() != Some(&framework) {
             self.outbox.put(&Key::Framework, framework.as_str().as_bytes().to_vec());
@@ -69,9 +69,9 @@ impl Batch {
             return self.acknowledge_late(status);
         };
         if is_over {
-            let last = Last::of(&status);
+            let last = TaskEnd::of(&status);
             if let Some(attempt) = self.attempts.get_mut(&id.element) {
-                attempt.last_words.push(status);
+                attempt.terminal_updates.push(status);
             }
             return self.end_rank(id, last);
         }
@@ -98,8 +98,8 @@ impl Batch {
         let Some(attempt) = id.and_then(|id| self.attempts.get_mut(&id.element)) else {
             return self.acknowledge(status);
         };
-        attempt.last_words.retain(|known| known.task != status.task || known.sequence != 0);
-        attempt.last_words.push(status);
+        attempt.terminal_updates.retain(|known| known.task != status.task || known.sequence != 0);
+        attempt.terminal_updates.push(status);
     }
 
     /// Whether this is a task of the present attempt at an element, and not over.
@@ -121,7 +121,7 @@ impl Batch {
         if let Some(element) = self.element(id.element).filter(|element| runs && element.running_ms.is_none()).cloned()
         {
             if element.is_successor {
-                self.on_turn(id.element);
+                self.on_successor_start(id.element);
             }
             self.record_start(id.element, &element);
             self.show_element(id.element, Element { running_ms: Some(self.now.wall.0), ..element });
@@ -136,9 +136,9 @@ impl Batch {
                 let queries = self.queries(id.element);
                 return self.outbox.push(Body::Reconcile(queries));
             }
-            // Its master or its agent is too old for successors. A mistake in the job shows at the first task of the line.
+            // Its master or its agent is too old for successors. A mistake in the job shows at the first task of the chain.
             RejectionKind::Invalid | RejectionKind::Conflict if is_successor => {
-                self.view.job_mut(id.element.job).into_iter().for_each(|job| job.line_length.refuse());
+                self.view.job_mut(id.element.job).into_iter().for_each(|job| job.chain_length.refuse());
                 Verdict::NeverRan
             }
             RejectionKind::Invalid | RejectionKind::Unauthorized => Verdict::Impossible,
@@ -149,19 +149,20 @@ impl Batch {
         };
         let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
         let message = format!("{field}{}", rejection.message);
-        self.end_rank(id, Last { verdict, exit_code: None, signal: None, message });
+        self.end_rank(id, TaskEnd { verdict, exit_code: None, signal: None, message });
     }
 
     /// A task is over. If it did not end well, or was the one that the others served, they end too.
-    pub(crate) fn end_rank(&mut self, id: RankId, last: Last) {
-        let is_led = self.job(id.element.job).is_some_and(|job| job.spec.is_led());
+    pub(crate) fn end_rank(&mut self, id: RankId, last: TaskEnd) {
+        let has_launcher = self.job(id.element.job).is_some_and(|job| job.spec.has_launcher());
         let Some(attempt) = self.attempts.get_mut(&id.element) else { return };
-        attempt.is_done |= is_led && id.rank == 0 && last.verdict == Verdict::Succeeded && attempt.cause.is_none();
+        attempt.is_done |=
+            has_launcher && id.rank == 0 && last.verdict == Verdict::Succeeded && attempt.cause.is_none();
         attempt.end(id.rank as usize, last);
         let ends = attempt.is_done || attempt.cause.is_some();
         if attempt.is_over() {
             attempt.note_oom_kills();
-            self.conclude(id.element);
+            self.finish_attempt(id.element);
         } else if ends && attempt.killed.is_none() {
             self.kill(id.element);
         }
@@ -189,8 +190,8 @@ impl Batch {
 
     /// Tasks whose agents have not answered for too long count as lost.
     pub(crate) fn give_up_lost(&mut self) {
-        let (now, patience) = (self.now.monotonic, self.config.lost_after);
-        let is_lost = |rank: &RankState| matches!(rank, RankState::Unreachable(since) if now >= *since + patience);
+        let (now, lost_after) = (self.now.monotonic, self.config.lost_after);
+        let is_lost = |rank: &RankState| matches!(rank, RankState::Unreachable(since) if now >= *since + lost_after);
         let lost: Vec<RankId> = self
             .attempts
             .iter()
@@ -203,18 +204,18 @@ impl Batch {
         for id in lost {
             let host = self.element(id.element).and_then(|one| one.ranks.get(id.rank as usize)).map(|rank| &rank.host);
             let message = format!("agent {} did not answer for too long", host.map_or("", |host| host));
-            self.end_rank(id, Last::lost(message));
+            self.end_rank(id, TaskEnd::lost(message));
         }
     }
 
     /// All tasks of an attempt are over: the element is, or it is tried again.
-    fn conclude(&mut self, id: ElementId) {
+    fn finish_attempt(&mut self, id: ElementId) {
         if self.element(id).is_some_and(Element::waits_on_agent) {
-            self.on_turn(id);
+            self.on_successor_start(id);
         }
         let (Some(attempt), Some(mut element)) = (self.attempts.remove(&id), self.element(id).cloned()) else { return };
         let now = self.now.wall.0;
-        self.note_length(id, &mut element, &attempt);
+        self.update_chain_length(id, &mut element, &attempt);
         let Some(job) = self.job(id.job).cloned() else { return };
         let ending = match element.phase {
             Phase::Active { ending } => ending,
@@ -238,12 +239,13 @@ impl Batch {
                 (outcome, again.then(|| job.spec.retry_delay(element.failures)))
             }
         };
-        let cause = attempt.cause.unwrap_or(Last { verdict, exit_code: Some(0), signal: None, message: String::new() });
+        let cause =
+            attempt.cause.unwrap_or(TaskEnd { verdict, exit_code: Some(0), signal: None, message: String::new() });
         let (exit_code, signal, message) = (cause.exit_code, cause.signal, cause.message);
         let hint = exit_code.and_then(|code| crate::tasks::explain_exit(&job.spec, code));
         let message = attempt.start_failure.or_else(|| Some(format!("{message}; {}", hint?))).unwrap_or(message);
         element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
-        element.consumed = crate::Consumed::of(attempt.last_words.iter().map(|status| &status.labels));
+        element.consumed = crate::ResourceUsage::of(attempt.terminal_updates.iter().map(|status| &status.labels));
         if !attempt.is_followed {
             self.free(id, &job.spec, &element);
         }
@@ -260,11 +262,11 @@ impl Batch {
                     self.record_retry(id, &element, wait);
                 }
                 let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
-                self.make_wait(id, element, now.saturating_add(wait));
+                self.retry_at(id, element, now.saturating_add(wait));
             }
             None => self.put_element(id, Element { phase: Phase::Over, ..element }),
         }
-        attempt.last_words.into_iter().for_each(|status| self.acknowledge(status));
+        attempt.terminal_updates.into_iter().for_each(|status| self.acknowledge(status));
     }
 
     /// What reconciliation answers has no number, and nobody waits for its acknowledgement.

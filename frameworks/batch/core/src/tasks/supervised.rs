@@ -3,26 +3,33 @@
 use super::Attempt;
 use crate::{
     Rank,
-    slurm::{BRIEFING, Briefing, EXPORTED, STEP_KEY, Script, Slurm, Variables},
+    slurm::{EXPORTED, STEP_KEY, SUPERVISOR_CONFIG, Script, Slurm, SupervisorConfig, Variables},
 };
 use proto_types::task::Command;
 
 /// The command of the supervisor on one agent. The other agents get the job's environment with each step.
 pub(super) fn command(attempt: &Attempt<'_>, slurm: &Slurm, node: u32) -> Command {
     let (spec, element) = (&attempt.job.spec, attempt.element);
-    let mut briefing =
-        Briefing { node, time_limit_seconds: spec.time_limit_seconds, warning: slurm.warning, ..Briefing::default() };
+    let mut config = SupervisorConfig {
+        node,
+        time_limit_seconds: spec.time_limit_seconds,
+        warning: slurm.warning,
+        ..SupervisorConfig::default()
+    };
     let mut environment = Variables::new();
     if node == 0 {
-        briefing.capacities = element.ranks.iter().map(Rank::capacity).collect();
-        briefing.script = spec.script.as_ref().map(|_| script(attempt, slurm));
+        config.capacities = element.ranks.iter().map(Rank::capacity).collect();
+        config.script = spec.script.as_ref().map(|_| script(attempt, slurm));
         environment = attempt.job.variables(attempt.id.index, element);
         let exported = spec.environment.iter().enumerate();
         environment.extend(exported.map(|(at, (name, value))| (format!("{EXPORTED}{at}"), format!("{name}={value}"))));
         environment.extend(attempt.script_variables());
     }
     let own = [
-        (BRIEFING, serde_json::to_string(&briefing).unwrap_or_else(|_| unreachable!("it only has texts and integers"))),
+        (
+            SUPERVISOR_CONFIG,
+            serde_json::to_string(&config).unwrap_or_else(|_| unreachable!("it only has texts and integers")),
+        ),
         (STEP_KEY, attempt.key.to_owned()),
         ("PROFFER_BATCH", attempt.address.to_owned()),
         ("SLURM_CPUS_ON_NODE", element.ranks[node as usize].capacity().cpus.to_string()),

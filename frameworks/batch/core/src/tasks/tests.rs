@@ -1,21 +1,21 @@
 use super::*;
 use crate::{JobId, Spec};
 
-/// The tasks of a job whose tasks have one seat each, on two agents.
-fn tasks(spec: &str, seats: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {
+/// The tasks of a job whose tasks have one placement each, on two agents.
+fn tasks(spec: &str, placements: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {
     let spec: Spec = serde_json::from_str(spec).unwrap();
     let job = Job::new(JobId(7), "ann".to_owned(), 0, spec);
     let index = *job.ready.get_min().unwrap();
-    let seat = |(node, host, slots): &(u32, &str, u32)| Seat {
+    let placement = |(node, host, slots): &(u32, &str, u32)| Placement {
         node: *node,
         host: (*host).to_owned(),
         slots: *slots,
         resources: job.spec.resources(),
         port: Some(9),
     };
-    let seats: Vec<Seat> = seats.iter().map(seat).collect();
+    let placements: Vec<Placement> = placements.iter().map(placement).collect();
     let element = &Element { attempt: 1, ..Element::new(0) };
-    Attempt { job: &job, id: ElementId { job: job.id, index }, element, seats: &seats, address: "", key: "k" }
+    Attempt { job: &job, id: ElementId { job: job.id, index }, element, placements: &placements, address: "", key: "k" }
         .tasks()
         .collect()
 }

@@ -230,7 +230,7 @@ fn old_jobs_are_forgotten() {
 }
 
 #[test]
-fn a_singleton_waits_for_all_earlier_namesakes_also_after_a_failover() {
+fn a_singleton_waits_for_all_earlier_jobs_of_its_name_also_after_a_failover() {
     let mut world = World::new(&AGENTS);
     world.submit("ann", r#"{"command": ["x"]}"#);
     let [second, third] = [(); 2].map(|()| world.submit("ann", r#"{"command": ["x"], "dependency": "singleton"}"#));

@@ -1,7 +1,7 @@
 //! Jobs that can never start, and jobs that are stuck.
 
 use crate::world::World;
-use batch_core::{Batch, Cluster, Config, Examiner, Input};
+use batch_core::{Batch, Cluster, Config, Input, ProblemChecker};
 use durable_core::Machine;
 use proto_types::{AgentInfo, ResourceName, Role, Scalar, TaskState, problem::Problem, time::Wall};
 use std::sync::Arc;
@@ -15,7 +15,7 @@ fn cluster(world: &World) -> Cluster {
 }
 
 fn problems(world: &World, cluster: Cluster) -> Vec<Problem> {
-    Examiner::default().examine(&world.view(), &Arc::new(cluster), world.now.wall).problems
+    ProblemChecker::default().check_pending(&world.view(), &Arc::new(cluster), world.now.wall).problems
 }
 
 #[test]
@@ -64,10 +64,10 @@ fn a_job_that_fits_knows_whose_reservation_is_in_its_way() {
     let [_, large, small] =
         [1, 4, 1].map(|cpus| world.submit("ann", &format!(r#"{{"command": ["x"], "cpus": {cpus}}}"#)));
     world.pass(10);
-    let first_in_line = |world: &World, job| world.view().first_in_line(&world.job(job), world.now);
-    assert_eq!((first_in_line(&world, small), first_in_line(&world, large)), (Some(large), None));
+    let reservation_holder = |world: &World, job| world.view().reservation_holder(&world.job(job), world.now);
+    assert_eq!((reservation_holder(&world, small), reservation_holder(&world, large)), (Some(large), None));
     world.ask(batch_core::Command::Hold(large)).unwrap();
-    assert_eq!(first_in_line(&world, small), None);
+    assert_eq!(reservation_holder(&world, small), None);
 }
 
 #[test]
@@ -86,32 +86,36 @@ fn a_thousand_jobs_make_few_problems() {
 fn only_a_description_that_is_newer_than_the_job_proves_anything() {
     let mut world = world();
     world.submit("ann", r#"{"command": ["x"], "cpus": 8}"#);
-    let (mut examiner, view, now) = (Examiner::default(), world.view(), world.now.wall.0);
+    let (mut checker, view, now) = (ProblemChecker::default(), world.view(), world.now.wall.0);
     let small = cluster(&world);
-    let mut examine = |cluster: &Cluster, at| examiner.examine(&view, &Arc::new(cluster.clone()), Wall(at));
-    let unknown = examine(&Cluster::default(), 0);
+    let mut check_pending = |cluster: &Cluster, at| checker.check_pending(&view, &Arc::new(cluster.clone()), Wall(at));
+    let unknown = check_pending(&Cluster::default(), 0);
     assert!(unknown.needs_cluster && unknown.problems.is_empty());
-    let outdated = examine(&small, now - 1);
-    assert!(outdated.is_in_doubt && outdated.problems.is_empty());
-    assert_eq!(examine(&small, now).problems.len(), 1);
+    let outdated = check_pending(&small, now - 1);
+    assert!(outdated.needs_refresh && outdated.problems.is_empty());
+    assert_eq!(check_pending(&small, now).problems.len(), 1);
     world.join("c", "cpus:8;mem:4096");
-    assert_eq!(examine(&cluster(&world), now + 5).problems, []);
-    assert_eq!(examine(&small, now + 9).problems[0].since, Wall(now + 9), "it began when the large agent was removed");
+    assert_eq!(check_pending(&cluster(&world), now + 5).problems, []);
+    assert_eq!(
+        check_pending(&small, now + 9).problems[0].since,
+        Wall(now + 9),
+        "it began when the large agent was removed"
+    );
 }
 
-fn stuck(examiner: &mut Examiner, world: &World) -> Vec<String> {
-    examiner.examine(&world.view(), &Arc::new(cluster(world)), world.now.wall);
-    examiner.stuck(&world.view(), world.now).into_iter().map(|problem| problem.title).collect()
+fn stuck(checker: &mut ProblemChecker, world: &World) -> Vec<String> {
+    checker.check_pending(&world.view(), &Arc::new(cluster(world)), world.now.wall);
+    checker.stuck(&world.view(), world.now).into_iter().map(|problem| problem.title).collect()
 }
 
 #[test]
 fn a_queue_that_does_not_move_is_a_problem_unless_its_jobs_are_held_or_impossible() {
-    let (mut world, mut examiner) = (World::new(&[("a", "cpus:4;mem:4096")]), Examiner::default());
+    let (mut world, mut checker) = (World::new(&[("a", "cpus:4;mem:4096")]), ProblemChecker::default());
     world.occupy("a", "cpus:4");
     let mut after_a_minute = |world: &mut World| {
-        stuck(&mut examiner, world);
+        stuck(&mut checker, world);
         world.pass(60);
-        stuck(&mut examiner, world)
+        stuck(&mut checker, world)
     };
     world.submit("ann", r#"{"command": ["x"], "held": true}"#);
     world.submit("ann", r#"{"command": ["x"], "cpus": 64}"#);
@@ -124,33 +128,33 @@ fn a_queue_that_does_not_move_is_a_problem_unless_its_jobs_are_held_or_impossibl
 
 #[test]
 fn a_job_whose_task_is_unreachable_is_a_problem_until_the_agent_returns() {
-    let (mut world, mut examiner) = (world(), Examiner::default());
+    let (mut world, mut checker) = (world(), ProblemChecker::default());
     world.submit("ann", r#"{"command": ["x"]}"#);
     let task = world.tasks.keys().next().unwrap().clone();
-    let doubt = |world: &World, away: &[&str]| {
+    let why_unreachable = |world: &World, away: &[&str]| {
         let view = world.view();
-        view.doubt(view.unended().next().unwrap(), &away.iter().map(|id| (*id).to_owned()).collect())
+        view.why_unreachable(view.unended().next().unwrap(), &away.iter().map(|id| (*id).to_owned()).collect())
     };
     let agent = world.view().unended().next().unwrap().elements[&0].ranks[0].agent.clone();
-    assert!(doubt(&world, &["other"]).is_none() && doubt(&world, &[&agent]).is_some());
+    assert!(why_unreachable(&world, &["other"]).is_none() && why_unreachable(&world, &[&agent]).is_some());
     world.update(&task, TaskState::Unreachable, None);
     world.pass(32);
-    assert!(doubt(&world, &[]).unwrap().ends_with("is unreachable, so the job may no longer be running"));
-    assert_eq!(stuck(&mut examiner, &world), ["Job 1 (x) may no longer be running"]);
+    assert!(why_unreachable(&world, &[]).unwrap().ends_with("is unreachable, so the job may no longer be running"));
+    assert_eq!(stuck(&mut checker, &world), ["Job 1 (x) may no longer be running"]);
     world.update(&task, TaskState::Running, None);
     world.pass(2);
-    assert_eq!(stuck(&mut examiner, &world), [""; 0]);
+    assert_eq!(stuck(&mut checker, &world), [""; 0]);
 }
 
 #[test]
-fn a_job_is_a_problem_while_a_new_leader_hears_nothing_of_it() {
-    let (mut world, mut examiner) = (world(), Examiner::default());
+fn a_job_is_a_problem_while_a_new_leader_gets_no_update_of_it() {
+    let (mut world, mut checker) = (world(), ProblemChecker::default());
     world.submit("ann", r#"{"command": ["x"]}"#);
     let mut unanswered = Batch::recover(Config::default(), &world.store, world.now).unwrap();
     world.crash();
     world.pass(31);
-    assert_eq!(stuck(&mut examiner, &world), [""; 0], "the master has answered");
+    assert_eq!(stuck(&mut checker, &world), [""; 0], "the master has answered");
     unanswered.handle(world.now, Input::Tick, &mut Vec::new());
-    let [problem] = examiner.stuck(&unanswered.view(), world.now).try_into().unwrap();
+    let [problem] = checker.stuck(&unanswered.view(), world.now).try_into().unwrap();
     assert!(problem.reason.starts_with("The state of 1 task has been unknown"), "{problem:?}");
 }

@@ -1,11 +1,11 @@
 //! When and where a job would start.
 
 use crate::world::World;
-use batch_core::{Answer, Cluster, Command, Forecast, FreeAgent, JobId, Spec};
+use batch_core::{Answer, Cluster, Command, FreeAgent, JobId, Spec, StartEstimate};
 use proto_types::{AgentId, AgentInfo};
 
 /// The seconds until the start and the hosts, or the reason.
-fn forecast(world: &mut World, spec: &str) -> String {
+fn estimate(world: &mut World, spec: &str) -> String {
     let spec: Spec = serde_json::from_str(spec).unwrap();
     let test = Command::Test { user: "ann".to_owned(), spec: Box::new(spec.clone()) };
     assert_eq!(world.ask(test), Ok(Answer::Submitted(JobId(3))), "no job is created");
@@ -16,16 +16,16 @@ fn forecast(world: &mut World, spec: &str) -> String {
         info,
         free: free.quantities(),
     });
-    match world.view().forecast(JobId(3), spec, &cluster, &agents.collect::<Vec<_>>(), world.now.wall) {
-        Forecast::Starts { start_ms, hosts, .. } => {
+    match world.view().estimate_start(JobId(3), spec, &cluster, &agents.collect::<Vec<_>>(), world.now.wall) {
+        StartEstimate::Starts { start_ms, hosts, .. } => {
             format!("{:?} {}", start_ms.map(|at| (at - world.now.wall.0) / 1000), hosts.join(","))
         }
-        Forecast::Never { why } => why,
+        StartEstimate::Never { why } => why,
     }
 }
 
 #[test]
-fn a_forecast_follows_the_time_limits_of_running_jobs() {
+fn an_estimate_follows_the_time_limits_of_running_jobs() {
     let mut world = World::new(&[("a", "cpus:4;mem:4000"), ("b", "cpus:8;mem:4000")]);
     world.submit("ann", r#"{"command": ["a"], "cpus": 7}"#);
     world.submit("ann", r#"{"command": ["a"], "cpus": 4, "time_limit_seconds": 60}"#);
@@ -36,6 +36,6 @@ fn a_forecast_follows_the_time_limits_of_running_jobs() {
         (r#""cpus": 5"#, "None b"),
         (r#""cpus": 9"#, "It needs 9 cpus on one agent, but the largest agent has 8 cpus."),
     ] {
-        assert_eq!(forecast(&mut world, &format!(r#"{{"command": ["a"], {settings}}}"#)), wanted);
+        assert_eq!(estimate(&mut world, &format!(r#"{{"command": ["a"], {settings}}}"#)), wanted);
     }
 }

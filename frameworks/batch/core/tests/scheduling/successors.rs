@@ -58,7 +58,7 @@ fn dropped_successors_return_to_the_queue_without_a_restart() {
 }
 
 #[test]
-fn a_job_with_a_higher_priority_starts_when_the_lines_have_ended() {
+fn a_job_with_a_higher_priority_starts_when_the_chains_have_ended() {
     let (mut world, _) = after_short_elements(ARRAY);
     world.gathers = true;
     let longest = world.waiting().len() + 1;

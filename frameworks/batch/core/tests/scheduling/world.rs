@@ -265,10 +265,10 @@ impl World {
             assert!(self.tasks.insert(id.clone(), task).is_none(), "{id} runs twice");
             self.update(&id, TaskState::Running, None);
         }
-        successors.into_iter().for_each(|info| self.line_up(info));
+        successors.into_iter().for_each(|info| self.add_to_chain(info));
     }
 
-    fn line_up(&mut self, info: Arc<TaskInfo>) {
+    fn add_to_chain(&mut self, info: Arc<TaskInfo>) {
         let (id, first) = (info.id.clone(), &self.tasks[info.successor_of().unwrap()]);
         if !self.has_successors {
             let rejection =

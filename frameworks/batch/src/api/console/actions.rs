@@ -1,8 +1,8 @@
 //! The buttons on a job's page, and what they do.
 
 use super::{
-    super::{Failure, audit, caller::Identified, jobs::Leading},
-    Scene, cells,
+    super::{Failure, audit, caller::Identified, jobs::LeaderTerm},
+    PageContext, cells,
 };
 use axum::{Extension, response::Response};
 use batch_core::{Command, Job, JobId};
@@ -16,7 +16,7 @@ pub(super) const RELEASE: &str = "/ui/actions/release";
 pub(super) const REQUEUE: &str = "/ui/actions/requeue";
 
 /// The buttons that suit the job's state, and that the viewer may use.
-pub(super) fn offered(scene: &Scene, job: &Job) -> Vec<Action> {
+pub(super) fn offered(context: &PageContext, job: &Job) -> Vec<Action> {
     let (id, is_open) = (job.id, !job.is_over());
     let button = |label: &str, path, explanation: String| {
         let command = format!("proffer job {} {id}", label.to_lowercase());
@@ -30,7 +30,7 @@ pub(super) fn offered(scene: &Scene, job: &Job) -> Vec<Action> {
         (job.can_be_requeued(), requeuing(id), button("Requeue", REQUEUE, requeue_effect(job))),
         (is_open && job.cancelled.is_none(), cancelling(id), button("Cancel", CANCEL, cancel_effect(job))),
     ];
-    let is_offered = |suits: bool, command: &Command| suits && scene.caller.may_change(&scene.view, job, command);
+    let is_offered = |suits: bool, command: &Command| suits && context.caller.may_change(&context.view, job, command);
     candidates
         .into_iter()
         .filter(|(suits, command, _)| is_offered(*suits, command))
@@ -75,32 +75,32 @@ const fn requeuing(job: JobId) -> Command {
 }
 
 /// What the handler of a button is given.
-type Press = (Leading, Identified, Extension<Caller>);
+type ButtonRequest = (LeaderTerm, Identified, Extension<Caller>);
 
-pub(super) async fn cancel(press: Press, form: Fields) -> Result<Response, Failure> {
-    give(press, &form, cancelling).await
+pub(super) async fn cancel(request: ButtonRequest, form: Fields) -> Result<Response, Failure> {
+    run_command(request, &form, cancelling).await
 }
 
-pub(super) async fn hold(press: Press, form: Fields) -> Result<Response, Failure> {
-    give(press, &form, Command::Hold).await
+pub(super) async fn hold(request: ButtonRequest, form: Fields) -> Result<Response, Failure> {
+    run_command(request, &form, Command::Hold).await
 }
 
-pub(super) async fn release(press: Press, form: Fields) -> Result<Response, Failure> {
-    give(press, &form, Command::Release).await
+pub(super) async fn release(request: ButtonRequest, form: Fields) -> Result<Response, Failure> {
+    run_command(request, &form, Command::Release).await
 }
 
-pub(super) async fn requeue(press: Press, form: Fields) -> Result<Response, Failure> {
-    give(press, &form, requeuing).await
+pub(super) async fn requeue(request: ButtonRequest, form: Fields) -> Result<Response, Failure> {
+    run_command(request, &form, requeuing).await
 }
 
 /// Gives the core a command for the job in the form, and returns to the job's page.
-async fn give(
-    (Extension(term), caller, Extension(audited)): Press,
+async fn run_command(
+    (Extension(term), caller, Extension(audited)): ButtonRequest,
     form: &Fields,
     command: fn(JobId) -> Command,
 ) -> Result<Response, Failure> {
     let job = form.required("job", "a job's number")?;
     audit::concerns(&audited, job);
-    term.ask(caller.gives(command(job))).await?;
+    term.ask(caller.command(command(job))).await?;
     Ok(go_to(&cells::path(job)))
 }

@@ -1,7 +1,7 @@
 //! The parts of a job: the elements of an array, or the tasks of a single job.
 
-use super::{Scene, cells};
-use batch_core::{Element, End, Job, Outcome, ShownRun};
+use super::{PageContext, cells};
+use batch_core::{Element, End, Job, Outcome, RunDetail};
 use framework_durable::now;
 use proffer_proto::v1;
 use proto_types::subject::{Subject, SubjectKind};
@@ -21,8 +21,8 @@ pub(super) fn ordered(job: &Job) -> Vec<(u32, &Element)> {
 }
 
 /// The list of an array's elements.
-pub(super) fn of_array(scene: &Scene, job: &Job, elements: Vec<(u32, &Element)>) -> Section {
-    let places = &scene.frame.places;
+pub(super) fn of_array(context: &PageContext, job: &Job, elements: Vec<(u32, &Element)>) -> Section {
+    let places = &context.frame.places;
     let row = |(index, element): (u32, &Element)| {
         let end = element.end.as_ref();
         let task = job.run(index).and_then(|run| run.tasks.into_iter().next());
@@ -30,7 +30,7 @@ pub(super) fn of_array(scene: &Scene, job: &Job, elements: Vec<(u32, &Element)>)
         vec![
             Cell::link(job.title(index), format!("{}?element={index}", cells::path(job.id))),
             cells::state(element.state()),
-            task.map_or_else(Cell::none, |task| task_link(scene, &task.id)).note(more.unwrap_or_default()),
+            task.map_or_else(Cell::none, |task| task_link(context, &task.id)).note(more.unwrap_or_default()),
             element.ranks.first().map_or_else(Cell::none, |rank| cells::agent(rank, places)),
             Cell::time(element.begun_ms),
             Cell::number(cells::between(element.begun_ms, end.map_or_else(|| now().wall.0, |end| end.at_ms))),
@@ -39,7 +39,7 @@ pub(super) fn of_array(scene: &Scene, job: &Job, elements: Vec<(u32, &Element)>)
         ]
     };
     let columns = ["Element", "State", "Task", "Agent", "Started", "Time", "Restarts", "Reason"];
-    let list = List::new(&scene.visit, &columns, "No element has started.").of(
+    let list = List::new(&context.request, &columns, "No element has started.").of(
         elements,
         |filter, (index, element)| {
             let host = element.ranks.first().map_or("", |rank| &rank.host);
@@ -53,22 +53,22 @@ pub(super) fn of_array(scene: &Scene, job: &Job, elements: Vec<(u32, &Element)>)
 
 /// The list of the tasks of a job without an array, with what they use now.
 pub(super) fn of_single(
-    scene: &Scene,
+    context: &PageContext,
     job: &Job,
-    run: Option<&ShownRun>,
+    run: Option<&RunDetail>,
     usage: &BTreeMap<String, v1::Usage>,
 ) -> Section {
     let ranks = job.elements.get(&0).into_iter().flat_map(|element| &element.ranks);
     let tasks = run.into_iter().flat_map(|run| &run.tasks).zip(ranks).enumerate();
     let columns = ["Task", "Agent", "CPUs", "Memory", "Output"];
-    let list = List::new(&scene.visit, &columns, "No task has started.").of(
+    let list = List::new(&context.request, &columns, "No task has started.").of(
         tasks,
         |filter, (_, (task, _))| filter.admits(&[&task.id, &task.host]),
         |(number, (task, rank))| {
             let (used, requested) = (usage.get(&task.id), job.requested_by(rank));
             vec![
-                task_link(scene, &task.id),
-                cells::agent(rank, &scene.frame.places),
+                task_link(context, &task.id),
+                cells::agent(rank, &context.frame.places),
                 Cell::cpus(used, requested.cpus_milli),
                 Cell::memory(used, requested.memory_bytes),
                 Cell::link(format!("rank {number}"), format!("{}?rank={number}", cells::path(job.id))),
@@ -78,7 +78,7 @@ pub(super) fn of_single(
     Section::new("Tasks", list).note("of the latest attempt")
 }
 
-fn task_link(scene: &Scene, task: &str) -> Cell {
-    let framework = scene.view.framework.clone();
-    scene.frame.places.link(Subject { framework, ..Subject::new(SubjectKind::Task, task) })
+fn task_link(context: &PageContext, task: &str) -> Cell {
+    let framework = context.view.framework.clone();
+    context.frame.places.link(Subject { framework, ..Subject::new(SubjectKind::Task, task) })
 }

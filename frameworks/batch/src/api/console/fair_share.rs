@@ -1,6 +1,6 @@
 //! The fair share page: each user's usage, which decides who goes first.
 
-use super::{Scene, TABS};
+use super::{PageContext, TABS};
 use axum::response::Response;
 use batch_core::Share;
 use framework_durable::now;
@@ -14,10 +14,10 @@ const RULES: [&str; 3] = [
     "4 GiB of memory count as one CPU, and one GPU as eight CPUs. Only the largest of CPUs, memory and GPUs is charged.",
 ];
 
-pub(super) async fn list(scene: Scene) -> Response {
-    let shares = scene.view.shares(now());
+pub(super) async fn list(context: PageContext) -> Response {
+    let shares = context.view.shares(now());
     let whole = shares.iter().map(|share| share.score).sum::<f64>().max(f64::MIN_POSITIVE);
-    let seen = (1_usize..).zip(shares).filter(|(_, share)| scene.caller.sees_user(&share.user));
+    let seen = (1_usize..).zip(shares).filter(|(_, share)| context.caller.sees_user(&share.user));
     let row = |(turn, share): (usize, Share)| {
         let percent = (100.0 * share.score / whole).round() as u64;
         vec![
@@ -31,8 +31,8 @@ pub(super) async fn list(scene: Scene) -> Response {
         ]
     };
     let columns = ["User", "Turn", "Share", "CPU hours used", "CPUs now", "Running jobs", "Waiting jobs"];
-    let list = List::new(&scene.visit, &columns, "There is no usage yet.");
+    let list = List::new(&context.request, &columns, "There is no usage yet.");
     let users = list.of(seen, |filter, (_, share)| filter.admits(&[&share.user]), row);
     let page = Page::new("Jobs").tabs(&TABS, "Fair shares").section(Section::new("Users", users));
-    scene.render(&page.section(Section::new("How it works", Body::sentences(RULES))))
+    context.render(&page.section(Section::new("How it works", Body::sentences(RULES))))
 }

@@ -2,7 +2,7 @@
 
 use super::{
     super::{Failure, jobs::why_with_numbers},
-    Scene, actions, cells, elements, output, problem_of,
+    PageContext, actions, cells, elements, output, problem_of,
 };
 use axum::{extract::Path, response::Response};
 use batch_core::{Job, JobId, Refused};
@@ -16,77 +16,77 @@ use tokio::time::timeout;
 use web_console::{Body, Cell, Figure, Page, Section, Tone};
 
 /// How long the page waits for the master's numbers.
-const MASTER_PATIENCE: Duration = Duration::from_secs(1);
+const MASTER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The most dependencies that are listed.
 const DEPENDENCIES_MAX: usize = 20;
 
-pub(super) async fn show(scene: Scene, Path(number): Path<String>) -> Result<Response, Failure> {
+pub(super) async fn show(context: PageContext, Path(number): Path<String>) -> Result<Response, Failure> {
     let unknown = |_| web_console::Failure::not_found("a job's page is at /ui/jobs/NUMBER");
     let number: JobId = number.parse().map_err(unknown)?;
-    let (job, index) = scene.view.resolve(number).ok_or(Refused::NotFound(number))?;
-    scene.caller.require_sight(&scene.view, job)?;
+    let (job, index) = context.view.resolve(number).ok_or(Refused::NotFound(number))?;
+    context.caller.require_view(&context.view, job)?;
     let ordered = elements::ordered(job);
-    let chosen = scene.visit.query.get("element").and_then(|index| index.parse().ok()).or(index);
+    let chosen = context.request.query.get("element").and_then(|index| index.parse().ok()).or(index);
     let run = chosen.or(ordered.first().map(|(index, _)| *index)).and_then(|index| job.run(index));
-    let (cluster, subject) = (&scene.console.cluster, scene.view.subject(job));
+    let (cluster, subject) = (&context.console.cluster, context.view.subject(job));
     let task_usage = async {
         match job.spec.array.is_none() && job.tally.active > 0 {
-            true => cluster.usage(SubjectKind::Task, scene.framework(), Some(&subject)).await,
+            true => cluster.usage(SubjectKind::Task, context.framework(), Some(&subject)).await,
             false => BTreeMap::new(),
         }
     };
     let (top, output, timeline, charts, usage) = tokio::join!(
-        Box::pin(top(&scene, job)),
-        Box::pin(output::section(&scene, job, run.as_ref())),
-        Box::pin(cluster.timeline(&subject, &scene.frame.places)),
+        Box::pin(top(&context, job)),
+        Box::pin(output::section(&context, job, run.as_ref())),
+        Box::pin(cluster.timeline(&subject, &context.frame.places)),
         Box::pin(cluster.charts(&subject)),
         Box::pin(task_usage),
     );
     let page = match job.spec.array {
-        _ if job.elements.is_empty() => return Ok(scene.render(&top.pair(timeline, settings(&scene, job)))),
-        Some(_) => top.section(progress(job)).section(output).section(elements::of_array(&scene, job, ordered)),
-        None => top.section(output).section(elements::of_single(&scene, job, run.as_ref(), &usage)),
+        _ if job.elements.is_empty() => return Ok(context.render(&top.pair(timeline, settings(&context, job)))),
+        Some(_) => top.section(progress(job)).section(output).section(elements::of_array(&context, job, ordered)),
+        None => top.section(output).section(elements::of_single(&context, job, run.as_ref(), &usage)),
     };
-    Ok(scene.render(&page.section(charts).pair(timeline, settings(&scene, job))))
+    Ok(context.render(&page.section(charts).pair(timeline, settings(&context, job))))
 }
 
 /// The heading, the buttons, and why the job is in its state.
-async fn top(scene: &Scene, job: &Job) -> Page {
-    let (problems, state) = (scene.problems(), cells::state_of(job));
-    let (problem, doubt) = (problem_of(&problems, job), scene.view.doubt(job, &scene.away));
-    let page = Page::new(job.mention())
+async fn top(context: &PageContext, job: &Job) -> Page {
+    let (problems, state) = (context.problems(), cells::state_of(job));
+    let (problem, why_unreachable) = (problem_of(&problems, job), context.view.why_unreachable(job, &context.away));
+    let page = Page::new(job.display_name())
         .crumb(Cell::link("Jobs", "/ui"))
-        .state(if problem.is_some() || doubt.is_some() { Tone::Warn } else { cells::tone(state) }, state)
+        .state(if problem.is_some() || why_unreachable.is_some() { Tone::Warn } else { cells::tone(state) }, state)
         .summary(summary(job))
-        .actions(actions::offered(scene, job));
+        .actions(actions::offered(context, job));
     if let Some(problem) = problem {
-        return page.section(scene.problem_section(std::slice::from_ref(problem)));
+        return page.section(context.problem_section(std::slice::from_ref(problem)));
     }
-    let retries = scene.view.show(job, now()).restarts().map(|how| format!("It has failed {how}"));
-    let behind = scene.first_in_line(job).map(|first| {
+    let retries = context.view.show(job, now()).restarts().map(|how| format!("It has failed {how}"));
+    let behind = context.reservation_holder(job).map(|first| {
         format!(
             "Room is reserved for {first}. This job can only use that room if its time limit ends before {first} starts"
         )
     });
-    match doubt.into_iter().chain(why(scene, job).await).chain(behind).chain(retries).collect::<Vec<_>>() {
+    match why_unreachable.into_iter().chain(why(context, job).await).chain(behind).chain(retries).collect::<Vec<_>>() {
         sentences if sentences.is_empty() => page,
         sentences => page.section(Section::new("Why", Body::sentences(sentences))),
     }
 }
 
-async fn why(scene: &Scene, job: &Job) -> Option<String> {
+async fn why(context: &PageContext, job: &Job) -> Option<String> {
     if job.is_over() {
         return job.why_ended();
     }
     // Problems name only the first jobs.
-    let description = scene.console.descriptions.borrow().clone();
+    let description = context.console.descriptions.borrow().clone();
     let is_judged = job.tally.active == 0 && description.is_recent(now()) && description.at.0 >= job.submitted_ms;
     if let Some(reason) = is_judged.then(|| description.cluster.why_never(job)).flatten() {
         return Some(format!("It can never start. {reason}"));
     }
-    let why = scene.view.why(job.id, now())?;
-    Some(timeout(MASTER_PATIENCE, why_with_numbers(&scene.term, &scene.view, job.id, &why)).await.unwrap_or(why))
+    let why = context.view.why(job.id, now())?;
+    Some(timeout(MASTER_TIMEOUT, why_with_numbers(&context.term, &context.view, job.id, &why)).await.unwrap_or(why))
 }
 
 fn summary(job: &Job) -> String {
@@ -115,7 +115,7 @@ fn progress(job: &Job) -> Section {
 }
 
 /// The job's description, without its script and environment.
-fn settings(scene: &Scene, job: &Job) -> Section {
+fn settings(context: &PageContext, job: &Job) -> Section {
     let spec = &job.spec;
     let code = |text: &Option<String>| text.iter().map(Cell::code).collect::<Vec<_>>();
     let words: Vec<_> = spec.command.iter().map(|word| shell_word(word)).collect();
@@ -134,7 +134,7 @@ fn settings(scene: &Scene, job: &Job) -> Section {
         ("Depends on", dependencies.map(|one| Cell::link(one.to_string(), cells::path(one.job))).collect()),
         (
             "Latest run",
-            job.last_run.iter().filter_map(|id| scene.view.jobs.get(id)).map(|run| cells::link(run)).collect(),
+            job.last_run.iter().filter_map(|id| context.view.jobs.get(id)).map(|run| cells::link(run)).collect(),
         ),
         ("Priority", vec![Cell::text(spec.priority.to_string())]),
         ("Time limit", vec![Cell::text(limit.as_deref().unwrap_or("none"))]),

@@ -8,7 +8,7 @@ mod job;
 mod output;
 mod queue;
 
-use super::{Api, Failure, caller::Identified, jobs::Leading};
+use super::{Api, Failure, caller::Identified, jobs::LeaderTerm};
 use crate::{problem_detector::Description, term::Term};
 use axum::{
     Extension, Router,
@@ -56,9 +56,9 @@ pub(crate) struct Console {
     pub(crate) descriptions: watch::Receiver<Description>,
 }
 
-/// A visit by somebody who may list jobs, with everything that its page is made from. An extractor.
-struct Scene {
-    visit: PageRequest,
+/// A request by somebody who may list jobs, with everything that its page is made from. An extractor.
+struct PageContext {
+    request: PageRequest,
     caller: Caller,
     term: Arc<Term>,
     view: Arc<View>,
@@ -87,11 +87,11 @@ pub(super) fn router() -> Router<Api> {
 }
 
 /// The stream ends with the term, so that the page finds the next leader.
-async fn changes(State(api): State<Api>, Extension(term): Leading) -> Response {
+async fn changes(State(api): State<Api>, Extension(term): LeaderTerm) -> Response {
     web_console::changes([web_console::ticks(term.views()), web_console::ticks(api.console.problems)])
 }
 
-impl FromRequestParts<Api> for Scene {
+impl FromRequestParts<Api> for PageContext {
     type Rejection = Failure;
 
     async fn from_request_parts(parts: &mut Parts, api: &Api) -> Result<Self, Failure> {
@@ -99,16 +99,16 @@ impl FromRequestParts<Api> for Scene {
         let term = parts.extensions.get::<Arc<Term>>().cloned();
         let term = term.ok_or_else(|| Failure::unavailable("this instance is not the leader"))?;
         caller.require_lists(&term.view())?;
-        let visit = PageRequest::of(parts);
-        let (frame, away) = tokio::join!(Box::pin(api.console.cluster.frame(BATCH, &visit)), term.agents.away());
+        let request = PageRequest::of(parts);
+        let (frame, away) = tokio::join!(Box::pin(api.console.cluster.frame(BATCH, &request)), term.agents.away());
         let view = term.view();
         let framework = view.framework.as_ref().map_or("", |id| id.as_str());
         let frame = Frame { places: frame.places.seen_from(BATCH, framework), ..frame };
-        Ok(Self { visit, caller, term, view, console: api.console.clone(), frame, away })
+        Ok(Self { request, caller, term, view, console: api.console.clone(), frame, away })
     }
 }
 
-impl Scene {
+impl PageContext {
     /// The framework's id. Empty if it has never subscribed.
     fn framework(&self) -> &str {
         self.view.framework.as_ref().map_or("", |id| id.as_str())
@@ -119,8 +119,8 @@ impl Scene {
     }
 
     /// Names the other job for which room is reserved, with its number only if the viewer may see it.
-    fn first_in_line(&self, job: &Job) -> Option<String> {
-        let first = self.view.jobs.get(&self.view.first_in_line(job, now())?)?;
+    fn reservation_holder(&self, job: &Job) -> Option<String> {
+        let first = self.view.jobs.get(&self.view.reservation_holder(job, now())?)?;
         Some(if self.sees(first) { format!("job {}", first.id) } else { "another job".to_owned() })
     }
 
@@ -140,7 +140,7 @@ impl Scene {
     }
 
     fn render(&self, page: &Page) -> Response {
-        page.render(&self.frame, Area::Jobs, &self.visit)
+        page.render(&self.frame, Area::Jobs, &self.request)
     }
 }
 

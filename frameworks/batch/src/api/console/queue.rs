@@ -1,6 +1,6 @@
 //! The lists of jobs: the queue, arrays, and jobs that have ended.
 
-use super::{Scene, TABS, cells, problem_of};
+use super::{PageContext, TABS, cells, problem_of};
 use axum::response::Response;
 use batch_core::Job;
 use framework_durable::now;
@@ -10,34 +10,34 @@ use std::cmp::Reverse;
 use web_console::{Body, Cell, Figure, Filter, List, Page, Section, Tone};
 
 /// The first page: problems, then the jobs that run, then those that wait.
-pub(super) async fn unended(scene: Scene) -> Response {
-    let usage = scene.console.cluster.usage(SubjectKind::Job, scene.framework(), None).await;
-    let mut jobs: Vec<&Job> = scene.view.unended().filter(|job| scene.sees(job)).collect();
+pub(super) async fn unended(context: PageContext) -> Response {
+    let usage = context.console.cluster.usage(SubjectKind::Job, context.framework(), None).await;
+    let mut jobs: Vec<&Job> = context.view.unended().filter(|job| context.sees(job)).collect();
     jobs.sort_by_key(|job| (job.tally.active == 0, job.spec.held, Reverse(job.spec.priority)));
-    let (problems, figures) = (scene.problems(), figures(&jobs));
+    let (problems, figures) = (context.problems(), figures(&jobs));
     let columns = ["Job", "State", "User", "Priority", "Time", "CPUs", "Memory", "Reason for waiting"];
     let list = List::new(
-        &scene.visit,
+        &context.request,
         &columns,
         "No jobs are running or waiting. Submit one with sbatch or proffer job submit.",
     );
-    let row = |job: &Job| queue_row(&scene, job, usage.get(&job.id.to_string()), &problems);
-    let page = match (scene.view.subscribed, problems.len()) {
+    let row = |job: &Job| queue_row(&context, job, usage.get(&job.id.to_string()), &problems);
+    let page = match (context.view.subscribed, problems.len()) {
         (false, _) => Page::new("Jobs").state(Tone::Bad, "no master").summary("No job can start until a master leads"),
         (true, 0) => Page::new("Jobs").state(Tone::Good, "no problems"),
         (true, found) => Page::new("Jobs").state(Tone::Warn, count(found as u64, "problem")),
     };
-    let page = page.tabs(&TABS, "Queue").section(scene.problem_section(&problems)).section(Section::new("", figures));
-    scene.render(&page.section(Section::new("Queue", list.of(jobs, passes, row))))
+    let page = page.tabs(&TABS, "Queue").section(context.problem_section(&problems)).section(Section::new("", figures));
+    context.render(&page.section(Section::new("Queue", list.of(jobs, matches_filter, row))))
 }
 
 /// Arrays with their elements by state. Those that have not ended come first.
-pub(super) async fn arrays(scene: Scene) -> Response {
-    let jobs = scene.view.jobs.values().rev().map(|job| &**job);
-    let mut arrays: Vec<&Job> = jobs.filter(|job| job.spec.array.is_some() && scene.sees(job)).collect();
+pub(super) async fn arrays(context: PageContext) -> Response {
+    let jobs = context.view.jobs.values().rev().map(|job| &**job);
+    let mut arrays: Vec<&Job> = jobs.filter(|job| job.spec.array.is_some() && context.sees(job)).collect();
     arrays.sort_by_key(|job| job.is_over());
     let columns = ["Job", "State", "User", "Ended", "Waiting", "Running", "Completed", "Failed", "Cancelled"];
-    let list = List::new(&scene.visit, &columns, "There are no arrays. Submit one with sbatch --array.");
+    let list = List::new(&context.request, &columns, "There are no arrays. Submit one with sbatch --array.");
     let row = |job: &Job| {
         let (tally, number) = (job.tally, u64::from);
         let ended = Cell::text(format!("{} of {}", tally.over(), tally.total));
@@ -45,26 +45,29 @@ pub(super) async fn arrays(scene: Scene) -> Response {
         let counts = [tally.waiting(), tally.active, tally.completed, tally.unsuccessful(), tally.cancelled];
         leading_cells(job).into_iter().chain([ended]).chain(counts.map(Cell::number)).collect()
     };
-    scene.render(&Page::new("Jobs").tabs(&TABS, "Arrays").section(Section::new("Arrays", list.of(arrays, passes, row))))
+    context.render(
+        &Page::new("Jobs").tabs(&TABS, "Arrays").section(Section::new("Arrays", list.of(arrays, matches_filter, row))),
+    )
 }
 
 /// The jobs that have ended and are still remembered, the latest first.
-pub(super) async fn ended(scene: Scene) -> Response {
-    let jobs = scene.view.jobs.values().rev().map(|job| &**job);
-    let mut jobs: Vec<&Job> = jobs.filter(|job| job.is_over() && scene.sees(job)).collect();
+pub(super) async fn ended(context: PageContext) -> Response {
+    let jobs = context.view.jobs.values().rev().map(|job| &**job);
+    let mut jobs: Vec<&Job> = jobs.filter(|job| job.is_over() && context.sees(job)).collect();
     jobs.sort_by_cached_key(|job| Reverse(job.ended_ms()));
-    let list = List::new(&scene.visit, &["Job", "State", "User", "Ended", "Ran for", "Reason"], "No job has ended.");
+    let list =
+        List::new(&context.request, &["Job", "State", "User", "Ended", "Ran for", "Reason"], "No job has ended.");
     let row = |job: &Job| {
         let ended_ms = job.ended_ms().unwrap_or_default();
         let ran = job.begun_ms.map(|begun| cells::between(begun, ended_ms)).unwrap_or_default();
         let rest = [Cell::time(ended_ms), Cell::number(ran), cells::sentence(job.why_ended())];
         leading_cells(job).into_iter().chain(rest).collect()
     };
-    let section = Section::new("Ended jobs", list.of(jobs, passes, row));
-    scene.render(&Page::new("Jobs").tabs(&TABS, "Ended").section(section))
+    let section = Section::new("Ended jobs", list.of(jobs, matches_filter, row));
+    context.render(&Page::new("Jobs").tabs(&TABS, "Ended").section(section))
 }
 
-fn passes(filter: &Filter, job: &&Job) -> bool {
+fn matches_filter(filter: &Filter, job: &&Job) -> bool {
     filter.admits(&[&job.id.to_string(), job.spec.title(), &job.user, cells::state_of(job)])
 }
 
@@ -73,11 +76,11 @@ fn leading_cells(job: &Job) -> [Cell; 3] {
     [cells::link(job), cells::state(cells::state_of(job)), Cell::text(&job.user)]
 }
 
-fn queue_row(scene: &Scene, job: &Job, used: Option<&v1::Usage>, problems: &[Problem]) -> Vec<Cell> {
+fn queue_row(context: &PageContext, job: &Job, used: Option<&v1::Usage>, problems: &[Problem]) -> Vec<Cell> {
     let (now, problem, runs) = (now(), problem_of(problems, job), job.tally.active > 0);
     let [link, mut state, user] = leading_cells(job);
-    let doubt = scene.view.doubt(job, &scene.away);
-    if problem.is_some() || doubt.is_some() {
+    let why_unreachable = context.view.why_unreachable(job, &context.away);
+    if problem.is_some() || why_unreachable.is_some() {
         state = Cell::state(Tone::Warn, cells::state_of(job));
     }
     if job.spec.array.is_some() {
@@ -88,9 +91,9 @@ fn queue_row(scene: &Scene, job: &Job, used: Option<&v1::Usage>, problems: &[Pro
         true => (Cell::cpus(used, job.requested.cpus_milli), Cell::memory(used, job.requested.memory_bytes)),
         false => (Cell::none(), Cell::none()),
     };
-    let behind = scene.first_in_line(job).map(|first| format!("; room is reserved for {first}"));
-    let waits = || Some(scene.view.why(job.id, now)? + &behind.unwrap_or_default());
-    let why = doubt.or(problem.map(|problem| problem.reason.clone())).or_else(waits);
+    let behind = context.reservation_holder(job).map(|first| format!("; room is reserved for {first}"));
+    let waits = || Some(context.view.why(job.id, now)? + &behind.unwrap_or_default());
+    let why = why_unreachable.or(problem.map(|problem| problem.reason.clone())).or_else(waits);
     let time = Cell::number(cells::between(since_ms, now.wall.0));
     vec![link, state, user, Cell::number(job.spec.priority), time, cpus, memory, cells::sentence(why)]
 }

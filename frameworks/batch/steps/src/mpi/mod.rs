@@ -7,4 +7,4 @@ pub(crate) mod pmi;
 mod pmi_message;
 
 pub use launchers::{Launchers, is_this_machine};
-pub use open_mpi::lend;
+pub use open_mpi::run_placeholder;

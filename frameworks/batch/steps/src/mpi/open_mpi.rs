@@ -1,7 +1,7 @@
 //! Starts Open MPI programs with `srun`.
 //!
 //! They need PMIx servers, which only their own `mpirun` provides in a matching version. So `srun` lets `mpirun` start one
-//! placeholder per rank. Each placeholder lends its PMIx variables to the real task and lives as long as that task. The tasks
+//! placeholder per rank. Each placeholder passes its PMIx variables to the real task and lives as long as that task. The tasks
 //! themselves start like all others, with their own streams, cores, GPUs and exit codes.
 
 use crate::{
@@ -9,7 +9,7 @@ use crate::{
     process::inherited,
     protocol::{
         connection,
-        messages::{Grant, Order, Stream, Task, Wish},
+        messages::{Grant, Operation, StepRequest, Stream, Task},
     },
     remote_shell,
     step::Step,
@@ -24,7 +24,7 @@ use std::{
 };
 
 /// The prefixes of the variables that connect a rank to its PMIx server.
-const LENT: [&str; 5] = ["OMPI_", "OPAL_", "ORTE_", "PMIX_", "PRTE_"];
+const PMIX_PREFIXES: [&str; 5] = ["OMPI_", "OPAL_", "ORTE_", "PMIX_", "PRTE_"];
 
 /// The library of Open MPI 3 to 5.
 const LIBRARY: &str = "libmpi.so.40";
@@ -127,7 +127,7 @@ pub(crate) async fn serve(
         variables.insert(name.to_owned(), "none".to_owned());
     }
     let task = Task { input: Stream::Null, ..Task::new(command.into_iter().map(str::to_owned).collect()) };
-    let link = job.order(nodes[0], Order::Run(Box::new(task)), variables).await?;
+    let link = job.request(nodes[0], Operation::Run(Box::new(task)), variables).await?;
     remote_shell::relay(link).await.map_err(job.broken(nodes[0]))
 }
 
@@ -146,36 +146,40 @@ pub(crate) fn with_own_name(line: String, host: &str) -> (String, Variables) {
     (line.replacen(USUAL, " --prtemca ess slurm ", 1), variables.into())
 }
 
-/// The wish of a step, corrected if it starts the daemons of `mpirun --mca plm slurm`.
+/// The request of a step, corrected if it starts the daemons of `mpirun --mca plm slurm`.
 ///
 /// That `mpirun` needs no daemon on its own agent. But if it has the agents from a host file, it only says how many it wants.
-pub(crate) fn with_daemons_placed(step: &Step, job: &Allocation) -> Result<Wish, Error> {
-    let mut wish = step.wish.clone();
+pub(crate) fn with_daemons_placed(step: &Step, job: &Allocation) -> Result<StepRequest, Error> {
+    let mut request = step.request.clone();
     let is_daemon = step.command.windows(2).any(|pair| pair[0] == "ess" && pair[1].trim_matches('"') == "slurm");
-    if !is_daemon || !wish.required.is_empty() || !wish.excluded.is_empty() || wish.tasks as usize >= job.hosts.len() {
-        return Ok(wish);
+    if !is_daemon
+        || !request.required.is_empty()
+        || !request.excluded.is_empty()
+        || request.tasks as usize >= job.hosts.len()
+    {
+        return Ok(request);
     }
     let own = step.variables.get("SLURMD_NODENAME").filter(|host| super::is_this_machine(host));
-    let Some(own) = own.filter(|_| wish.tasks as usize + 1 == job.hosts.len()) else {
+    let Some(own) = own.filter(|_| request.tasks as usize + 1 == job.hosts.len()) else {
         let why = "mpirun does not say which of the job's agents it wants; leave out `--mca plm slurm`";
         return Err(Error::Usage(why.to_owned()));
     };
-    wish.excluded.push(job.position(own)?);
-    Ok(wish)
+    request.excluded.push(job.position(own)?);
+    Ok(request)
 }
 
 /// Acts as the placeholder of one rank of a step. `nodes` has the position of each rank's agent in the job.
 ///
 /// # Errors
 /// `mpirun` did not start this process, or the supervisor cannot be reached.
-pub async fn lend(step: u32, nodes: &[usize]) -> Result<i32, Error> {
+pub async fn run_placeholder(step: u32, nodes: &[usize]) -> Result<i32, Error> {
     const RANK: &str = "PMIX_RANK";
     let mut variables = inherited::variables();
     let job = Allocation::of(&variables)?;
     let rank: u32 = variables.get(RANK).and_then(|rank| rank.parse().ok()).ok_or(Error::Outside(RANK))?;
     let node = nodes.get(rank as usize).filter(|node| **node < job.hosts.len()).ok_or(Error::Outside(RANK))?;
-    variables.retain(|name, _| LENT.iter().any(|prefix| name.starts_with(prefix)));
-    connection::closed(&mut job.order(*node, Order::Lend(step, rank), variables).await?).await;
+    variables.retain(|name, _| PMIX_PREFIXES.iter().any(|prefix| name.starts_with(prefix)));
+    connection::closed(&mut job.request(*node, Operation::SharePmix(step, rank), variables).await?).await;
     Ok(0)
 }
 

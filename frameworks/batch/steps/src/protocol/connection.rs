@@ -3,7 +3,7 @@
 //! The job's key says whether its port speaks TLS, so nobody on the network can turn that off.
 
 use super::{
-    messages::Order,
+    messages::Operation,
     tls::{self, Encrypted},
     wire::{self, Kind, Request},
 };
@@ -22,7 +22,7 @@ use tokio::{
 use tokio_util::either::Either;
 
 /// Time that a supervisor has to start listening. All are launched together, but they don't start at the same moment.
-pub(crate) const CONNECT_PATIENCE: Duration = Duration::from_secs(60);
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The pause between attempts doubles up to this.
 const PAUSE_MAX: Duration = Duration::from_millis(200);
@@ -69,7 +69,7 @@ pub(crate) async fn closed(link: &mut Link) {
 
 /// Sends a request to the supervisor at this position of the job.
 pub(crate) async fn open(host: &Host, node: usize, request: &Request) -> io::Result<Link> {
-    let (deadline, mut pause) = (Instant::now() + CONNECT_PATIENCE, Duration::from_millis(1));
+    let (deadline, mut pause) = (Instant::now() + CONNECT_TIMEOUT, Duration::from_millis(1));
     let plain = loop {
         match timeout_at(deadline, connect(host, &socket_name(&request.key, node))).await? {
             Err(_) if Instant::now() + PAUSE_MAX < deadline => sleep(pause).await,
@@ -80,13 +80,13 @@ pub(crate) async fn open(host: &Host, node: usize, request: &Request) -> io::Res
     let foreign = |_| io::Error::other(format!("the job has ended, or another program uses its port {}", host.port));
     let mut link = match plain {
         Either::Right(stream) if is_secured(&request.key) => Either::Right(
-            timeout_at(deadline + CONNECT_PATIENCE, tls::connect(stream, &request.key)).await?.map_err(foreign)?,
+            timeout_at(deadline + CONNECT_TIMEOUT, tls::connect(stream, &request.key)).await?.map_err(foreign)?,
         ),
         plain => Either::Left(plain),
     };
     wire::write_json(&mut link, Kind::Request, request).await?;
-    if request.order.is_some() {
-        timeout_at(deadline + CONNECT_PATIENCE, wire::read(&mut link)).await?.map_err(foreign)?;
+    if request.operation.is_some() {
+        timeout_at(deadline + CONNECT_TIMEOUT, wire::read(&mut link)).await?.map_err(foreign)?;
     }
     Ok(link)
 }
@@ -102,10 +102,15 @@ async fn connect(host: &Host, socket: &str) -> io::Result<Plain> {
 }
 
 impl Allocation {
-    /// Gives an order to the supervisor at this position.
-    pub(crate) async fn order(&self, node: usize, order: Order, mut environment: Variables) -> Result<Link, Error> {
+    /// Sends a request to the supervisor at this position.
+    pub(crate) async fn request(
+        &self,
+        node: usize,
+        operation: Operation,
+        mut environment: Variables,
+    ) -> Result<Link, Error> {
         environment.retain(|name, _| !is_credential(name));
-        let request = Request { key: self.key.clone(), line: String::new(), environment, order: Some(order) };
+        let request = Request { key: self.key.clone(), line: String::new(), environment, operation: Some(operation) };
         open(&self.hosts[node], node, &request).await.map_err(self.broken(node))
     }
 

@@ -4,25 +4,26 @@ use crate::process::inherited;
 use batch_core::slurm::Inherited;
 use serde::{Deserialize, Serialize};
 
-/// An order for a supervisor.
+/// What a client asks a supervisor to do.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Order {
+pub(crate) enum Operation {
     /// Run a task with the request's environment.
     Run(Box<Task>),
     /// Reserve cpus and GPUs for a step while the connection lasts. The answer is a `Result<Grant, String>`. The
     /// client ends the step with a `StepResult`.
-    Reserve(Wish),
+    Reserve(StepRequest),
     /// Keep an allocation without a script alive, until an exit code arrives or the connection breaks.
     Hold,
     /// Keep an allocation alive without its holder, until it is cancelled or its time is up.
     Keep,
     /// Send a signal.
-    Signal(i32, Reach),
+    Signal(i32, SignalScope),
     /// Answer with a [`Usage`] for each task.
     Measure,
     /// Add the request's environment to that of the task with this step and rank: see `mpi::open_mpi`.
-    Lend(u32, u32),
+    #[serde(rename = "lend")]
+    SharePmix(u32, u32),
 }
 
 /// One process on an agent.
@@ -86,7 +87,7 @@ pub enum Mpi {
 /// What a step asks for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Wish {
+pub struct StepRequest {
     /// The step's name.
     pub name: String,
     /// The number of tasks.
@@ -135,7 +136,7 @@ pub(crate) struct Share {
 /// The processes of a job that get a signal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub enum Reach {
+pub enum SignalScope {
     /// The tasks of all steps.
     Steps,
     /// The tasks of one step.

@@ -47,7 +47,7 @@ pub(crate) async fn accept(stream: TcpStream, key: &str) -> io::Result<Encrypted
         .map_err(io::Error::other)?
         .with_client_cert_verifier(Arc::clone(&pair) as _)
         .with_cert_resolver(Arc::new(AlwaysResolvesServerRawPublicKeys::new(Arc::clone(&pair.key))));
-    // A client that leaves tickets unread would reset the connection when it closes it, and could lose its last piece.
+    // A client that leaves tickets unread would reset the connection when it closes it, and could lose its last frame.
     configuration.send_tls13_tickets = 0;
     Ok(Box::new(Box::pin(TlsAcceptor::from(Arc::new(configuration)).accept(stream)).await?.into()))
 }

@@ -44,8 +44,8 @@ mod tests {
     #[test]
     fn ranks_follow_their_distribution() {
         let share = |node, tasks| Share { node, tasks, cpus: Vec::new(), gpus: Vec::new(), is_whole: false };
-        let agents = |order: Distribution| {
-            let places = order.places(&[share(0, 3), share(2, 2)])?;
+        let agents = |operation: Distribution| {
+            let places = operation.places(&[share(0, 3), share(2, 2)])?;
             Some(places.iter().map(|(node, local)| format!("{node}.{local}")).collect::<Vec<_>>().join(" "))
         };
         assert_eq!(agents(Distribution::Plane(1)).unwrap(), "0.0 1.0 0.1 1.1 0.2");

@@ -3,8 +3,8 @@
 use crate::{
     Allocation, Error,
     protocol::{
-        messages::{Order, Task},
-        wire::{self, Piece},
+        messages::{Operation, Task},
+        wire::{self, Frame},
     },
 };
 use batch_core::slurm::Variables;
@@ -31,8 +31,8 @@ pub(super) const SIGNALS: [i32; 9] = [
 /// What a running step reacts to while its output is being read.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// A piece from the task of this rank.
-    Piece(usize, Piece),
+    /// A frame from the task of this rank.
+    Frame(usize, Frame),
     /// The connection to the task of this rank has failed.
     Broken(usize, Error),
     /// Standard input; empty at its end.
@@ -48,9 +48,9 @@ pub(super) struct Connection {
 }
 
 impl Connection {
-    /// Starts the task, and passes pieces on in both directions. Dropping the future kills what is left of the task.
-    pub(super) async fn run(self, task: Task, variables: Variables, pieces: mpsc::Receiver<Piece>) {
-        let Err(error) = self.exchange(task, variables, pieces).await;
+    /// Starts the task, and passes frames on in both directions. Dropping the future kills what is left of the task.
+    pub(super) async fn run(self, task: Task, variables: Variables, frames: mpsc::Receiver<Frame>) {
+        let Err(error) = self.exchange(task, variables, frames).await;
         let _ = self.events.send(Event::Broken(self.rank, error)).await;
     }
 
@@ -58,12 +58,12 @@ impl Connection {
         &self,
         task: Task,
         variables: Variables,
-        mut pieces: mpsc::Receiver<Piece>,
+        mut frames: mpsc::Receiver<Frame>,
     ) -> Result<Infallible, Error> {
         let (mut from, mut to) =
-            tokio::io::split(self.job.order(self.node, Order::Run(Box::new(task)), variables).await?);
+            tokio::io::split(self.job.request(self.node, Operation::Run(Box::new(task)), variables).await?);
         let write = async {
-            while let Some((kind, bytes)) = pieces.recv().await {
+            while let Some((kind, bytes)) = frames.recv().await {
                 // The reader finds out about a broken connection, after the last output.
                 let _ = wire::write(&mut to, kind, &bytes).await;
             }
@@ -71,8 +71,8 @@ impl Connection {
         };
         let read = async {
             loop {
-                let piece = wire::read(&mut from).await.map_err(self.job.broken(self.node))?;
-                let _ = self.events.send(Event::Piece(self.rank, piece)).await;
+                let frame = wire::read(&mut from).await.map_err(self.job.broken(self.node))?;
+                let _ = self.events.send(Event::Frame(self.rank, frame)).await;
             }
         };
         tokio::select! {

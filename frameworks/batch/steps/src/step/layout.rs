@@ -1,11 +1,11 @@
-//! Turns a step and its slots into the orders for each task.
+//! Turns a step and its slots into the description of each task.
 
 use super::{GpuBinding, Step};
 use crate::{
     Allocation,
     protocol::messages::{Grant, Mpi, Share, Stream, Task},
 };
-use batch_core::slurm::{Particulars, Variables, repeated};
+use batch_core::slurm::{Placeholders, Variables, repeated};
 use std::{
     net::ToSocketAddrs,
     path::{Path, PathBuf},
@@ -104,7 +104,7 @@ impl<'a> Layout<'a> {
     /// Agents open the files that differ by task or agent, which may be on their local disks.
     fn file(&self, pattern: &str, rank: usize) -> Route {
         let variable = |name| self.step.variable(name);
-        let own = Particulars {
+        let own = Placeholders {
             job: variable("SLURM_JOB_ID").parse().unwrap_or(0),
             array: variable("SLURM_ARRAY_JOB_ID").parse().ok().zip(variable("SLURM_ARRAY_TASK_ID").parse().ok()),
             name: variable("SLURM_JOB_NAME"),
@@ -116,18 +116,18 @@ impl<'a> Layout<'a> {
             restarts: variable("SLURM_RESTART_COUNT").parse().unwrap_or(0),
         };
         let name = own.expand(pattern);
-        let is_shared = name == Particulars { host: "", node: u32::MAX, rank: u32::MAX, ..own }.expand(pattern);
+        let is_shared = name == Placeholders { host: "", node: u32::MAX, rank: u32::MAX, ..own }.expand(pattern);
         if is_shared { Route::Local(Path::new(&self.step.directory).join(name)) } else { Route::Remote(name) }
     }
 
-    /// The order for a rank with these streams.
+    /// The task of a rank with these streams.
     pub(super) fn task(&self, rank: usize, [input, output, error]: [Stream; 3]) -> Task {
         let (step, share, local) = (self.step, self.share(rank), self.places[rank].1 as usize);
         let part =
             |all: &[u32], each: u32| all.iter().copied().skip(local * each as usize).take(each as usize).collect();
         // Overlapping steps would all meet on the first cores.
-        let binds = step.bind.unwrap_or(share.is_whole) && (share.is_whole || !step.wish.overlap);
-        let own = (step.wish.gpus_per_task > 0).then_some(GpuBinding::PerTask(step.wish.gpus_per_task));
+        let binds = step.bind.unwrap_or(share.is_whole) && (share.is_whole || !step.request.overlap);
+        let own = (step.request.gpus_per_task > 0).then_some(GpuBinding::PerTask(step.request.gpus_per_task));
         // A step that reserves no GPUs chooses among all of the job.
         let of_job =
             |position: u32| share.gpus.get(position as usize % share.gpus.len().max(1)).map_or(position, |gpu| *gpu);
@@ -142,7 +142,7 @@ impl<'a> Layout<'a> {
             output,
             error,
             terminal: (step.terminal && rank == 0).then(super::terminal::size),
-            cpus: if binds { part(&share.cpus, step.wish.cpus_per_task) } else { Vec::new() },
+            cpus: if binds { part(&share.cpus, step.request.cpus_per_task) } else { Vec::new() },
             gpus,
             cpus_on_node: Some(share.cpus.len()).filter(|cpus| step.is_exact && *cpus > 0),
             ..self.template.clone()

@@ -17,7 +17,7 @@ use crate::{
     Allocation, Error,
     mpi::open_mpi::{self, Search},
     protocol::{
-        messages::{Grant, Mpi, Order, Wish},
+        messages::{Grant, Mpi, Operation, StepRequest},
         wire::{self, Kind},
     },
 };
@@ -34,7 +34,7 @@ use std::{
 #[derive(Debug, Clone, Default)]
 pub struct Step {
     /// Its tasks, agents, cpus and GPUs.
-    pub wish: Wish,
+    pub request: StepRequest,
     /// The program and its arguments.
     pub command: Vec<String>,
     /// Commands of single ranks, which replace `command`. Empty, or one per task.
@@ -69,9 +69,9 @@ pub struct Step {
     pub bind: Option<bool>,
     /// Whether `SLURM_CPUS_ON_NODE` only counts the step's own cpus, instead of the job's.
     pub is_exact: bool,
-    /// Whether the tasks see no GPU, instead of all if `wish` names none.
+    /// Whether the tasks see no GPU, instead of all if `request` names none.
     pub hide_gpus: bool,
-    /// Which GPUs each task sees. Default: its own if `wish` has GPUs per task, and otherwise all.
+    /// Which GPUs each task sees. Default: its own if `request` has GPUs per task, and otherwise all.
     pub gpu_binding: Option<GpuBinding>,
     /// How the tasks find each other. Default: by the libraries of the program.
     pub mpi: Option<Mpi>,
@@ -84,8 +84,8 @@ impl Step {
     /// The step can never fit into the job, a file cannot be opened, or the job's first agent cannot be reached.
     pub async fn run(&self, job: Allocation) -> Result<i32, Error> {
         let (mpi, launcher) = self.choose_mpi()?;
-        let wish = open_mpi::with_daemons_placed(self, &job)?;
-        let mut reservation = job.order(0, Order::Reserve(wish), Variables::new()).await?;
+        let request = open_mpi::with_daemons_placed(self, &job)?;
+        let mut reservation = job.request(0, Operation::Reserve(request), Variables::new()).await?;
         let grant: Result<Grant, String> = wire::read_json(&mut reservation).await.map_err(job.broken(0))?;
         let refused =
             |why| Error::Usage(format!("Unable to create step for job {}: {why}", self.variable("SLURM_JOB_ID")));
@@ -115,8 +115,8 @@ impl Step {
         match (launcher.flatten(), library) {
             (Some(launcher), _) => Ok((Mpi::Pmix, Some(launcher))),
             // The children of a single task, such as a shell or a workflow engine, are no ranks.
-            (None, None) if self.mpi.is_none() && (self.terminal || self.wish.tasks == 1) => Ok((Mpi::None, None)),
-            (None, None) if self.mpi == Some(Mpi::Pmix) && self.wish.tasks > 1 => {
+            (None, None) if self.mpi.is_none() && (self.terminal || self.request.tasks == 1) => Ok((Mpi::None, None)),
+            (None, None) if self.mpi == Some(Mpi::Pmix) && self.request.tasks > 1 => {
                 Err(Error::Usage("--mpi=pmix needs Open MPI's mpirun in PATH; for MPICH, use --mpi=pmi2".to_owned()))
             }
             (None, None) => Ok((Mpi::Pmi, None)),

@@ -13,11 +13,11 @@ use crate::{
     mpi::pmi::{Abort, Pmi},
     protocol::{
         messages::Stream,
-        wire::{Kind, Piece},
+        wire::{Frame, Kind},
     },
 };
 use batch_core::{
-    Consumed,
+    ResourceUsage,
     slurm::{STEP_GRACE, StepResult},
 };
 use nix::libc;
@@ -46,7 +46,7 @@ const CLEANUP_WAIT: Duration = Duration::from_secs(5);
 /// After a signal that ends the step, output is dropped if one write to a pipe or terminal takes this long.
 const STALL: Duration = Duration::from_secs(2);
 
-/// The capacity of each channel. Input and PMI have at most one piece under way per task.
+/// The capacity of each channel. Input and PMI have at most one frame under way per task.
 const QUEUED_MAX: usize = 64;
 
 /// A running step.
@@ -72,7 +72,7 @@ pub(super) struct Running<'a> {
     /// The exit code of the failure that ended the step. It says more than those of the tasks that were killed for it.
     cause: Option<i32>,
     /// The usage of the tasks that have ended.
-    consumed: Option<Consumed>,
+    consumed: Option<ResourceUsage>,
     /// Whether the kernel has killed a process of a task for lack of memory.
     out_of_memory: bool,
     /// The signals that have ended tasks.
@@ -80,7 +80,7 @@ pub(super) struct Running<'a> {
 }
 
 struct Task {
-    pieces: mpsc::Sender<Piece>,
+    frames: mpsc::Sender<Frame>,
     output: Output,
     errors: Output,
 }
@@ -111,11 +111,11 @@ impl<'a> Running<'a> {
                 Route::Remote(name) => Stream::File(name),
             };
             readers.extend((input == Stream::Relay).then_some(rank));
-            let (pieces, unsent) = mpsc::channel(QUEUED_MAX);
+            let (frames, unsent) = mpsc::channel(QUEUED_MAX);
             let connection =
                 Connection { job: Arc::clone(layout.job), node: layout.node(rank), rank, events: sender.clone() };
             sources.spawn(connection.run(layout.task(rank, [input, first, second]), layout.variables(rank), unsent));
-            tasks.insert(rank, Task { pieces, output, errors });
+            tasks.insert(rank, Task { frames, output, errors });
         }
         Ok(Self {
             layout,
@@ -184,18 +184,18 @@ impl<'a> Running<'a> {
 
     fn handle(&mut self, event: Event) {
         match event {
-            Event::Piece(rank, (kind, bytes)) => match (kind, self.tasks.get_mut(&rank)) {
+            Event::Frame(rank, (kind, bytes)) => match (kind, self.tasks.get_mut(&rank)) {
                 (Kind::Output, Some(task)) => task.output.write(&bytes, &mut self.writer),
                 (Kind::Error, Some(task)) => task.errors.write(&bytes, &mut self.writer),
                 (Kind::Input, _) => self.feed(rank),
                 (Kind::Pmi, _) => self.on_pmi(rank, &bytes),
                 (Kind::Answer, _) if bytes == crate::protocol::wire::OOM_KILLED => {
                     self.out_of_memory = true;
-                    self.writer.complain(&format!("{}: task {rank}: Out Of Memory", self.layout.host(rank)));
+                    self.writer.print_error(&format!("{}: task {rank}: Out Of Memory", self.layout.host(rank)));
                 }
                 (Kind::Answer, _) => {
                     self.consumed =
-                        self.consumed.into_iter().chain(serde_json::from_slice(&bytes)).reduce(Consumed::plus);
+                        self.consumed.into_iter().chain(serde_json::from_slice(&bytes)).reduce(ResourceUsage::plus);
                 }
                 (Kind::End, _) => self.on_exit(rank, serde_json::from_slice(&bytes).unwrap_or(1)),
                 _ => {}
@@ -208,7 +208,7 @@ impl<'a> Running<'a> {
                 self.on_exit(rank, -libc::SIGKILL);
             }
             Event::Broken(..) => {}
-            Event::Input(piece) => self.input.push(piece).into_iter().for_each(|rank| self.feed(rank)),
+            Event::Input(frame) => self.input.push(frame).into_iter().for_each(|rank| self.feed(rank)),
         }
     }
 
@@ -227,8 +227,8 @@ impl<'a> Running<'a> {
     }
 
     fn feed(&mut self, rank: usize) {
-        if let Some(piece) = self.input.take(rank) {
-            self.send(rank, Kind::Input, piece);
+        if let Some(frame) = self.input.take(rank) {
+            self.send(rank, Kind::Input, frame);
         }
     }
 
@@ -252,7 +252,7 @@ impl<'a> Running<'a> {
         self.fatal_signals.extend((status < 0).then_some(-status));
         self.worst = self.worst.max(code);
         if code != 0 {
-            self.writer.complain(&format!("{}: task {rank}: {}", self.layout.host(rank), describe(status)));
+            self.writer.print_error(&format!("{}: task {rank}: {}", self.layout.host(rank), describe(status)));
         }
         if code != 0 && (self.layout.ends_on_failure() || self.pmi.is_active(rank)) {
             self.abort(Abort { why: format!("task {rank} has failed"), code: Some(code) });
@@ -266,7 +266,7 @@ impl<'a> Running<'a> {
 
     fn abort(&mut self, Abort { why, code }: Abort) {
         if !self.is_ending && !self.tasks.is_empty() {
-            self.writer.complain(&format!("Terminating StepId={}: {why}", self.layout.name()));
+            self.writer.print_error(&format!("Terminating StepId={}: {why}", self.layout.name()));
             self.cause = code;
             self.end_all(libc::SIGTERM);
         }
@@ -287,7 +287,7 @@ impl<'a> Running<'a> {
     fn send(&self, rank: usize, kind: Kind, bytes: Vec<u8>) {
         if let Some(task) = self.tasks.get(&rank) {
             // Only a flood of signals fills the channel.
-            let _ = task.pieces.try_send((kind, bytes));
+            let _ = task.frames.try_send((kind, bytes));
         }
     }
 }

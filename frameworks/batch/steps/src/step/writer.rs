@@ -50,7 +50,7 @@ impl Writer {
     }
 
     /// Queues an error message. It is written with one call, because several steps may share the file.
-    pub(super) fn complain(&mut self, message: &str) {
+    pub(super) fn print_error(&mut self, message: &str) {
         let bytes = format!("srun: error: {message}\n").into_bytes();
         self.queue(Text { file: Arc::clone(&self.errors), bytes, is_optional: true });
     }
@@ -78,7 +78,7 @@ impl Writer {
     }
 
     /// Stops waiting for the queued texts and drops all further ones, unless a regular file holds them up: a slow file
-    /// system recovers, and its file may be about to get the last words of the tasks.
+    /// system recovers, and its file may be about to get the last output of the tasks.
     pub(super) fn abandon(&mut self) {
         if !self.waiting.front().is_some_and(|file| file.metadata().is_ok_and(|found| found.is_file())) {
             self.is_abandoned = true;

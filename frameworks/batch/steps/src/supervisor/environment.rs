@@ -1,7 +1,7 @@
 //! The environment of scripts and tasks: that of their submitter, corrected for this agent.
 
 use crate::{Allocation, Error, mpi::Launchers, process::gpus, symlinks};
-use batch_core::slurm::{BRIEFING, EXPORTED, SCRIPT, SCRIPT_JOB, Variables};
+use batch_core::slurm::{EXPORTED, SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Variables};
 use nix::unistd::{Gid, Uid, User};
 use std::{
     io,
@@ -36,11 +36,11 @@ const LOCAL: [&str; 19] = [
 const DEFAULTS: [&str; 4] = ["LANG", "PATH", "PROFFER_BATCH", "TZ"];
 
 /// Time that the user's login shell has to print its variables.
-const LOGIN_PATIENCE: std::time::Duration = std::time::Duration::from_secs(30);
+const LOGIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
-/// The job's place on this agent.
+/// The job's environment on this agent.
 #[derive(Debug, Default)]
-pub(super) struct Site {
+pub(super) struct NodeEnvironment {
     /// The supervisor's own variables.
     pub(super) own: Variables,
     /// The directory with Slurm's commands.
@@ -51,8 +51,8 @@ pub(super) struct Site {
     launchers: OnceLock<Launchers>,
 }
 
-impl Site {
-    /// The place of a job without Slurm's conventions.
+impl NodeEnvironment {
+    /// The environment of a job without Slurm's conventions.
     pub(super) fn bare(own: Variables) -> Self {
         Self { own, ..Self::default() }
     }
@@ -60,20 +60,20 @@ impl Site {
     /// Prepares the sandbox of the agent at this position in the job.
     pub(super) fn with_tools(own: Variables, node: u32) -> Result<Self, Error> {
         proffer_os::rlimits::raise_open_files();
-        let mut site = Self::bare(own);
-        let tools = symlinks::create_for_job(site.sandbox(), Path::new(site.variable("PROFFER_PROGRAM")));
-        site.tools = tools.map_err(Error::here("cannot link Slurm's commands into the sandbox"))?;
-        let copied = |name: &&'static str| Some((*name, site.own.get(*name)?.clone()));
+        let mut node_env = Self::bare(own);
+        let tools = symlinks::create_for_job(node_env.sandbox(), Path::new(node_env.variable("PROFFER_PROGRAM")));
+        node_env.tools = tools.map_err(Error::here("cannot link Slurm's commands into the sandbox"))?;
+        let copied = |name: &&'static str| Some((*name, node_env.own.get(*name)?.clone()));
         let mut overrides: Vec<(&str, String)> = LOCAL.iter().filter_map(copied).collect();
         overrides.extend([
-            ("SLURMD_NODENAME", site.host().to_owned()),
-            ("SLURM_TOPOLOGY_ADDR", site.host().to_owned()),
+            ("SLURMD_NODENAME", node_env.host().to_owned()),
+            ("SLURM_TOPOLOGY_ADDR", node_env.host().to_owned()),
             ("SLURM_TOPOLOGY_ADDR_PATTERN", "node".to_owned()),
             ("SLURM_JOB_UID", Uid::current().to_string()),
             ("SLURM_JOB_GID", Gid::current().to_string()),
         ]);
-        if let Some(count) = site.own.get("PROFFER_GPUS") {
-            overrides.extend([("SLURM_GPUS_ON_NODE", count.clone()), ("SLURM_JOB_GPUS", site.gpus().join(","))]);
+        if let Some(count) = node_env.own.get("PROFFER_GPUS") {
+            overrides.extend([("SLURM_GPUS_ON_NODE", count.clone()), ("SLURM_JOB_GPUS", node_env.gpus().join(","))]);
         }
         let mut defaults: Vec<(&str, String)> = DEFAULTS.iter().filter_map(copied).collect();
         defaults.push(("SLURM_NODEID", node.to_string()));
@@ -83,7 +83,7 @@ impl Site {
         }
         let owned =
             |list: Vec<(&str, String)>| list.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        Ok(Self { overrides: owned(overrides), defaults: owned(defaults), ..site })
+        Ok(Self { overrides: owned(overrides), defaults: owned(defaults), ..node_env })
     }
 
     /// One of the supervisor's variables, or an empty text.
@@ -119,7 +119,7 @@ impl Site {
         let (exported, own): (Vec<_>, Vec<_>) = self.own.iter().partition(|(name, _)| name.starts_with(EXPORTED));
         let exported = exported.into_iter().filter_map(|(_, pair)| pair.split_once('='));
         let describes_job = |name: &str| {
-            let is_internal = [BRIEFING, SCRIPT, SCRIPT_JOB].contains(&name) || DEFAULTS.contains(&name);
+            let is_internal = [SUPERVISOR_CONFIG, SCRIPT, SCRIPT_JOB].contains(&name) || DEFAULTS.contains(&name);
             (name.starts_with("SLURM_") || name.starts_with("PROFFER_")) && !is_internal
         };
         let own = own
@@ -140,7 +140,7 @@ impl Site {
         let mut shell = tokio::process::Command::new(self.defaults.get("SHELL")?);
         // The first NUL ends whatever the profile prints.
         shell.args(["-lc", "printf '\\0'; env -0"]).env_clear().envs(&self.defaults).kill_on_drop(true);
-        let output = tokio::time::timeout(LOGIN_PATIENCE, shell.output()).await.ok()?.ok()?.stdout;
+        let output = tokio::time::timeout(LOGIN_TIMEOUT, shell.output()).await.ok()?.ok()?.stdout;
         let text = String::from_utf8_lossy(&output);
         let pairs = text.split('\0').skip(1).filter_map(|pair| pair.split_once('='));
         Some(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
@@ -191,9 +191,10 @@ mod tests {
 
     /// The variables of a task that gets the second of its job's GPUs.
     fn second_of(own: &[(&str, &str)]) -> String {
-        let site = Site::bare(own.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect());
+        let node_env =
+            NodeEnvironment::bare(own.iter().map(|(name, value)| ((*name).to_owned(), (*value).to_owned())).collect());
         let mut variables = Variables::new();
-        site.choose_gpus(&mut variables, Some(&[1]));
+        node_env.choose_gpus(&mut variables, Some(&[1]));
         variables.iter().map(|(name, value)| format!("{name}={value}")).collect::<Vec<_>>().join(" ")
     }
 

@@ -18,11 +18,11 @@ use crate::{
     process::inherited,
     protocol::{
         connection::{self, Link},
-        messages::Reach,
+        messages::SignalScope,
     },
 };
-use batch_core::slurm::{BRIEFING, Briefing, Variables};
-use environment::Site;
+use batch_core::slurm::{SUPERVISOR_CONFIG, SupervisorConfig, Variables};
+use environment::NodeEnvironment;
 use nix::{
     libc,
     sys::signal::{SigHandler, Signal},
@@ -45,7 +45,7 @@ use tokio::{
 use tokio_util::{sync::CancellationToken, task::TaskTracker};
 
 /// Time that the processes of a job without Slurm's conventions have between SIGTERM and SIGKILL.
-const END_PATIENCE: Duration = Duration::from_secs(3);
+const END_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The agent signals a job's processes one by one, so the script may end this long before the supervisor's SIGTERM arrives.
 const SIGNAL_SPREAD: Duration = Duration::from_millis(100);
@@ -53,9 +53,9 @@ const SIGNAL_SPREAD: Duration = Duration::from_millis(100);
 /// The supervisor.
 struct Supervisor {
     key: String,
-    site: Site,
+    node_env: NodeEnvironment,
     state: Mutex<State>,
-    /// Notified when a step starts or ends, and when a loan or an exit code arrives.
+    /// Notified when a step starts or ends, and when PMIx variables or an exit code arrive.
     changed: Notify,
     /// Cancelled by SIGTERM, which the agent sends to all processes of the job.
     ending: CancellationToken,
@@ -70,8 +70,8 @@ struct State {
     tasks: BTreeMap<i32, Option<(u32, u32)>>,
     slots: Slots,
     records: Records,
-    /// Variables for tasks by step and rank, with the connection of their lender.
-    loans: BTreeMap<(u32, u32), (Variables, Link)>,
+    /// Variables for tasks by step and rank, with the connection of their placeholder.
+    pmix_variables: BTreeMap<(u32, u32), (Variables, Link)>,
     /// The output files that a step has opened. Only its first task may truncate one.
     opened: BTreeSet<(u32, String)>,
     /// The kills for lack of memory that tasks of steps have reported.
@@ -90,24 +90,24 @@ struct State {
 /// The process is no task of such a job, or the job's files cannot be opened.
 pub async fn supervise() -> Result<i32, Error> {
     let (own, started) = (inherited::variables(), Instant::now());
-    let briefing = own.get(BRIEFING).and_then(|text| serde_json::from_str::<Briefing>(text).ok());
-    let briefing = briefing.ok_or(Error::Outside(BRIEFING))?;
-    let supervisor = Supervisor::start(Site::with_tools(own, briefing.node)?)?;
-    supervisor.state().slots = Slots::new(briefing.capacities.clone());
-    server::listen_locally(&supervisor, briefing.node as usize).map_err(Error::here("cannot listen"))?;
+    let config = own.get(SUPERVISOR_CONFIG).and_then(|text| serde_json::from_str::<SupervisorConfig>(text).ok());
+    let config = config.ok_or(Error::Outside(SUPERVISOR_CONFIG))?;
+    let supervisor = Supervisor::start(NodeEnvironment::with_tools(own, config.node)?)?;
+    supervisor.state().slots = Slots::new(config.capacities.clone());
+    server::listen_locally(&supervisor, config.node as usize).map_err(Error::here("cannot listen"))?;
     // A framework on loopback has no users on other machines.
-    let is_alone = briefing.capacities.len() == 1 && supervisor.site.variable("PROFFER_BATCH").starts_with("127.");
+    let is_alone = config.capacities.len() == 1 && supervisor.node_env.variable("PROFFER_BATCH").starts_with("127.");
     tokio::spawn(server::listen_on_port(Arc::clone(&supervisor), is_alone));
-    let limit = briefing.time_limit_seconds.map(Duration::from_secs);
+    let limit = config.time_limit_seconds.map(Duration::from_secs);
     let work = async {
-        match &briefing.script {
+        match &config.script {
             Some(script) => script::run(&supervisor, script, limit.and_then(|limit| started.checked_add(limit))).await,
-            None => Ok(supervisor.stand_by(briefing.node == 0).await),
+            None => Ok(supervisor.wait_for_end(config.node == 0).await),
         }
     };
     let status = tokio::select! {
         status = work => status,
-        never = supervisor.warn(&briefing) => match never {},
+        never = supervisor.warn(&config) => match never {},
         never = Box::pin(supervisor.report_changes()) => match never {},
     };
     if let Err(error) = &status {
@@ -120,7 +120,7 @@ pub async fn supervise() -> Result<i32, Error> {
         supervisor.connections.wait().await;
     }
     Box::pin(supervisor.report_steps()).await;
-    Ok(end_like(status))
+    Ok(exit_like(status))
 }
 
 /// Runs shell lines for a job without Slurm's conventions until SIGTERM, and then ends them.
@@ -128,27 +128,27 @@ pub async fn supervise() -> Result<i32, Error> {
 /// # Errors
 /// The process is no task of such a job.
 pub async fn serve() -> Result<(), Error> {
-    let supervisor = Supervisor::start(Site::bare(inherited::variables()))?;
+    let supervisor = Supervisor::start(NodeEnvironment::bare(inherited::variables()))?;
     tokio::spawn(server::listen_on_port(Arc::clone(&supervisor), false));
     supervisor.ending.cancelled().await;
     supervisor.connections.close();
     // Agents of earlier releases only reach other sessions where they have cgroups.
     let signal_all = |signal| supervisor.state().tasks.keys().for_each(|group| process::signal(-group, signal));
     signal_all(libc::SIGTERM);
-    let _ = timeout(END_PATIENCE, supervisor.connections.wait()).await;
+    let _ = timeout(END_TIMEOUT, supervisor.connections.wait()).await;
     signal_all(libc::SIGKILL);
     Ok(())
 }
 
 impl Supervisor {
-    fn start(site: Site) -> Result<Arc<Self>, Error> {
+    fn start(node_env: NodeEnvironment) -> Result<Arc<Self>, Error> {
         let mut terminate = signal(SignalKind::terminate()).map_err(Error::here("cannot listen for signals"))?;
-        let (key, ending) = (allocation::key(&site.own)?, CancellationToken::new());
+        let (key, ending) = (allocation::key(&node_env.own)?, CancellationToken::new());
         let cancel = ending.clone();
         tokio::spawn(async move { terminate.recv().await.map(|()| cancel.cancel()) });
         Ok(Arc::new(Self {
             key,
-            site,
+            node_env,
             state: Mutex::default(),
             changed: Notify::new(),
             ending,
@@ -184,9 +184,9 @@ impl Supervisor {
     }
 
     /// Serves steps until the job ends. A job that is stopped ends by the signal, whichever of its agents reports first.
-    async fn stand_by(&self, needs_holder: bool) -> ExitStatus {
+    async fn wait_for_end(&self, needs_holder: bool) -> ExitStatus {
         let abandoned = async {
-            sleep(connection::CONNECT_PATIENCE).await;
+            sleep(connection::CONNECT_TIMEOUT).await;
             if !needs_holder || self.state().is_held {
                 pending::<()>().await;
             }
@@ -200,23 +200,23 @@ impl Supervisor {
     }
 
     /// Sends the signal that announces the time limit.
-    async fn warn(&self, briefing: &Briefing) -> std::convert::Infallible {
-        if let (Some(warning), Some(limit)) = (briefing.warning, briefing.time_limit_seconds) {
+    async fn warn(&self, config: &SupervisorConfig) -> std::convert::Infallible {
+        if let (Some(warning), Some(limit)) = (config.warning, config.time_limit_seconds) {
             // A signal at the very start would kill the job before it has installed its handler.
             let seconds = if warning.seconds < limit { limit - warning.seconds } else { (limit / 2).min(30) };
             sleep(Duration::from_secs(seconds)).await;
-            self.signal(warning.signal, if warning.to_script { Reach::Script } else { Reach::Steps });
+            self.signal(warning.signal, if warning.to_script { SignalScope::Script } else { SignalScope::Steps });
         }
         pending().await
     }
 
-    fn signal(&self, signal: i32, reach: Reach) {
+    fn signal(&self, signal: i32, scope: SignalScope) {
         let state = self.state();
-        match (reach, state.script) {
-            (Reach::Script, script) => script.into_iter().for_each(|pid| process::signal(pid, signal)),
-            (Reach::All, Some(script)) => process::signal(-script, signal),
-            (Reach::All | Reach::Steps | Reach::Step(_), _) => {
-                let is_meant = |step| !matches!(reach, Reach::Step(meant) if meant != step);
+        match (scope, state.script) {
+            (SignalScope::Script, script) => script.into_iter().for_each(|pid| process::signal(pid, signal)),
+            (SignalScope::All, Some(script)) => process::signal(-script, signal),
+            (SignalScope::All | SignalScope::Steps | SignalScope::Step(_), _) => {
+                let is_meant = |step| !matches!(scope, SignalScope::Step(meant) if meant != step);
                 let tasks = state.tasks.iter().filter(|(_, place)| place.is_some_and(|(step, _)| is_meant(step)));
                 tasks.for_each(|(group, _)| process::signal(-group, signal));
             }
@@ -225,7 +225,7 @@ impl Supervisor {
 }
 
 /// Ends this process by the signal in `status`, so that the agent reports it. Returns the exit code otherwise.
-pub(crate) fn end_like(status: ExitStatus) -> i32 {
+pub(crate) fn exit_like(status: ExitStatus) -> i32 {
     if let Some(signal) = status.signal().and_then(|number| Signal::try_from(number).ok()) {
         let _ = nix::sys::prctl::set_dumpable(false);
         // SAFETY: the default action runs no code of this program.

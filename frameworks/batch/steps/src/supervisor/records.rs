@@ -1,9 +1,9 @@
 //! Records the job's steps, and reports them to the batch framework. No step waits for that.
 
-use super::{Supervisor, environment::Site};
+use super::{Supervisor, environment::NodeEnvironment};
 use crate::protocol::{
     connection,
-    messages::{Grant, Wish},
+    messages::{Grant, StepRequest},
 };
 use batch_core::{
     listing::ranges,
@@ -28,7 +28,7 @@ use tokio::time::{sleep, timeout};
 const PAUSE: Duration = Duration::from_millis(200);
 
 /// The longest time that the end of a job waits for its last report.
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIMEOUT: Duration = Duration::from_secs(1);
 
 /// How often a supervisor tries to report a failed start.
 const FAILURE_ATTEMPTS: u32 = 10;
@@ -38,7 +38,7 @@ const FAILURE_ATTEMPTS: u32 = 10;
 pub(super) struct Records {
     steps: BTreeMap<u32, StepRecord>,
     /// Whether they have changed since the last report began.
-    has_news: bool,
+    has_changes: bool,
     /// Whether the last report that began has been answered.
     is_answered: bool,
 }
@@ -51,7 +51,7 @@ pub(super) fn now_ms() -> u64 {
 impl Records {
     /// Adds a step. If there are too many, the oldest that has ended makes room. The worst failure stays, because it is
     /// the job's derived exit code.
-    pub(super) fn begin(&mut self, wish: &Wish, grant: &Grant) {
+    pub(super) fn begin(&mut self, request: &StepRequest, grant: &Grant) {
         if self.steps.len() == STEPS_MAX {
             let failed = self.steps.values().filter(|step| step.wait_status() != 0);
             let worst = failed.max_by_key(|step| step.wait_status()).map(|step| step.number);
@@ -66,20 +66,20 @@ impl Records {
         }
         let record = StepRecord {
             number: grant.step,
-            name: wish.name.chars().take(STEP_TEXT_MAX).collect(),
+            name: request.name.chars().take(STEP_TEXT_MAX).collect(),
             nodes,
-            tasks: wish.tasks,
+            tasks: request.tasks,
             cpus: grant.shares.iter().map(|share| share.cpus.len().max(1) as u32).sum(),
             start_ms: now_ms(),
             ..StepRecord::default()
         };
         self.steps.insert(grant.step, record);
-        self.has_news = true;
+        self.has_changes = true;
     }
 
     /// The steps to report now. None if there are none, or the framework has them.
     fn begin_report(&mut self) -> Option<Vec<StepRecord>> {
-        let is_due = std::mem::take(&mut self.has_news) || !self.is_answered;
+        let is_due = std::mem::take(&mut self.has_changes) || !self.is_answered;
         self.is_answered &= !is_due;
         (is_due && !self.steps.is_empty()).then(|| self.steps.values().cloned().collect())
     }
@@ -87,7 +87,7 @@ impl Records {
     /// Notes the end of a step.
     pub(super) fn end(&mut self, step: u32, result: Option<StepResult>) {
         if let Some(record) = self.steps.get_mut(&step) {
-            (record.end_ms, record.result, self.has_news) = (Some(now_ms()), result, true);
+            (record.end_ms, record.result, self.has_changes) = (Some(now_ms()), result, true);
         }
     }
 }
@@ -97,7 +97,7 @@ impl Supervisor {
     pub(super) async fn report_changes(&self) -> Infallible {
         loop {
             sleep(PAUSE).await;
-            self.until(|state| state.records.has_news.then_some(())).await;
+            self.until(|state| state.records.has_changes.then_some(())).await;
             self.report_steps().await;
         }
     }
@@ -105,7 +105,7 @@ impl Supervisor {
     /// Reports all steps, unless the framework has them. Each report is complete, so a later one makes up for a failure.
     pub(super) async fn report_steps(&self) {
         let Some(steps) = self.state().records.begin_report() else { return };
-        let answer = Box::pin(send(&self.site, &StepReport { key: self.key.clone(), steps, failure: None })).await;
+        let answer = Box::pin(send(&self.node_env, &StepReport { key: self.key.clone(), steps, failure: None })).await;
         self.state().records.is_answered = answer.is_some();
     }
 
@@ -114,7 +114,7 @@ impl Supervisor {
         let report =
             StepReport { key: self.key.clone(), steps: Vec::new(), failure: Some(proffer_client::exit::chain(error)) };
         for _ in 0..FAILURE_ATTEMPTS {
-            if self.ending.is_cancelled() || Box::pin(send(&self.site, &report)).await.is_some() {
+            if self.ending.is_cancelled() || Box::pin(send(&self.node_env, &report)).await.is_some() {
                 return;
             }
             sleep(PAUSE).await;
@@ -122,9 +122,9 @@ impl Supervisor {
     }
 }
 
-async fn send(site: &Site, report: &StepReport) -> Option<()> {
-    let address: ApiAddress = site.variable("PROFFER_BATCH").parse().ok()?;
-    let path = format!("/v1/jobs/{}/steps", site.variable("SLURM_JOB_ID"));
+async fn send(node_env: &NodeEnvironment, report: &StepReport) -> Option<()> {
+    let address: ApiAddress = node_env.variable("PROFFER_BATCH").parse().ok()?;
+    let path = format!("/v1/jobs/{}/steps", node_env.variable("SLURM_JOB_ID"));
     let url = |server: &ApiAddress| server.at(&path).unwrap_or_else(|_| server.url().clone());
     // The framework that started a job without a secured key had not joined, and may still have no TLS.
     let credential = if connection::is_secured(&report.key) {
@@ -140,7 +140,7 @@ async fn send(site: &Site, report: &StepReport) -> Option<()> {
         let (credential, body) = (credential.clone(), &body);
         async move {
             let servers = Servers::at(vec![server]).ok()?.with(credential);
-            timeout(PATIENCE, servers.ask(&Method::POST, url, Some(body))).await.ok()?.ok().map(drop)
+            timeout(TIMEOUT, servers.ask(&Method::POST, url, Some(body))).await.ok()?.ok().map(drop)
         }
     };
     if send_to(address.clone()).await.is_some() {
@@ -149,7 +149,7 @@ async fn send(site: &Site, report: &StepReport) -> Option<()> {
     // The instance that started the job may be gone.
     let masters = Discovery::new(Vec::new(), Store::of_job()).with_credential(credential.clone());
     let wanted = Wanted { role: "batch", given: vec![address.clone()], ..Wanted::default() };
-    let other = timeout(PATIENCE, Instances::new(wanted, Some(masters)).find()).await.ok()?.ok()?;
+    let other = timeout(TIMEOUT, Instances::new(wanted, Some(masters)).find()).await.ok()?.ok()?;
     send_to(Some(other).filter(|other| *other != address)?).await
 }
 
@@ -161,7 +161,7 @@ mod tests {
     fn running_steps_and_the_worst_failure_are_kept_and_the_oldest_ended_ones_make_room() {
         let mut records = Records::default();
         for step in 0..=STEPS_MAX as u32 {
-            records.begin(&Wish::default(), &Grant { step, shares: Vec::new() });
+            records.begin(&StepRequest::default(), &Grant { step, shares: Vec::new() });
             if step > 0 {
                 records.end(step, Some(StepResult { exit_code: (step == 1).into(), ..StepResult::default() }));
             }

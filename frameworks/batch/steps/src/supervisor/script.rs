@@ -41,7 +41,7 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
     let _mirror = super::mirror::Mirror::start(script);
     let relay = Relay::insert([&mut output, &mut errors]).and_then(Relay::spawn);
     let relay = relay.map_err(Error::here("cannot create pipes for the job's output"))?;
-    let status = attend(supervisor, script, limit, output, errors).await;
+    let status = start_and_wait(supervisor, script, limit, output, errors).await;
     // The script's children may still use the grace period.
     let copied = relay.finish(supervisor.ending.is_cancelled()).await;
     if status.as_ref().is_ok_and(ExitStatus::success) {
@@ -51,7 +51,7 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
 }
 
 /// Starts the script with these streams, and waits for it.
-async fn attend(
+async fn start_and_wait(
     supervisor: &Supervisor,
     script: &Script,
     limit: Option<Instant>,
@@ -69,7 +69,7 @@ async fn attend(
         supervisor.is_ending().await;
     }
     if supervisor.ending.is_cancelled() {
-        let (job, host) = (supervisor.site.variable("SLURM_JOB_ID"), supervisor.site.host());
+        let (job, host) = (supervisor.node_env.variable("SLURM_JOB_ID"), supervisor.node_env.host());
         let why =
             if limit.is_some_and(|limit| Instant::now() + START_DELAY >= limit) { " DUE TO TIME LIMIT" } else { "" };
         let now = proffer_client::datetime::show(now_ms());
@@ -78,13 +78,13 @@ async fn attend(
     }
     let status = child.wait().await.map_err(Error::here("cannot wait for the script"));
     supervisor.state().script = None;
-    let step = format!("{}.batch", supervisor.site.variable("SLURM_JOB_ID"));
+    let step = format!("{}.batch", supervisor.node_env.variable("SLURM_JOB_ID"));
     if let Some(line) = crate::process::oom::line(&step, crate::process::oom::kills()) {
         let _ = errors.write_all(line.as_bytes());
     }
-    if supervisor.site.own.contains_key(SCRIPT_JOB) {
+    if supervisor.node_env.own.contains_key(SCRIPT_JOB) {
         // The sandboxes of an array would fill the disk with copies.
-        let _ = fs::remove_file(supervisor.site.sandbox().join(FILE));
+        let _ = fs::remove_file(supervisor.node_env.sandbox().join(FILE));
     }
     status
 }
@@ -98,21 +98,22 @@ fn outputs(script: &Script) -> io::Result<(File, File)> {
 }
 
 async fn text(supervisor: &Supervisor) -> io::Result<String> {
-    if !supervisor.site.own.contains_key(SCRIPT_JOB) {
-        return Ok(supervisor.site.variable(SCRIPT).to_owned());
+    if !supervisor.node_env.own.contains_key(SCRIPT_JOB) {
+        return Ok(supervisor.node_env.variable(SCRIPT).to_owned());
     }
-    let download = supervisor.ending.run_until_cancelled(Box::pin(script_download::script(&supervisor.site.own))).await;
+    let download =
+        supervisor.ending.run_until_cancelled(Box::pin(script_download::script(&supervisor.node_env.own))).await;
     download.ok_or(io::ErrorKind::Interrupted)?.map_err(|error| io::Error::other(proffer_client::exit::chain(&error)))
 }
 
 async fn start(supervisor: &Supervisor, script: &Script, output: File, errors: &File) -> io::Result<Child> {
-    let (path, text) = (supervisor.site.sandbox().join(FILE), text(supervisor).await?);
+    let (path, text) = (supervisor.node_env.sandbox().join(FILE), text(supervisor).await?);
     fs::OpenOptions::new().write(true).create_new(true).mode(0o700).open(&path)?.write_all(text.as_bytes())?;
     let input = Path::new(script.input.as_deref().unwrap_or("/dev/null"));
-    let start = login_shell(&text, supervisor.site.tools()).unwrap_or_default();
+    let start = login_shell(&text, supervisor.node_env.tools()).unwrap_or_default();
     let command = [&start, &[path.display().to_string()][..], &script.arguments].concat();
     let task = Task { command, inherited: script.inherited.clone(), ..Task::default() };
-    let mut command = process::command(&task, &supervisor.site.of_script().await?, 0, None);
+    let mut command = process::command(&task, &supervisor.node_env.of_script().await?, 0, None);
     command.stdin(File::open(input).map_err(|error| about(input, &error))?).stdout(output).stderr(errors.try_clone()?);
     // The script exists, so a failure concerns its interpreter.
     command.spawn().map_err(|error| about(Path::new(text.lines().next().unwrap_or_default()), &error))

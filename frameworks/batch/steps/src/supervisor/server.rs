@@ -1,9 +1,9 @@
-//! Accepts connections, checks the job's key, and carries out orders.
+//! Accepts connections, checks the job's key, and carries out the operations.
 
 use super::{Supervisor, task, usage};
 use crate::protocol::{
     connection::{self, Link, Plain},
-    messages::{Order, Stream, Task, Wish},
+    messages::{Operation, StepRequest, Stream, Task},
     tls,
     wire::{self, Kind, Request},
 };
@@ -39,8 +39,8 @@ pub(super) fn listen_locally(supervisor: &Arc<Supervisor>, node: usize) -> io::R
 
 /// Serves other machines. A job runs on while its port is taken, because most jobs never need it.
 pub(super) async fn listen_on_port(supervisor: Arc<Supervisor>, is_alone: bool) {
-    let Ok(port) = supervisor.site.variable("PORT0").parse() else { return };
-    let mut bound = bind(supervisor.site.host(), port, is_alone).await;
+    let Ok(port) = supervisor.node_env.variable("PORT0").parse() else { return };
+    let mut bound = bind(supervisor.node_env.host(), port, is_alone).await;
     if let Err(error) = &bound {
         eprintln!("cannot listen on the job's port {port}, and will keep trying: {error}");
     }
@@ -49,7 +49,7 @@ pub(super) async fn listen_on_port(supervisor: Arc<Supervisor>, is_alone: bool) 
             admit(&supervisor, listener.accept().await.and_then(|(stream, _)| connection::over_tcp(stream))).await;
         } else {
             sleep(PAUSE).await;
-            bound = bind(supervisor.site.host(), port, is_alone).await;
+            bound = bind(supervisor.node_env.host(), port, is_alone).await;
         }
     }
 }
@@ -77,10 +77,10 @@ async fn admit(supervisor: &Arc<Supervisor>, accepted: io::Result<Plain>) {
         // Until the handshake is done, a client can neither delay the job's end nor write to its log.
         Ok(Plain::Right(stream)) if connection::is_secured(&supervisor.key) => drop(tokio::spawn(async move {
             if let Ok(Ok(encrypted)) = timeout(REQUEST_TIMEOUT, tls::accept(stream, &own.key)).await {
-                attend(&own, Either::Right(encrypted));
+                spawn_handler(&own, Either::Right(encrypted));
             }
         })),
-        Ok(plain) => attend(supervisor, Either::Left(plain)),
+        Ok(plain) => spawn_handler(supervisor, Either::Left(plain)),
         Err(error) => {
             eprintln!("cannot accept a connection: {error}");
             sleep(PAUSE).await;
@@ -88,7 +88,7 @@ async fn admit(supervisor: &Arc<Supervisor>, accepted: io::Result<Plain>) {
     }
 }
 
-fn attend(supervisor: &Arc<Supervisor>, link: Link) {
+fn spawn_handler(supervisor: &Arc<Supervisor>, link: Link) {
     let own = Arc::clone(supervisor);
     supervisor.connections.spawn(async move {
         if let Err(error) = answer(&own, link).await {
@@ -98,59 +98,59 @@ fn attend(supervisor: &Arc<Supervisor>, link: Link) {
 }
 
 async fn answer(supervisor: &Supervisor, mut link: Link) -> io::Result<()> {
-    let Request { key, line, environment, order } = timeout(REQUEST_TIMEOUT, wire::read_json(&mut link)).await??;
+    let Request { key, line, environment, operation } = timeout(REQUEST_TIMEOUT, wire::read_json(&mut link)).await??;
     if !is_equal(key.as_bytes(), supervisor.key.as_bytes()) {
         return Err(io::Error::other("the client does not have the job's key"));
     }
-    let Some(order) = order else {
+    let Some(operation) = operation else {
         let task =
             Task { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], input: Stream::Null, ..Task::default() };
         return task::run(
             supervisor,
             link,
             &task,
-            supervisor.site.own.clone().into_iter().chain(environment).collect(),
+            supervisor.node_env.own.clone().into_iter().chain(environment).collect(),
         )
         .await;
     };
     wire::write(&mut link, Kind::Answer, &[]).await?;
-    match order {
-        Order::Run(task) => task::run(supervisor, link, &task, supervisor.site.localised(environment)?).await?,
-        Order::Reserve(wish) => reserve(supervisor, link, &wish).await?,
-        Order::Hold => {
+    match operation {
+        Operation::Run(task) => task::run(supervisor, link, &task, supervisor.node_env.localised(environment)?).await?,
+        Operation::Reserve(request) => reserve(supervisor, link, &request).await?,
+        Operation::Hold => {
             supervisor.state().is_held = true;
             let released = supervisor.ending.run_until_cancelled(wire::read_json(&mut link)).await;
             supervisor
                 .change(|state| state.released = released.filter(|_| !state.is_kept).map(|code| code.unwrap_or(1)));
         }
-        Order::Keep => supervisor.state().is_kept = true,
-        Order::Signal(signal, reach) => supervisor.signal(signal, reach),
-        Order::Measure => {
+        Operation::Keep => supervisor.state().is_kept = true,
+        Operation::Signal(signal, scope) => supervisor.signal(signal, scope),
+        Operation::Measure => {
             let usage = usage::measure(&supervisor.state());
             wire::write_json(&mut link, Kind::Answer, &usage).await?;
         }
-        Order::Lend(step, rank) => {
-            supervisor.change(|state| drop(state.loans.insert((step, rank), (environment, link))))
+        Operation::SharePmix(step, rank) => {
+            supervisor.change(|state| drop(state.pmix_variables.insert((step, rank), (environment, link))))
         }
     }
     Ok(())
 }
 
 /// Waits for free slots, and keeps them until the client sends the result or closes the connection.
-async fn reserve(supervisor: &Supervisor, mut link: Link, wish: &Wish) -> io::Result<()> {
+async fn reserve(supervisor: &Supervisor, mut link: Link, request: &StepRequest) -> io::Result<()> {
     let answer = tokio::select! {
         biased;
         () = supervisor.ending.cancelled() => Err("Job/step already completing or completed".to_owned()),
         () = connection::closed(&mut link) => return Ok(()),
-        answer = supervisor.until(|state| state.slots.take(wish).transpose()) => answer,
+        answer = supervisor.until(|state| state.slots.take(request).transpose()) => answer,
     };
     let written = wire::write_json(&mut link, Kind::Answer, &answer).await;
     let Ok(grant) = answer else { return written };
-    supervisor.change(|state| state.records.begin(wish, &grant));
+    supervisor.change(|state| state.records.begin(request, &grant));
     let result = wire::read_json(&mut link).await.ok();
     supervisor.change(|state| {
         state.records.end(grant.step, result);
-        if !wish.overlap {
+        if !request.overlap {
             state.slots.give_back(&grant);
         }
     });

@@ -54,7 +54,7 @@ impl Started {
         let sockets = (task.mpi != Mpi::None).then(UnixStream::pair).transpose()?;
         let kept = sockets.as_ref().map(|(_, theirs)| theirs.as_raw_fd());
         variables.extend(kept.map(|descriptor| ("PMI_FD".to_owned(), descriptor.to_string())));
-        let job_cpus = supervisor.site.variable("SLURM_CPUS_ON_NODE").parse().unwrap_or(0);
+        let job_cpus = supervisor.node_env.variable("SLURM_CPUS_ON_NODE").parse().unwrap_or(0);
         let command = process::command(task, &variables, job_cpus, kept);
         let mut started = match task.terminal {
             Some(size) => Self::in_terminal(command, size)?,

@@ -10,11 +10,11 @@ use crate::{
     protocol::{
         connection::{self, Link},
         messages::{Mpi, Task},
-        wire::{self, Kind, OOM_KILLED, Piece},
+        wire::{self, Frame, Kind, OOM_KILLED},
     },
     step::terminal,
 };
-use batch_core::{Consumed, slurm::Variables};
+use batch_core::{ResourceUsage, slurm::Variables};
 use nix::{libc, sys::signal::killpg, unistd::Pid};
 use proffer_os::memory::OomKills;
 use std::{
@@ -31,7 +31,7 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-/// Bytes of output in one piece.
+/// Bytes of output in one frame.
 const OUTPUT_BYTES: usize = 64 << 10;
 
 /// Children of a task may keep its pipes open. After its exit, they are read for this long and then until they are empty.
@@ -47,17 +47,17 @@ pub(super) async fn run(
     task: &Task,
     mut variables: Variables,
 ) -> io::Result<()> {
-    let mut lender = None;
+    let mut placeholder = None;
     if let Some(place) = task.place.filter(|_| task.mpi == Mpi::Pmix) {
-        let (lent, from) = tokio::select! {
-            loan = supervisor.until(|state| state.loans.remove(&place)) => loan,
+        let (pmix, from) = tokio::select! {
+            shared = supervisor.until(|state| state.pmix_variables.remove(&place)) => shared,
             // The client only sends signals at this stage.
             _ = link.read_u8() => return wire::write_json(&mut link, Kind::End, &-libc::SIGKILL).await,
         };
-        variables.extend(lent);
-        lender = Some(from);
+        variables.extend(pmix);
+        placeholder = Some(from);
     }
-    supervisor.site.choose_gpus(&mut variables, task.gpus.as_deref());
+    supervisor.node_env.choose_gpus(&mut variables, task.gpus.as_deref());
     variables.extend(task.cpus_on_node.map(|cpus| ("SLURM_CPUS_ON_NODE".to_owned(), cpus.to_string())));
     let mut task = task.clone();
     if let Some(missing) = task.directory.take_if(|path| !std::path::Path::new(path).is_dir()) {
@@ -67,7 +67,7 @@ pub(super) async fn run(
     }
     let (job, kills_before) = (variables.get("SLURM_JOB_ID").cloned().unwrap_or_default(), oom::kills());
     match Started::start(supervisor, &task, variables) {
-        Ok(started) => attend(supervisor, link, &task, started, lender, &job, kills_before).await,
+        Ok(started) => relay_streams(supervisor, link, &task, started, placeholder, &job, kills_before).await,
         Err(error) => {
             let program = task.command.first().map_or("", String::as_str);
             let message = format!("slurmstepd: error: execve(): {program}: {error}\n");
@@ -77,12 +77,12 @@ pub(super) async fn run(
     }
 }
 
-async fn attend(
+async fn relay_streams(
     supervisor: &Supervisor,
     link: Link,
     task: &Task,
     started: Started,
-    lender: Option<Link>,
+    placeholder: Option<Link>,
     job: &str,
     kills_before: OomKills,
 ) -> io::Result<()> {
@@ -90,15 +90,15 @@ async fn attend(
     let group = child.id().map(u32::cast_signed).ok_or_else(|| io::Error::other("the process exited immediately"))?;
     supervisor.state().tasks.insert(group, task.place);
     let (from, mut to) = tokio::io::split(link);
-    let ((pieces, mut said), (inputs, unread)) = (mpsc::channel(4), mpsc::channel(1));
+    let ((frames, mut said), (inputs, unread)) = (mpsc::channel(4), mpsc::channel(1));
     let (late, mut pumps) = (CancellationToken::new(), JoinSet::new());
     for (kind, reader) in outputs {
-        pumps.spawn(pump(reader, kind, pieces.clone(), late.clone()));
+        pumps.spawn(pump(reader, kind, frames.clone(), late.clone()));
     }
     let mut feeder = JoinSet::new();
-    feeder.extend(input.map(|writer| feed(writer, unread, pieces.clone())));
+    feeder.extend(input.map(|writer| feed(writer, unread, frames.clone())));
     let finish = async {
-        let consumed = wait(supervisor, group, lender).await;
+        let consumed = wait(supervisor, group, placeholder).await;
         let mut status = child.wait().await?;
         // The number of an empty group can be given to another process.
         if task.place.is_none() || killpg(Pid::from_raw(group), None).is_err() {
@@ -117,24 +117,24 @@ async fn attend(
             let waits = supervisor.ending.is_cancelled() || status.signal().is_some() && supervisor.is_ending().await;
             if let Err(error) = relay.finish(waits).await {
                 let message = format!("slurmstepd: error: cannot write the task's output: {error}\n");
-                let _ = pieces.send((Kind::Error, message.into_bytes())).await;
+                let _ = frames.send((Kind::Error, message.into_bytes())).await;
                 if status.success() {
                     status = ExitStatus::from_raw(1 << 8);
                 }
             }
         }
         if let Some(consumed) = consumed.filter(|_| task.place.is_some()) {
-            let _ = pieces.send((Kind::Answer, serde_json::to_vec(&consumed)?)).await;
+            let _ = frames.send((Kind::Answer, serde_json::to_vec(&consumed)?)).await;
         }
         if let Some((step, _)) = task.place
             && let Some(line) =
                 oom::line(&format!("{job}.{step}"), claim_oom_kills(supervisor, step, kills_before, status))
         {
-            let _ = pieces.send((Kind::Error, line.into_bytes())).await;
-            let _ = pieces.send((Kind::Answer, OOM_KILLED.to_vec())).await;
+            let _ = frames.send((Kind::Error, line.into_bytes())).await;
+            let _ = frames.send((Kind::Answer, OOM_KILLED.to_vec())).await;
         }
         let code = task.place.and(status.signal()).map_or_else(|| crate::exit_code(status), |signal| -signal);
-        let _ = pieces.send((Kind::End, code.to_string().into_bytes())).await;
+        let _ = frames.send((Kind::End, code.to_string().into_bytes())).await;
         io::Result::Ok(())
     };
     let talk = async {
@@ -146,7 +146,7 @@ async fn attend(
     let ended = tokio::select! {
         Err(error) = finish => Err(error),
         talked = talk => talked,
-        () = obey(supervisor, from, group, inputs, pmi, terminal) => Ok(()),
+        () = handle_frames(supervisor, from, group, inputs, pmi, terminal) => Ok(()),
     };
     if supervisor.state().tasks.remove(&group).is_some() {
         process::signal(-group, libc::SIGKILL);
@@ -165,12 +165,12 @@ fn claim_oom_kills(supervisor: &Supervisor, step: u32, before: OomKills, status:
     now.since(OomKills { count: before.count.max(claimed), ..before })
 }
 
-/// Waits for the task's exit, and returns its usage. If its lender goes first, Open MPI has aborted the step.
-async fn wait(supervisor: &Supervisor, group: i32, lender: Option<Link>) -> Option<Consumed> {
-    if let Some(mut lender) = lender {
+/// Waits for the task's exit, and returns its usage. If its placeholder goes first, Open MPI has aborted the step.
+async fn wait(supervisor: &Supervisor, group: i32, placeholder: Option<Link>) -> Option<ResourceUsage> {
+    if let Some(mut placeholder) = placeholder {
         tokio::select! {
             consumed = usage::at_exit(group) => return consumed,
-            () = connection::closed(&mut lender) => {
+            () = connection::closed(&mut placeholder) => {
                 if !supervisor.is_ending().await {
                     process::signal(-group, libc::SIGTERM);
                 }
@@ -180,8 +180,8 @@ async fn wait(supervisor: &Supervisor, group: i32, lender: Option<Link>) -> Opti
     usage::at_exit(group).await
 }
 
-/// Handles the client's pieces until it closes the connection.
-async fn obey(
+/// Handles the client's frames until it closes the connection.
+async fn handle_frames(
     supervisor: &Supervisor,
     mut from: ReadHalf<Link>,
     group: i32,
@@ -208,7 +208,7 @@ async fn obey(
     }
 }
 
-async fn pump(mut from: Reader, kind: Kind, to: mpsc::Sender<Piece>, late: CancellationToken) {
+async fn pump(mut from: Reader, kind: Kind, to: mpsc::Sender<Frame>, late: CancellationToken) {
     let (mut buffer, mut late_bytes) = (Vec::with_capacity(OUTPUT_BYTES), 0);
     while late_bytes <= LATE_BYTES_MAX {
         let count = tokio::select! {
@@ -224,8 +224,8 @@ async fn pump(mut from: Reader, kind: Kind, to: mpsc::Sender<Piece>, late: Cance
     }
 }
 
-/// Asks for input and writes it to the task, piece by piece. Input for a task that has closed its end is dropped.
-async fn feed(mut to: Writer, mut unread: mpsc::Receiver<Vec<u8>>, client: mpsc::Sender<Piece>) {
+/// Asks for input and writes it to the task, frame by frame. Input for a task that has closed its end is dropped.
+async fn feed(mut to: Writer, mut unread: mpsc::Receiver<Vec<u8>>, client: mpsc::Sender<Frame>) {
     while client.send((Kind::Input, Vec::new())).await.is_ok()
         && let Some(bytes) = unread.recv().await.filter(|bytes| !bytes.is_empty())
     {

@@ -2,7 +2,7 @@
 
 use super::State;
 use crate::protocol::messages::Usage;
-use batch_core::Consumed;
+use batch_core::ResourceUsage;
 use nix::libc;
 use std::{collections::BTreeMap, fs};
 use tokio::signal::unix::{SignalKind, signal};
@@ -50,7 +50,7 @@ fn parent_and_ticks(pid: i32) -> Option<(i32, u64)> {
 }
 
 /// Waits until a child has exited, and returns its usage. The child is not reaped, because Tokio does that.
-pub(super) async fn at_exit(child: i32) -> Option<Consumed> {
+pub(super) async fn at_exit(child: i32) -> Option<ResourceUsage> {
     let mut exits = signal(SignalKind::child()).ok()?;
     loop {
         // SAFETY: both structures are plain numbers, and the kernel writes at most one of each. Only the raw call has the
@@ -64,7 +64,11 @@ pub(super) async fn at_exit(child: i32) -> Option<Consumed> {
         if result != 0 || pid != 0 {
             let millis = |time: libc::timeval| (time.tv_sec * 1000 + time.tv_usec / 1000) as u64;
             let (user_ms, system_ms) = (millis(usage.ru_utime), millis(usage.ru_stime));
-            return (result == 0).then_some(Consumed { user_ms, system_ms, peak_bytes: usage.ru_maxrss as u64 * 1024 });
+            return (result == 0).then_some(ResourceUsage {
+                user_ms,
+                system_ms,
+                peak_bytes: usage.ru_maxrss as u64 * 1024,
+            });
         }
         exits.recv().await?;
     }

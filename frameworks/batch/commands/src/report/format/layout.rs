@@ -6,7 +6,7 @@ use std::iter::repeat_n;
 pub(crate) const NO_LETTER: char = '\0';
 
 /// The width in `--Format` unless a column has its own.
-const USUAL_WIDTH: &str = "20";
+const DEFAULT_WIDTH: &str = "20";
 
 /// The columns whose numbers are not cut if they are aligned to the right, as in Slurm.
 const DURATIONS: [&str; 3] = ["TimeLeft", "TimeLimit", "TimeUsed"];
@@ -84,7 +84,7 @@ impl<T> Layout<T> {
         }
         let mut layout = Self { pieces: Vec::new(), invalid: Vec::new() };
         for part in format.split(',').filter(|part| !part.is_empty()) {
-            let (wanted, size) = part.split_once(':').unwrap_or((part, USUAL_WIDTH));
+            let (wanted, size) = part.split_once(':').unwrap_or((part, DEFAULT_WIDTH));
             let (width, suffix) = Width::read(size);
             match columns.iter().find(|(_, name, ..)| name.eq_ignore_ascii_case(wanted.trim())) {
                 Some(column) => layout.pieces.extend([Piece::Cell(column, width), Piece::Text(suffix.to_owned())]),

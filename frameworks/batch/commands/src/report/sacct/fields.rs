@@ -10,7 +10,7 @@ use crate::report::{
     steps::StepEntry,
 };
 use batch_core::{
-    Consumed, Ending, Outcome,
+    Ending, Outcome, ResourceUsage,
     listing::{Amounts, State},
     slurm::CLUSTER,
 };
@@ -150,7 +150,7 @@ impl Record {
     }
 
     /// A measured value. It stands in the line of the step if the job has one.
-    fn usage(&self, write: impl Fn(Consumed) -> String) -> String {
+    fn usage(&self, write: impl Fn(ResourceUsage) -> String) -> String {
         self.job.consumed().filter(|_| self.is_step() || !self.job.request.script).map(write).unwrap_or_default()
     }
 

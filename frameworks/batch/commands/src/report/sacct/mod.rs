@@ -19,7 +19,7 @@ use fields::{DETAILED, FIELDS, Record, UNRECORDED};
 use nix::unistd::Uid;
 use std::collections::BTreeSet;
 
-const USUAL: &str = "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode";
+const DEFAULT_FORMAT: &str = "JobID,JobName,Partition,Account,AllocCPUS,State,ExitCode";
 const BRIEF: &str = "JobID,State,ExitCode";
 const LONG: &str = "JobID,JobIDRaw,JobName,Partition,MaxVMSize,MaxVMSizeNode,MaxVMSizeTask,AveVMSize,MaxRSS,MaxRSSNode,\
     MaxRSSTask,AveRSS,MaxPages,MaxPagesNode,MaxPagesTask,AvePages,MinCPU,MinCPUNode,MinCPUTask,AveCPU,NTasks,AllocCPUS,\
@@ -151,7 +151,7 @@ pub(crate) async fn sacct(arguments: &[String]) -> Result<i32, Failure> {
         .format
         .extend(options.brief.then_some(BRIEF).into_iter().chain(options.long.then_some(LONG)).map(str::to_owned));
     let known = with_empty(&with_empty(FIELDS, MEASURES), UNRECORDED);
-    let table = options.style.table(&known, variable("SACCT_FORMAT").as_deref().unwrap_or(USUAL))?;
+    let table = options.style.table(&known, variable("SACCT_FORMAT").as_deref().unwrap_or(DEFAULT_FORMAT))?;
     let ids = arguments::ids(&options.jobs)?;
     let selection =
         options.selection(&ids, options.json || table.fields.iter().any(|(name, ..)| DETAILED.contains(name)))?;

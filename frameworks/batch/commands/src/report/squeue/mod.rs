@@ -21,7 +21,7 @@ use clap::Parser;
 use columns::{COLUMNS, DETAILED, sort_number};
 use std::{num::NonZeroU32, time::Duration};
 
-const USUAL: &str = "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R";
+const DEFAULT_FORMAT: &str = "%.18i %.9P %.8j %.8u %.2t %.10M %.6D %R";
 const LONG: &str = "%.18i %.9P %.8j %.8u %.8T %.10M %.9l %.6D %R";
 const START: &str = "%.18i %.9P %.8j %.8u %.2t %.19S %.6D %20Y %R";
 const ONLY_STATE: &str = "%.18i %.2t";
@@ -113,7 +113,7 @@ impl Options {
             .or_else(|| preset.map(letters))
             .or_else(|| variable("SQUEUE_FORMAT").as_deref().map(letters))
             .or_else(|| variable("SQUEUE_FORMAT2").as_deref().map(names))
-            .unwrap_or_else(|| letters(USUAL))
+            .unwrap_or_else(|| letters(DEFAULT_FORMAT))
     }
 
     fn selection(&self, details: bool) -> Result<Selection, Failure> {

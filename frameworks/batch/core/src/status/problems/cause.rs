@@ -2,7 +2,7 @@
 
 use crate::{
     Job, JobId,
-    scheduler::placement::{Demand, Room},
+    scheduler::placement::{Demand, NodeResources},
 };
 use proto_types::{
     AgentInfo, ResourceName, Role, Scalar,
@@ -23,11 +23,11 @@ pub struct Cluster {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Cause {
     /// The agents cannot hold it even if they are empty, as these sentences say.
-    Misfit(String),
+    Unsatisfiable(String),
     /// It needs more of a resource than a role may have.
     Limit { role: Role, limits: Limits, name: ResourceName, needed: Scalar },
     /// It waits for the success of this scheduled job.
-    Endless(JobId),
+    WaitsForSchedule(JobId),
     /// It waits for another outcome of this job, which has ended.
     Unmet(JobId),
 }
@@ -40,15 +40,15 @@ impl Cluster {
     }
 
     pub(super) fn cause(&self, job: &Job) -> Option<Cause> {
-        self.misfit(job).map(Cause::Misfit).or_else(|| self.excess(job))
+        self.unsatisfiable(job).map(Cause::Unsatisfiable).or_else(|| self.excess(job))
     }
 
-    fn misfit(&self, job: &Job) -> Option<String> {
+    fn unsatisfiable(&self, job: &Job) -> Option<String> {
         // A master of an earlier release hides the sizes of agents.
         if self.agents.iter().any(|agent| agent.resources.is_empty()) {
             return None;
         }
-        job.misfit(self.agents.iter())?;
+        job.unsatisfiable(self.agents.iter())?;
         let demand = Demand::of(&job.spec);
         let admits = |agent: &&AgentInfo| job.spec.constraints.iter().all(|constraint| constraint.admits(agent));
         let admitted: Vec<&AgentInfo> = self.agents.iter().filter(admits).collect();
@@ -69,7 +69,9 @@ impl Cluster {
             let (needed, most) = (amount(name, *needed), amount(name, most(name)));
             return Some(format!("It needs {needed} on one agent, but the largest agent{like} has {most}."));
         }
-        let fit = |info: &&AgentInfo| demand.fits(&Room { info, free: &info.resources.quantities(), is_whole: true });
+        let fit = |info: &&AgentInfo| {
+            demand.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true })
+        };
         let fits: Vec<u64> = admitted.iter().map(fit).filter(|fit| *fit > 0).map(u64::from).collect();
         if let Some(nodes) = job.spec.nodes.filter(|nodes| *nodes as usize > fits.len()) {
             let (needed, suitable) = (count(nodes.into(), "agent"), fits.len());
@@ -104,13 +106,13 @@ impl Cause {
     /// The reason in whole sentences.
     pub(super) fn reason(&self) -> String {
         match self {
-            Self::Misfit(reason) => reason.clone(),
+            Self::Unsatisfiable(reason) => reason.clone(),
             Self::Limit { role, limits, name, needed } => {
                 let (needed, limit) = (amount(name, *needed), amount(name, limits.get(name).unwrap_or_default()));
                 format!("It needs {needed} at once, but the role {role} is limited to {limit}.")
             }
             Self::Unmet(job) => format!("It waits for job {job}, which has ended with another outcome."),
-            Self::Endless(job) => {
+            Self::WaitsForSchedule(job) => {
                 format!(
                     "It waits for job {job} to succeed. That job has a schedule, so it never succeeds itself. Only its runs do."
                 )
@@ -122,13 +124,15 @@ impl Cause {
     pub(super) fn remedy(&self, jobs: &[String]) -> String {
         match self {
             // The size and the constraints of a job cannot be changed.
-            Self::Misfit(_) => format!("proffer job cancel {}", jobs.join(" ")),
+            Self::Unsatisfiable(_) => format!("proffer job cancel {}", jobs.join(" ")),
             Self::Limit { role, limits, name, needed } => {
                 let mut raised = limits.clone();
                 raised.get_mut(name).into_iter().for_each(|limit| *limit = *needed);
                 format!("proffer role set {} --limit {}", shell_word(role.as_str()), shell_word(&raised.to_string()))
             }
-            Self::Endless(_) | Self::Unmet(_) => format!("scontrol update JobId={} Dependency=", jobs.join(",")),
+            Self::WaitsForSchedule(_) | Self::Unmet(_) => {
+                format!("scontrol update JobId={} Dependency=", jobs.join(","))
+            }
         }
     }
 }

@@ -7,11 +7,11 @@ mod stuck;
 
 pub use cause::Cluster;
 pub(crate) use cause::amounts;
-pub(crate) use stuck::Silence;
+pub(crate) use stuck::UnknownTasks;
 
 use crate::{
     Job, JobId, View,
-    dependencies::Standing,
+    dependencies::DependencyState,
     scheduler::placement::Shape,
     spec::{Condition, Dependency},
 };
@@ -34,12 +34,12 @@ const NAMED_MAX: usize = 20;
 
 /// Finds the jobs that can never start. It remembers its verdicts until the cluster changes.
 #[derive(Debug, Default)]
-pub struct Examiner {
+pub struct ProblemChecker {
     cluster: Arc<Cluster>,
     /// Counts changes of the cluster.
     generation: u64,
     verdicts: BTreeMap<Arc<Shape>, Verdict>,
-    standstill: Option<stuck::Standstill>,
+    stalled_queue: Option<stuck::StalledQueue>,
 }
 
 /// Whether jobs of one shape can start.
@@ -60,7 +60,7 @@ pub struct Findings {
     /// Whether a job waits for which the description of the cluster matters.
     pub needs_cluster: bool,
     /// Whether a job looks impossible, but is newer than the description of the cluster.
-    pub is_in_doubt: bool,
+    pub needs_refresh: bool,
 }
 
 /// One user's jobs that cannot start for the same reason.
@@ -72,33 +72,34 @@ struct Group<'a> {
     dependents: u64,
 }
 
-impl Examiner {
+impl ProblemChecker {
     /// The current problems. `cluster` is the cluster as the master described it at `described`.
-    pub fn examine(&mut self, view: &View, cluster: &Arc<Cluster>, described: Wall) -> Findings {
+    pub fn check_pending(&mut self, view: &View, cluster: &Arc<Cluster>, described: Wall) -> Findings {
         if !Arc::ptr_eq(&self.cluster, cluster) {
             self.generation += u64::from(self.cluster != *cluster);
             self.cluster = Arc::clone(cluster);
         }
         let waiting: Vec<&Job> = view.unended().filter(|job| job.tally.active == 0).collect();
         let candidates = || waiting.iter().copied().filter(|job| !job.spec.held && job.spec.schedule.is_none());
-        self.judge(candidates(), described);
+        self.update_verdicts(candidates(), described);
         let mut findings = Findings { needs_cluster: candidates().next().is_some(), ..Findings::default() };
         let mut groups: BTreeMap<(&str, &Shape, Option<JobId>), Group<'_>> = BTreeMap::new();
         for job in candidates() {
             let verdict = self.verdicts.get(&job.shape);
-            let (cause, since, awaited) = match (verdict.and_then(|one| one.cause.as_ref()), endless(view, job)) {
-                // An agent may have joined for this job.
-                (Some(_), _) if job.submitted_ms > described.0 => {
-                    findings.is_in_doubt = true;
-                    continue;
-                }
-                (Some(cause), _) => (cause.clone(), verdict.map_or(Wall(0), |one| one.since), None),
-                (None, Some(other)) => (Cause::Endless(other), Wall(0), Some(other)),
-                (None, None) => match job.obstacle() {
-                    Some((Standing::Never, one)) => (Cause::Unmet(one.job), Wall(0), Some(one.job)),
-                    _ => continue,
-                },
-            };
+            let (cause, since, awaited) =
+                match (verdict.and_then(|one| one.cause.as_ref()), awaited_schedule(view, job)) {
+                    // An agent may have joined for this job.
+                    (Some(_), _) if job.submitted_ms > described.0 => {
+                        findings.needs_refresh = true;
+                        continue;
+                    }
+                    (Some(cause), _) => (cause.clone(), verdict.map_or(Wall(0), |one| one.since), None),
+                    (None, Some(other)) => (Cause::WaitsForSchedule(other), Wall(0), Some(other)),
+                    (None, None) => match job.obstacle() {
+                        Some((DependencyState::Never, one)) => (Cause::Unmet(one.job), Wall(0), Some(one.job)),
+                        _ => continue,
+                    },
+                };
             let new = || Group { jobs: Vec::new(), cause, since: since.max(Wall(job.submitted_ms)), dependents: 0 };
             groups.entry((&job.user, &job.shape, awaited)).or_insert_with(new).jobs.push(job);
         }
@@ -111,7 +112,7 @@ impl Examiner {
     }
 
     /// Brings the verdicts on these jobs up to date, and forgets all others.
-    fn judge<'a>(&mut self, jobs: impl Iterator<Item = &'a Job>, described: Wall) {
+    fn update_verdicts<'a>(&mut self, jobs: impl Iterator<Item = &'a Job>, described: Wall) {
         let mut earlier = std::mem::take(&mut self.verdicts);
         let mut comparisons = 0;
         for job in jobs {
@@ -132,10 +133,10 @@ impl Examiner {
 }
 
 /// The scheduled job whose success this job waits for. A scheduled job only submits others, so it never succeeds.
-fn endless(view: &View, job: &Job) -> Option<JobId> {
+fn awaited_schedule(view: &View, job: &Job) -> Option<JobId> {
     let dependency = job.sole_obstacle()?;
     let is_scheduled = view.jobs.get(&dependency.job)?.spec.schedule.is_some();
-    (is_scheduled && dependency.condition == Condition::Succeeded).then_some(dependency.job)
+    (is_scheduled && dependency.condition == Condition::AfterOk).then_some(dependency.job)
 }
 
 impl Job {
@@ -163,8 +164,8 @@ impl Group<'_> {
     fn problem(&self, view: &View) -> Problem {
         let (first, named) = (self.jobs[0], &self.jobs[..self.jobs.len().min(NAMED_MAX)]);
         let title = match self.jobs.len() as u64 - 1 {
-            0 => format!("{} can never start", first.mention()),
-            more => format!("{} and {} can never start", first.mention(), count(more, "similar job")),
+            0 => format!("{} can never start", first.display_name()),
+            more => format!("{} and {} can never start", first.display_name(), count(more, "similar job")),
         };
         let dependents = match self.dependents {
             0 => String::new(),

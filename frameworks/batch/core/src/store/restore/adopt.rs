@@ -3,7 +3,7 @@
 use super::SeenTask;
 use crate::{
     Batch, Element, ElementId, Job, Phase, Rank, RankId,
-    tasks::attempts::{Attempt, Last, Verdict},
+    tasks::attempts::{Attempt, TaskEnd, Verdict},
 };
 use proto_types::TaskStatus;
 use std::{collections::BTreeMap, sync::Arc};
@@ -57,7 +57,7 @@ impl Batch {
             self.report_repeated(id);
             return false;
         }
-        let slots = if job.spec.is_led() { job.spec.tasks().div_ceil(ranks.len() as u32) } else { 1 };
+        let slots = if job.spec.has_launcher() { job.spec.tasks().div_ceil(ranks.len() as u32) } else { 1 };
         let element = Element {
             phase: Phase::Active { ending: None },
             ranks: ranks.values().map(|task| rank(task, slots)).collect(),
@@ -81,7 +81,7 @@ impl Batch {
         for task in self.tasks_of(id) {
             if let Some(rank) = RankId::of(&task).filter(|rank| self.is_current(*rank)) {
                 let message = "a later attempt started after the backup".to_owned();
-                self.end_rank(rank, Last { verdict: Verdict::NeverRan, exit_code: None, signal: None, message });
+                self.end_rank(rank, TaskEnd { verdict: Verdict::NeverRan, exit_code: None, signal: None, message });
             }
         }
     }
@@ -92,7 +92,8 @@ fn is_whole(job: &Job, ranks: &Ranks) -> bool {
     let count = ranks.len() as u32;
     // A job whose first task starts the others has one task per agent, and ends with the first.
     let is_over = || ranks.values().all(|task| task.status.state.is_terminal());
-    let is_complete = count == job.spec.pieces() || job.spec.is_led() && (job.spec.nodes == Some(count) || is_over());
+    let is_complete =
+        count == job.spec.pieces() || job.spec.has_launcher() && (job.spec.nodes == Some(count) || is_over());
     is_complete && ranks.keys().copied().eq(0..count)
 }
 

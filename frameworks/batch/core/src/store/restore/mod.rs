@@ -8,7 +8,7 @@ mod adopt;
 mod report;
 
 use super::Key;
-use crate::{Answer, Batch, Body, ElementId, JobId, RankId, store, tasks::attempts::Last};
+use crate::{Answer, Batch, Body, ElementId, JobId, RankId, store, tasks::attempts::TaskEnd};
 use proto_types::{TaskId, TaskState, TaskStatus, status::Reason, time::Wall};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -239,7 +239,7 @@ impl Batch {
             let (since_ms, last) = (self.now.wall.0, self.last.0);
             let record = self.record_mut();
             (record.hold, record.last_kept) = (Some(Hold { since_ms, ..Hold::default() }), last);
-            self.refile_jobs();
+            self.mark_all_jobs();
         }
         if is_new || job > self.last {
             let known = job.max(self.last).0;
@@ -271,7 +271,7 @@ impl Batch {
         let now_ms = self.now.wall.0;
         let record = self.record_mut();
         (record.hold, record.registry_restored_ms) = (None, record.registry_restored_ms.max(now_ms));
-        self.refile_jobs();
+        self.mark_all_jobs();
         Answer::Done(1)
     }
 
@@ -280,10 +280,13 @@ impl Batch {
         let Some(id) = RankId::of(&status.task).filter(|id| self.is_current(*id)) else { return };
         let record = &self.view.restore.record;
         if id.element.job.0 > record.last_skipped || id.attempt > record.attempts_skipped {
-            return self.end_rank(id, Last::of(status));
+            return self.end_rank(id, TaskEnd::of(status));
         }
         self.report_repeated(id.element);
-        self.end_rank(id, Last::lost("it ended after the backup that was restored, and its result is unknown".into()));
+        self.end_rank(
+            id,
+            TaskEnd::lost("it ended after the backup that was restored, and its result is unknown".into()),
+        );
     }
 
     /// Kills a missing task that was not taken over, and notes it for the operator.
@@ -314,13 +317,13 @@ impl Batch {
 
     fn set_checking(&mut self, is_checking: bool) {
         if std::mem::replace(&mut self.view.restore.is_checking, is_checking) != is_checking {
-            self.refile_jobs();
+            self.mark_all_jobs();
         }
     }
 
     /// Has all jobs leave or enter the queue.
-    fn refile_jobs(&mut self) {
-        self.view.unended.iter().for_each(|job| self.waiting.touch(*job));
+    fn mark_all_jobs(&mut self) {
+        self.view.unended.iter().for_each(|job| self.dependencies.touch(*job));
     }
 
     fn record_mut(&mut self) -> &mut Record {
