@@ -1,7 +1,7 @@
 //! Planned maintenance and drains. A job starts only where it can end before the maintenance.
 
 use super::placement::{Demand, NodeResources};
-use crate::{Job, Spec, status::pending_reason::span};
+use crate::{Job, Spec, status::pending_reason::span_ms};
 use imbl::OrdMap;
 use proto_types::{AgentId, AgentInfo, Offer, agent::Unavailability, drain::AgentNotices, wording::count};
 use std::{collections::BTreeSet, sync::Arc};
@@ -103,16 +103,19 @@ impl Maintenance {
         let mut text = match (planned.start.0.saturating_sub(now_ms), job.spec.time_limit_seconds) {
             (0, _) => format!("{host} is in maintenance"),
             (left, None) => {
-                format!("{host} has maintenance in {}, and the job needs a time limit to start before it", span(left))
+                format!(
+                    "{host} has maintenance in {}, and the job needs a time limit to start before it",
+                    span_ms(left)
+                )
             }
             (left, Some(limit)) => format!(
                 "{host} has maintenance in {}, too soon for the job's time limit of {}",
-                span(left),
-                span(limit.saturating_mul(1000))
+                span_ms(left),
+                span_ms(limit.saturating_mul(1000))
             ),
         };
         if let Some(end) = planned.end {
-            text += &format!("; the maintenance ends in {}", span(end.0.saturating_sub(now_ms)));
+            text += &format!("; the maintenance ends in {}", span_ms(end.0.saturating_sub(now_ms)));
         }
         if obstacles.len() > 1 {
             text += &format!("; maintenance also rules out {}", count(obstacles.len() as u64 - 1, "other agent"));

@@ -15,7 +15,7 @@ pub(crate) use script::PLACEHOLDER;
 pub use script::SCRIPT_BYTES_MAX;
 
 use crate::slurm::{Memory, Slurm};
-use proto_types::{Resource, ResourceName, Resources, Scalar, scheduling::ACCEPT_BYTES_MAX, wording};
+use proto_types::{Resource, ResourceName, Resources, Scalar, retry::Backoff, scheduling::ACCEPT_BYTES_MAX, wording};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -383,8 +383,7 @@ impl Spec {
     #[must_use]
     pub fn retry_delay(&self, failures: u32) -> Duration {
         const MAX: Duration = Duration::from_secs(3600);
-        let factor = 1_u32.checked_shl(failures.saturating_sub(1)).unwrap_or(u32::MAX);
-        Duration::from_secs(self.retry_delay_seconds).saturating_mul(factor).min(MAX)
+        Backoff::new(Duration::from_secs(self.retry_delay_seconds), MAX).pause_after(failures.saturating_sub(1))
     }
 }
 

@@ -8,6 +8,7 @@ use crate::{
     spec::{Condition, Dependency},
 };
 use proto_types::{AgentInfo, Now, ResourceName, Resources, wording};
+use std::time::Duration;
 
 impl View {
     /// Why a job, or what is left of it, is not running, or was cancelled; none: there is nothing to say, or no such job.
@@ -23,7 +24,7 @@ impl View {
         if let Some(next) = job.next_ms {
             let last = job.last_run.map(|last| format!("; the last run was job {last}")).unwrap_or_default();
             let at = job.spec.schedule.as_ref().map(|schedule| format!(", at {}", schedule.write(next)));
-            let wait = span(next.saturating_sub(now.wall.0));
+            let wait = span_ms(next.saturating_sub(now.wall.0));
             return Some(format!("it runs again in {wait}{}{last}", at.unwrap_or_default()));
         }
         if let Some((state, dependency)) = job.obstacle() {
@@ -35,7 +36,7 @@ impl View {
             return Some(self.describe(dependency));
         }
         if let Some(begin) = job.spec.begin_ms.filter(|begin| *begin > now.wall.0) {
-            return Some(format!("its earliest start is in {}", span(begin - now.wall.0)));
+            return Some(format!("its earliest start is in {}", span_ms(begin - now.wall.0)));
         }
         if job.free_array_slots() == 0 {
             let at_once = job.spec.array.as_ref().and_then(|array| array.at_once).map_or(0, std::num::NonZeroU32::get);
@@ -54,7 +55,7 @@ impl View {
             Some((first, at)) if first == id && at > now.wall.0 => format!(
                 "{}; it will start in {} at the latest, based on the time limits of running jobs",
                 needs(job),
-                span(at - now.wall.0)
+                upper_bound(at - now.wall.0)
             ),
             _ => needs(job),
         };
@@ -153,16 +154,16 @@ fn retried(job: &Job, now: Now) -> String {
     };
     let end = element.end.as_ref();
     let how = end.map(|end| end.message.as_str()).filter(|message| !message.is_empty()).unwrap_or("it failed");
-    format!("retrying in {}: {how}", span(at.saturating_sub(now.wall.0)))
+    format!("retrying in {}: {how}", span_ms(at.saturating_sub(now.wall.0)))
 }
 
-/// A time for people, in the two largest units.
-pub(crate) fn span(milliseconds: u64) -> String {
-    let seconds = milliseconds.div_ceil(1000);
-    match seconds {
-        0..=119 => format!("{seconds} s"),
-        120..=7199 => format!("{} min {} s", seconds / 60, seconds % 60),
-        7200..=172_799 => format!("{} h {} min", seconds / 3600, seconds / 60 % 60),
-        _ => format!("{} days {} h", seconds / 86_400, seconds / 3600 % 24),
-    }
+/// A time in milliseconds for a sentence. A part of a second counts as one, so that nothing lies "0 s" ahead.
+pub(crate) fn span_ms(milliseconds: u64) -> String {
+    wording::span(Duration::from_secs(milliseconds.div_ceil(1000)))
+}
+
+/// Rounds up to the unit in which the time is shown, so that an upper bound stays true.
+fn upper_bound(milliseconds: u64) -> String {
+    let unit = [86_400_000, 3_600_000, 60_000].into_iter().find(|unit| milliseconds >= 2 * unit).unwrap_or(1);
+    span_ms(milliseconds.div_ceil(unit).saturating_mul(unit))
 }

@@ -175,7 +175,7 @@ fn a_job_is_run_at_its_times() {
     let mut world = World::new(&[("a", "cpus:4;mem:4000")]);
     let id = world.submit("ann", r#"{"command": ["x"], "schedule": "*/5 * * * *"}"#);
     let why = world.view().why(id, world.now).unwrap();
-    assert!(why.starts_with("it runs again in 3 min 20 s, at ") && why.ends_with(" UTC"), "{why}");
+    assert!(why.starts_with("it runs again in 3 minutes, at ") && why.ends_with(" UTC"), "{why}");
     world.pass(200);
     assert_eq!(world.running(), ["2.1.0"]);
     world.pass(300);

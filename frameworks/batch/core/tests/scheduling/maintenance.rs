@@ -39,8 +39,7 @@ fn a_long_job_waits_for_the_end_of_maintenance_and_a_short_one_passes_it() {
     let long = submit(&mut world, r#""cpus": 2, "time_limit_seconds": 36000"#);
     let unlimited = submit(&mut world, r#""cpus": 1"#);
     let why = |job| world.view().why(job, world.now).unwrap();
-    let expected =
-        "a has maintenance in 100 s, too soon for the job's time limit of 10 h 0 min; the maintenance ends in";
+    let expected = "a has maintenance in 100 s, too soon for the job's time limit of 10 hours; the maintenance ends in";
     assert!(why(long).starts_with(expected), "{}", why(long));
     assert!(why(unlimited).contains("needs a time limit"), "{}", why(unlimited));
     assert_eq!(reason(&world, long).text(), "ReqNodeNotAvail, Reserved for maintenance");

@@ -13,6 +13,7 @@ use nix::{
     sys::socket::{setsockopt, sockopt},
     unistd::Uid,
 };
+use proto_types::retry::Backoff;
 use std::{io, time::Duration};
 use tokio::{
     io::AsyncReadExt,
@@ -69,13 +70,13 @@ pub(crate) async fn closed(link: &mut Link) {
 
 /// Sends a request to the supervisor at this position of the job.
 pub(crate) async fn open(host: &Host, node: usize, request: &Request) -> io::Result<Link> {
-    let (deadline, mut pause) = (Instant::now() + CONNECT_TIMEOUT, Duration::from_millis(1));
+    let deadline = Instant::now() + CONNECT_TIMEOUT;
+    let mut backoff = Backoff::new(Duration::from_millis(1), PAUSE_MAX);
     let plain = loop {
         match timeout_at(deadline, connect(host, &socket_name(&request.key, node))).await? {
-            Err(_) if Instant::now() + PAUSE_MAX < deadline => sleep(pause).await,
+            Err(_) if Instant::now() + PAUSE_MAX < deadline => sleep(backoff.next_pause()).await,
             connected => break connected?,
         }
-        pause = PAUSE_MAX.min(pause * 2);
     };
     let foreign = |_| io::Error::other(format!("the job has ended, or another program uses its port {}", host.port));
     let mut link = match plain {
