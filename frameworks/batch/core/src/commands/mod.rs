@@ -104,23 +104,20 @@ impl Batch {
     /// Checks that the jobs of dependencies exist, and resolves the numbers of elements.
     pub(crate) fn check_dependencies(&self, dependencies: &mut Dependencies) -> Result<(), Refused> {
         for dependency in &mut dependencies.jobs {
-            *dependency = self.checked(*dependency).map_err(|why| invalid("dependency", why))?;
+            *dependency = self.checked(*dependency)?;
         }
         Ok(())
     }
 
     /// A dependency with the number of an element replaced by its job and index.
-    fn checked(&self, dependency: Dependency) -> Result<Dependency, String> {
-        let target = || dependency.target();
+    fn checked(&self, dependency: Dependency) -> Result<Dependency, Refused> {
+        let missing = |hint: &str| invalid("dependency", format!("there is no job {}{hint}", dependency.target()));
         if dependency.job > self.last {
-            return Err(format!(
-                "there is no job {} yet; jobs can only depend on earlier ones, to prevent cycles",
-                target()
-            ));
+            return Err(missing(" yet; jobs can only depend on earlier ones, to prevent cycles"));
         }
         let found =
             self.view.resolve(dependency.job).filter(|(job, _)| dependency.index.is_none_or(|index| job.has(index)));
-        let (job, index) = found.ok_or_else(|| format!("there is no job {}", target()))?;
+        let (job, index) = found.ok_or_else(|| missing(""))?;
         Ok(Dependency { job: job.id, index: index.or(dependency.index), ..dependency })
     }
 

@@ -1,6 +1,6 @@
 //! The times at which a job is run again and again.
 
-use croner::{Cron, parser::CronParser};
+use croner::{Cron, errors::CronError, parser::CronParser};
 use jiff::{
     Timestamp,
     tz::{TimeZone, TimeZoneDatabase},
@@ -29,7 +29,7 @@ pub enum InvalidSchedule {
         /// The text.
         text: String,
         /// The mistake.
-        why: String,
+        why: CronError,
     },
     /// There is no such time zone.
     #[error("there is no time zone {0:?}; examples: Europe/Berlin or UTC")]
@@ -85,8 +85,7 @@ impl FromStr for Schedule {
             }
             None => (TimeZone::UTC, text),
         };
-        let wrong =
-            |error: croner::errors::CronError| InvalidSchedule::Times { text: text.to_owned(), why: error.to_string() };
+        let wrong = |why| InvalidSchedule::Times { text: text.to_owned(), why };
         let cron = CronParser::new().parse(times).map_err(wrong)?;
         Ok(Self { cron, zone })
     }

@@ -4,20 +4,33 @@ use super::{Key, StoredJob};
 use crate::{
     Batch, Config, Element, ElementId, Job, JobId, Phase,
     scheduler::placement::Shape,
-    spec::Array,
+    spec::{Array, InvalidArray},
     tasks::attempts::{Attempt, RankState},
 };
-use proto_types::{FrameworkId, Now};
-use std::sync::Arc;
+use proto_types::{FrameworkId, Now, ids::InvalidId};
+use serde_json::from_slice;
+use std::{num::ParseIntError, str::Utf8Error, sync::Arc};
 
 /// A stored object that this program cannot read. Going on without it could lose work.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[derive(Debug, thiserror::Error)]
 #[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
 pub struct Unreadable {
-    /// Which.
-    pub key: String,
-    /// What is wrong with it.
-    pub why: String,
+    key: String,
+    why: Malformed,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Malformed {
+    #[error(transparent)]
+    Text(#[from] Utf8Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Id(#[from] InvalidId),
+    #[error(transparent)]
+    Indices(#[from] InvalidArray),
+    #[error("not a number")]
+    Number(#[from] ParseIntError),
 }
 
 /// Objects that belong to a job, which may be read after them.
@@ -85,31 +98,31 @@ impl Batch {
         }
     }
 
-    fn recover_object(&mut self, key: Key, bytes: &[u8], parts: &mut Parts) -> Result<(), String> {
-        let text = || std::str::from_utf8(bytes).map_err(|error| error.to_string());
+    fn recover_object(&mut self, key: Key, bytes: &[u8], parts: &mut Parts) -> Result<(), Malformed> {
+        let text = || std::str::from_utf8(bytes);
         match key {
             Key::Framework => {
-                self.view.framework = Some(FrameworkId::new(text()?).map_err(|error| error.to_string())?);
+                self.view.framework = Some(FrameworkId::new(text()?)?);
             }
-            Key::Last => self.last = text()?.parse().map_err(|_| "not a number".to_owned())?,
+            Key::Last => self.last = text()?.parse()?,
             Key::Restored => {}
-            Key::Restore => self.recover_restore(read(bytes)?),
+            Key::Restore => self.recover_restore(from_slice(bytes)?),
             Key::Job(id) => {
-                let stored: StoredJob<'_> = read(bytes)?;
+                let stored: StoredJob<'_> = from_slice(bytes)?;
                 let mut job = Job::new(id, stored.user.into_owned(), stored.submitted_ms, stored.spec.into_owned());
                 (job.cancelled, job.cancelled_by) = (stored.cancelled, stored.cancelled_by);
                 (job.next_ms, job.last_run) = (stored.next_ms, stored.last_run);
                 self.submissions.extend(stored.submission.clone().map(|submission| (submission, id)));
                 job.submission = stored.submission;
                 if !stored.held_elements.is_empty() {
-                    let held = stored.held_elements.parse::<Array>().map_err(|error| error.to_string())?;
+                    let held = stored.held_elements.parse::<Array>()?;
                     held.indices().for_each(|index| job.set_held(index, true));
                 }
                 self.view.jobs.insert(id, Arc::new(job));
             }
             Key::Script(id) => parts.scripts.push((id, text()?.to_owned())),
-            Key::Element(id) => parts.elements.push((id, read(bytes)?)),
-            Key::Usage(user) => self.view.shares.recover(user, read(bytes)?),
+            Key::Element(id) => parts.elements.push((id, from_slice(bytes)?)),
+            Key::Usage(user) => self.view.shares.recover(user, from_slice(bytes)?),
         }
         Ok(())
     }
@@ -133,8 +146,4 @@ impl Batch {
         }
         self.show_element(id, element);
     }
-}
-
-fn read<'a, T: serde::Deserialize<'a>>(bytes: &'a [u8]) -> Result<T, String> {
-    serde_json::from_slice(bytes).map_err(|error| error.to_string())
 }

@@ -142,7 +142,7 @@ async fn reserve(supervisor: &Supervisor, mut link: Link, request: &StepRequest)
         biased;
         () = supervisor.ending.cancelled() => Err("Job/step already completing or completed".to_owned()),
         () = connection::closed(&mut link) => return Ok(()),
-        answer = supervisor.until(|state| state.slots.take(request).transpose()) => answer,
+        answer = supervisor.until(|state| state.slots.take(request).transpose()) => answer.map_err(|why| why.to_string()),
     };
     let written = wire::write_json(&mut link, Kind::Answer, &answer).await;
     let Ok(grant) = answer else { return written };

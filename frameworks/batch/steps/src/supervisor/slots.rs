@@ -20,6 +20,14 @@ struct Free {
     gpus: BTreeSet<u32>,
 }
 
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum NeverFits {
+    #[error("{0} tasks exceed the limit of {TASKS_MAX} for one step")]
+    TooManyTasks(u32),
+    #[error("More processors requested than permitted: the step ({step}) does not fit on the job's nodes ({job})")]
+    TooLarge { step: String, job: String },
+}
+
 impl Free {
     fn all(capacity: &Capacity) -> Self {
         Self { cpus: (0..capacity.cpus).collect(), gpus: (0..capacity.gpus).collect() }
@@ -33,9 +41,9 @@ impl Slots {
     }
 
     /// Places a step. Returns none if it has to wait for others, and an error with numbers if it can never fit.
-    pub(super) fn take(&mut self, request: &StepRequest) -> Result<Option<Grant>, String> {
+    pub(super) fn take(&mut self, request: &StepRequest) -> Result<Option<Grant>, NeverFits> {
         if request.tasks > TASKS_MAX {
-            return Err(format!("{} tasks exceed the limit of {TASKS_MAX} for one step", request.tasks));
+            return Err(NeverFits::TooManyTasks(request.tasks));
         }
         let all = self.capacities.iter().map(|one| (one.cpus, one.gpus));
         let alone = self.spread(request, all).ok_or_else(|| self.refusal(request))?;
@@ -94,20 +102,17 @@ impl Slots {
         Some(nodes.chunk_by(usize::eq).map(|same| (same[0], same.len() as u32)).collect())
     }
 
-    fn refusal(&self, request: &StepRequest) -> String {
+    fn refusal(&self, request: &StepRequest) -> NeverFits {
         let list = |count: fn(&Capacity) -> u32| batch_core::slurm::repeated(self.capacities.iter().map(count));
         let (wanted, present) = match request.gpus_per_task.max(request.gpus_per_node) {
             0 => (String::new(), String::new()),
             gpus => (format!(", GPUs: {gpus}"), format!("; GPUs: {}", list(|one| one.gpus))),
         };
-        format!(
-            "More processors requested than permitted: the step (tasks: {}, nodes: {}, cpus per task: {}{wanted}) \
-             does not fit on the job's nodes (cpus: {}{present})",
-            request.tasks,
-            request.nodes.1,
-            request.cpus_per_task,
-            list(|one| one.cpus)
-        )
+        let StepRequest { tasks, nodes: (_, nodes), cpus_per_task, .. } = request;
+        NeverFits::TooLarge {
+            step: format!("tasks: {tasks}, nodes: {nodes}, cpus per task: {cpus_per_task}{wanted}"),
+            job: format!("cpus: {}{present}", list(|one| one.cpus)),
+        }
     }
 }
 
@@ -144,7 +149,7 @@ mod tests {
         assert_eq!(layout(&StepRequest { counts: vec![(0, 1), (1, 2)], ..request(3, 1) }), [(0, 1), (1, 2)]);
         assert!(slots().take(&StepRequest { counts: vec![(1, 3)], ..request(3, 1) }).is_err());
         assert_eq!(layout(&StepRequest { plane: 2, ..request(4, 1) }), [(0, 2), (1, 2)]);
-        assert!(slots().take(&request(9, 1)).unwrap_err().ends_with("(cpus: 6,2)"));
+        assert!(slots().take(&request(9, 1)).unwrap_err().to_string().ends_with("(cpus: 6,2)"));
     }
 
     #[test]
