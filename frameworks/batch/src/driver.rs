@@ -12,7 +12,6 @@ use proffer_proto::v1;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
-/// Something for the driver.
 pub(crate) enum Message {
     /// What a client wants, and where the answer goes.
     Command { command: Command, answer: oneshot::Sender<Result<Answer, Refused>> },
@@ -22,7 +21,6 @@ pub(crate) enum Message {
 
 /// The batch framework's part of the driver.
 pub(crate) struct BatchShell {
-    /// The framework's name.
     name: String,
     requests: Requests<oneshot::Sender<Result<Answer, Refused>>>,
 }

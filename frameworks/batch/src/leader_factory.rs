@@ -13,9 +13,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// All that terms have in common.
 pub(crate) struct BatchLeaderFactory {
-    /// The settings.
     pub(crate) options: Options,
-    /// What is measured.
     pub(crate) metrics: Arc<Metrics>,
 }
 

@@ -31,9 +31,6 @@ use proffer_server::shutdown::CancellationToken;
 use std::{net::SocketAddr, sync::Arc};
 
 /// Runs the framework until it is asked to stop. `ready` receives the address once it leads, or at once if others may lead.
-///
-/// # Errors
-/// If it cannot join or listen, its store cannot be used, or the framework cannot run.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
     let socket = proffer_server::listen::beside(instance.bound).inspect_err(|error| {

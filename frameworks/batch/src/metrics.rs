@@ -14,7 +14,6 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 /// The most jobs with metrics of their own.
 const JOBS_MAX: usize = 500;
 
-/// What is counted.
 #[derive(Debug, Default)]
 pub(crate) struct Metrics {
     /// Terms begun.

@@ -24,7 +24,6 @@ pub struct Options {
     pub keep: Duration,
 }
 
-/// Its names and defaults.
 #[derive(Debug, Clone)]
 pub struct BatchDefaults;
 

@@ -13,7 +13,6 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(20);
 /// The same while no master answers.
 const SUBSCRIPTION_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A term.
 pub(crate) struct Term {
     /// The view, and the ways to the driver and the master.
     pub(crate) common: framework_durable::Term<View, Message>,
@@ -21,7 +20,6 @@ pub(crate) struct Term {
     pub(crate) operator: Operator,
     /// The role of all jobs.
     pub(crate) role: Role,
-    /// The cluster's agents.
     pub(crate) agents: Agents,
     /// Makes the keys that clients get for steps.
     pub(crate) derive_key: DeriveKey,

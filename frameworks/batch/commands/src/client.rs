@@ -65,18 +65,15 @@ pub enum Refusal {
     Unreachable {
         /// Where it was looked for.
         addresses: String,
-        /// Why.
         why: String,
     },
     /// The connection broke in the middle.
     #[error("the connection to the batch framework broke ({0}); check whether the request took effect")]
     Broken(String),
-    /// It says why.
     #[error("{message}")]
     Refused {
         /// The status of the answer.
         status: u16,
-        /// What it says.
         message: String,
     },
 }
@@ -226,7 +223,6 @@ impl BatchClient {
         self.ask_below("jobs", method, path, query, body).await
     }
 
-    /// The cluster's agents.
     pub(crate) async fn nodes(&self) -> Result<Vec<Node>, Refusal> {
         self.ask_below("nodes", Method::GET, &[], &[], None).await
     }

@@ -27,7 +27,6 @@ const COMMANDS_PER_TICK: u32 = 5;
 /// Turns the stored key of an attempt into the one that its tasks and its owner get.
 pub type DeriveKey = Arc<dyn Fn(&str) -> String + Send + Sync>;
 
-/// What can be set.
 #[derive(Clone)]
 pub struct Config {
     /// A task on an agent that does not answer for so long is given up, and its job run again. Slurm's default.
@@ -59,13 +58,11 @@ struct OfferPacing {
 /// What readers see: everything that is stored, and why what waits does so. A copy costs nothing.
 #[derive(Debug, Clone, Default)]
 pub struct View {
-    /// The jobs.
     pub jobs: OrdMap<JobId, Arc<Job>>,
     /// The job that has the reservation, and its latest start by the time limits of others, in milliseconds since 1970.
     pub expected: Option<(JobId, u64)>,
     /// The job that has the reservation, also if its start is not known.
     pub(crate) reserved_for: Option<JobId>,
-    /// The framework's id.
     pub framework: Option<FrameworkId>,
     /// Whether the subscription stands.
     pub subscribed: bool,

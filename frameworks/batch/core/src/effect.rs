@@ -5,10 +5,8 @@ use durable_core::Action;
 use proto_types::{KillPolicy, OfferId, TaskId, TaskStatus, reconcile::Query, scheduling::Acceptance};
 use std::time::Duration;
 
-/// What is to be done.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Body {
-    /// Use offers.
     Accept {
         /// How, agent by agent.
         acceptances: Vec<Acceptance>,
@@ -17,7 +15,6 @@ pub enum Body {
     },
     /// Refuse offers for so long.
     Decline(Vec<OfferId>, Duration),
-    /// Kill tasks.
     Kill(Vec<TaskId>, KillPolicy),
     /// An update was taken in.
     Acknowledge(TaskStatus),
@@ -29,7 +26,6 @@ pub enum Body {
     Reconcile(Vec<Query>),
     /// Add an event to the cluster's history.
     Record(Box<Event>),
-    /// Answer a request.
     Reply(RequestId, Result<Answer, Refused>),
 }
 
@@ -48,12 +44,10 @@ pub enum Refused {
     /// What was sent is wrong.
     #[error("{field}: {message}")]
     Invalid {
-        /// The field.
         field: String,
         /// What is wrong, and what would be right.
         message: String,
     },
-    /// There is no such job.
     #[error("there is no job {0}; ended jobs are forgotten after a while")]
     NotFound(JobId),
     /// It cannot be done with this job as it is.

@@ -7,16 +7,10 @@ use proto_types::SchedulerEvent;
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RequestId(pub u64);
 
-/// What happens.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
     /// A client wants something; it is answered with [`crate::Body::Reply`].
-    Command {
-        /// Which request.
-        request: RequestId,
-        /// What.
-        command: Command,
-    },
+    Command { request: RequestId, command: Command },
     /// An event from the master.
     Scheduler(SchedulerEvent),
     /// A step in finding out whether the store was restored from a backup.
@@ -25,40 +19,29 @@ pub enum Input {
     Tick,
 }
 
-/// What a client wants.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
     /// Carry out a command if this caller may give it. Other commands come from clients that nobody has identified.
     As {
-        /// The caller.
         caller: Caller,
-        /// The command.
         command: Box<Command>,
     },
     /// Carry out a submission, unless one with this id has already created a job. The answer then names that job.
     Once {
-        /// The submission's id.
         id: String,
-        /// The submission.
         command: Box<Command>,
     },
-    /// Run a job.
     Submit {
-        /// Whose it is.
         user: String,
-        /// What it is.
         spec: Box<Spec>,
     },
     /// Check a submission without carrying it out. The answer has the number that the job would get.
     Test {
-        /// The job's owner.
         user: String,
-        /// The job's description.
         spec: Box<Spec>,
     },
     /// End a job, or some of its array.
     Cancel {
-        /// Which.
         job: JobId,
         /// Of its array only these; none: all.
         elements: Option<Array>,
@@ -71,7 +54,6 @@ pub enum Command {
     ReleaseQueue,
     /// Run a job again, or some of its array, whether it runs or is over.
     Requeue {
-        /// Which.
         job: JobId,
         /// Of its array only these; none: all that were begun.
         elements: Option<Array>,
@@ -80,19 +62,15 @@ pub enum Command {
     RecordSteps {
         /// The number of the job or element.
         job: JobId,
-        /// The steps.
         report: StepReport,
     },
     /// Change the settings of a job.
     Update {
-        /// Which.
         job: JobId,
-        /// The new settings.
         update: Box<Update>,
     },
     /// Give a job another priority.
     Prioritise {
-        /// Which.
         job: JobId,
         /// Higher ones go first.
         priority: i32,

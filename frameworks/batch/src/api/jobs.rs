@@ -67,7 +67,6 @@ pub(crate) struct Part {
     elements: Option<Array>,
 }
 
-/// A new priority.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Priority {

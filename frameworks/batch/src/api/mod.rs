@@ -38,17 +38,13 @@ use std::sync::Arc;
 /// What answers are made from. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct Api {
-    /// Who leads.
     pub(crate) leadership: Arc<Leadership<Term>>,
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
-    /// What is measured.
     pub(crate) metrics: Arc<Registry>,
-    /// What pages need.
     pub(crate) console: Console,
 }
 
-/// The routes.
 pub(crate) fn router(api: Api) -> Router {
     let leader_routes = Router::new()
         .route("/v1/jobs", get(jobs::list).post(jobs::submit).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))

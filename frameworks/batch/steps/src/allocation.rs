@@ -16,7 +16,6 @@ pub struct Allocation {
 /// An agent of the job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Host {
-    /// Its hostname.
     pub name: String,
     /// Where its task listens.
     pub(crate) port: u16,
@@ -26,9 +25,6 @@ pub struct Host {
 
 impl Allocation {
     /// Reads a job's variables.
-    ///
-    /// # Errors
-    /// They are missing or malformed.
     pub fn of(variables: &Variables) -> Result<Self, Error> {
         let text = variables.get(STEP_HOSTS).ok_or(Error::Outside(STEP_HOSTS))?;
         let hosts = parse(text).ok_or_else(|| Error::Usage(format!("{STEP_HOSTS}: {text:?} lists no agents")))?;
@@ -36,9 +32,6 @@ impl Allocation {
     }
 
     /// The position of an agent in the job.
-    ///
-    /// # Errors
-    /// The job has no agent of this name.
     pub fn position(&self, host: &str) -> Result<usize, Error> {
         let exact = self.hosts.iter().position(|one| one.name == host);
         // Open MPI and `hostname -s` drop the domain.

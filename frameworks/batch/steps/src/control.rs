@@ -29,26 +29,17 @@ impl Hold {
 
 impl Allocation {
     /// Takes possession of a job without a script.
-    ///
-    /// # Errors
-    /// Its first agent cannot be reached.
     pub async fn hold(&self) -> Result<Hold, Error> {
         self.request(0, Operation::Hold, Variables::new()).await.map(Hold)
     }
 
     /// Lets a job without a script outlive its [`Hold`].
-    ///
-    /// # Errors
-    /// Its first agent cannot be reached.
     pub async fn keep(&self) -> Result<(), Error> {
         connection::closed(&mut self.request(0, Operation::Keep, Variables::new()).await?).await;
         Ok(())
     }
 
     /// Sends a signal to processes of the job.
-    ///
-    /// # Errors
-    /// An agent cannot be reached.
     pub async fn signal(&self, signal: i32, scope: SignalScope) -> Result<(), Error> {
         let nodes = if matches!(scope, SignalScope::Script | SignalScope::All) { 1 } else { self.hosts.len() };
         for node in 0..nodes {
@@ -59,9 +50,6 @@ impl Allocation {
     }
 
     /// The usage of all running tasks, with their hosts.
-    ///
-    /// # Errors
-    /// An agent cannot be reached.
     pub async fn usage(&self) -> Result<Vec<(String, Usage)>, Error> {
         let mut all = Vec::new();
         for (node, host) in self.hosts.iter().enumerate() {

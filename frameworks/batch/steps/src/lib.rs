@@ -39,18 +39,14 @@ pub enum Error {
     /// The other side cannot be reached, or broke off.
     #[error("{host}")]
     Connection {
-        /// Where.
         host: String,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
     /// Nothing can be started or listened to here.
     #[error("{what}")]
     Here {
-        /// What was tried.
         what: &'static str,
-        /// Why not.
         #[source]
         source: std::io::Error,
     },

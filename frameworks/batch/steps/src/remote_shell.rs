@@ -18,9 +18,6 @@ const WITH_VALUE: [&str; 6] = ["-l", "-p", "-o", "-i", "-F", "-E"];
 
 /// Runs a command at one of the job's agents, called as `ssh` is: options, the host, and the words of a line for its shell.
 /// The exit code is the command's.
-///
-/// # Errors
-/// It is called wrongly, or outside of a job, or the other side cannot be reached.
 pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
     let job = Allocation::of(&inherited::variables());
     if let Ok(job) = &job
@@ -47,9 +44,6 @@ pub async fn shell(arguments: &[String]) -> Result<i32, Error> {
 }
 
 /// Runs a command once for each task of the job, with its rank in the environment. The exit code is the first that is not 0.
-///
-/// # Errors
-/// As for [`shell`].
 pub async fn run_all(line: &str) -> Result<i32, Error> {
     let job = Allocation::of(&inherited::variables())?;
     let mut places = Vec::new();

@@ -37,9 +37,6 @@ pub fn create(directory: &Path, program: &Path) -> io::Result<()> {
 }
 
 /// Creates a job's directory of links below `parent`, and returns it.
-///
-/// # Errors
-/// It cannot be written.
 pub fn create_for_job(parent: &Path, program: &Path) -> io::Result<PathBuf> {
     let directory = parent.join(JOB_DIRECTORY);
     create(&directory, program)?;

@@ -20,7 +20,6 @@ const CANCEL_TIMEOUT: Duration = Duration::from_secs(5);
 /// A running job that this process holds.
 pub(super) struct InteractiveJob {
     pub(super) id: JobId,
-    /// The job's variables.
     pub(super) variables: Variables,
     pub(super) hold: Hold,
 }

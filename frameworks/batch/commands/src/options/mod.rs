@@ -17,7 +17,6 @@ use std::{fmt::Display, num::NonZeroU32, str::FromStr};
 #[derive(Debug, Clone, Default)]
 pub struct JobOptions(Vec<Given>);
 
-/// One option.
 #[derive(Debug, Clone)]
 pub(crate) struct Given {
     pub(crate) name: &'static str,
@@ -38,7 +37,6 @@ pub(crate) enum Origin {
 }
 
 impl Given {
-    /// The value.
     pub(crate) fn parse<T: FromStr<Err: Display>>(&self) -> Result<T, Failure> {
         self.value.parse().map_err(|why| self.invalid(why))
     }

@@ -32,7 +32,6 @@ struct Options {
     style: Style,
 }
 
-/// A running step.
 struct Measured {
     id: String,
     /// Its tasks with their hosts. Never empty.

@@ -42,7 +42,6 @@ const COLUMNS: &[Column<StepEntry>] = &[
     (NO_LETTER, "StepState", "STATE", |step| step.entry.row.state.name().to_owned()),
 ];
 
-/// A step.
 pub(super) struct StepEntry {
     pub(super) step: Step,
     pub(super) tasks: u32,

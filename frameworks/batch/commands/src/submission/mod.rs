@@ -50,9 +50,6 @@ pub(crate) fn whoami() -> Option<String> {
 
 impl Submission {
     /// The job of `proffer job submit`. `words` are a program or the path of `script`, and arguments.
-    ///
-    /// # Errors
-    /// An option is wrong.
     pub fn of_proffer(options: JobOptions, words: Vec<String>, script: Option<String>) -> Result<Self, Failure> {
         Self::new(Tool::Submit, options, words, script, &inherited::variables())
     }
@@ -105,9 +102,6 @@ impl Submission {
     }
 
     /// Prints when and where the job would start, and the notes, as `command`. Returns false if it can never start.
-    ///
-    /// # Errors
-    /// The framework cannot be reached, or would reject the job.
     pub async fn test(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<bool, Refusal> {
         self.spec.check().map_err(|invalid| Refusal::Refused { status: 400, message: invalid.to_string() })?;
         let unchecked = names::check(client, &self.hosts, &self.spec).await?;
@@ -153,9 +147,6 @@ impl Submission {
     }
 
     /// Submits the job for a user, by default the current one, and prints the notes as `command`.
-    ///
-    /// # Errors
-    /// The framework cannot be reached, or rejects the job.
     pub async fn submit(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<JobId, Refusal> {
         let unchecked = names::check(client, &self.hosts, &self.spec).await?;
         let (user, body) = self.request(client, user).await?;

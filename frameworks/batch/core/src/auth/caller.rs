@@ -23,9 +23,7 @@ pub enum Caller {
 /// A user whom the operating system has identified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnixUser {
-    /// The user's name.
     pub name: String,
-    /// The user's id.
     pub uid: u32,
     /// Whether the user may act for all others.
     pub is_operator: bool,
@@ -59,9 +57,6 @@ impl UnixUser {
 
 impl Caller {
     /// Checks that the caller may list jobs and agents at all.
-    ///
-    /// # Errors
-    /// The permission that is missing.
     pub fn require_lists(&self, view: &View) -> Result<(), Refused> {
         self.checked(view).map_or(Ok(()), Checked::require_lists)
     }
@@ -93,9 +88,6 @@ impl Caller {
     }
 
     /// Checks that the caller may see a job.
-    ///
-    /// # Errors
-    /// The permission that is missing.
     pub fn require_view(&self, view: &View, job: &Job) -> Result<(), Refused> {
         self.checked(view).map_or(Ok(()), |checked| checked.require_view(job))
     }

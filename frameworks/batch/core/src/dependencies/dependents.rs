@@ -13,7 +13,6 @@ pub(crate) enum DependencyState {
     Never,
     /// It may still be met.
     Open,
-    /// It is met.
     Met,
 }
 

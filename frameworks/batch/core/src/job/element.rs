@@ -13,7 +13,6 @@ pub struct Element {
     pub attempt: u32,
     /// How often it failed.
     pub failures: u32,
-    /// Where it stands.
     #[serde(flatten)]
     pub phase: Phase,
     /// Where each task of the last attempt is or was.
@@ -84,7 +83,6 @@ pub enum Ending {
 pub struct Rank {
     /// The agent's id.
     pub agent: String,
-    /// The agent's hostname.
     pub host: String,
     /// The hostname at the launch, if it has changed since. The names of output files contain this one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -114,10 +112,8 @@ impl Rank {
     }
 }
 
-/// How an attempt ended.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct End {
-    /// With what.
     pub outcome: Outcome,
     /// When, in milliseconds since 1970.
     pub at_ms: u64,
@@ -182,7 +178,6 @@ impl Outcome {
     pub const ALL: [Self; 6] =
         [Self::Completed, Self::Cancelled, Self::NodeFail, Self::Timeout, Self::OutOfMemory, Self::Failed];
 
-    /// Its name.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

@@ -26,7 +26,6 @@ impl FromStr for JobId {
 /// One run of a job, which may be tried several times: `12`, or `12_3` if the job has an array.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ElementId {
-    /// The job.
     pub job: JobId,
     /// The index in its array; 0 without one.
     pub index: u32,
@@ -35,9 +34,7 @@ pub struct ElementId {
 /// One task of one attempt: `12.1.0` or `12_3.1.0`. Attempts are counted from 1, ranks from 0.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RankId {
-    /// Of which element.
     pub element: ElementId,
-    /// Of which attempt.
     pub attempt: u32,
     /// Which of its tasks.
     pub rank: u32,

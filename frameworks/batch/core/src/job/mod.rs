@@ -17,16 +17,13 @@ use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
 
-/// A job.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Job {
-    /// Its number.
     pub id: JobId,
     /// Who submitted it.
     pub user: String,
     /// When, in milliseconds since 1970.
     pub submitted_ms: u64,
-    /// What it is.
     pub spec: Arc<Spec>,
     /// Whether it was cancelled: all elements that were never begun are over by that.
     pub cancelled: Option<Cancelled>,
@@ -75,7 +72,6 @@ pub struct Job {
 /// That a job was cancelled as a whole.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Cancelled {
-    /// Why.
     pub why: String,
     /// When, in milliseconds since 1970.
     pub at_ms: u64,
@@ -86,39 +82,31 @@ pub struct Cancelled {
 pub struct Requested {
     /// Thousandths of processors.
     pub cpus_milli: u64,
-    /// Bytes of memory.
     pub memory_bytes: u64,
 }
 
 /// How many elements stand where.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ElementCounts {
-    /// All.
     pub total: u32,
     /// Being launched, or running.
     pub active: u32,
-    /// Over, and well.
     pub completed: u32,
-    /// Over by being cancelled.
     pub cancelled: u32,
     /// Over by the loss of their agents.
     pub lost: u32,
-    /// Over because they ran too long.
     pub timed_out: u32,
-    /// Over for want of memory.
     pub out_of_memory: u32,
     /// Over otherwise.
     pub failed: u32,
 }
 
 impl ElementCounts {
-    /// How many wait.
     #[must_use]
     pub const fn waiting(&self) -> u32 {
         self.total.saturating_sub(self.active + self.over())
     }
 
-    /// How many are over.
     #[must_use]
     pub const fn over(&self) -> u32 {
         self.completed + self.cancelled + self.lost + self.timed_out + self.out_of_memory + self.failed

@@ -4,12 +4,9 @@ use super::Amounts;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// An agent.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Node {
-    /// Its hostname.
     pub name: String,
-    /// Its state.
     pub state: NodeState,
     /// All its resources.
     pub total: Amounts,

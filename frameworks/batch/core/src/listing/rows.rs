@@ -5,7 +5,6 @@ use crate::{Ending, JobId, ResourceUsage, slurm::StepRecord};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// The selected jobs.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listing {
     /// The framework's time.
@@ -25,7 +24,6 @@ pub struct Amounts {
     pub cpus: u64,
     /// Memory in MiB.
     pub mem: u64,
-    /// GPUs.
     pub gpus: u64,
 }
 
@@ -43,7 +41,6 @@ impl std::iter::Sum for Amounts {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Request {
-    /// The owner.
     pub user: String,
     /// The job's `partition`, `account`, `qos` and `wckey`, if it names them.
     #[serde(skip_serializing_if = "is_default")]
@@ -59,7 +56,6 @@ pub struct Request {
     /// The most agents, if the job takes a range.
     #[serde(skip_serializing_if = "is_default")]
     pub nodes_max: Option<u32>,
-    /// The number of tasks.
     pub tasks: u32,
     /// The most tasks on one agent. Unlimited if none.
     #[serde(skip_serializing_if = "is_default")]
@@ -96,7 +92,6 @@ pub enum Part {
     Whole,
     /// One element of an array.
     Element {
-        /// Its index.
         index: u32,
         /// Its `SLURM_JOB_ID`.
         number: u64,
@@ -108,25 +103,18 @@ pub enum Part {
 /// A job or a part of it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Row {
-    /// The job.
     pub job: JobId,
-    /// The part.
     #[serde(default, skip_serializing_if = "is_default")]
     pub part: Part,
-    /// The job's name.
     pub name: String,
     /// The position in [`Listing::requests`].
     pub request: usize,
-    /// The state.
     pub state: State,
-    /// The reason for the state.
     pub reason: Reason,
-    /// When the job was submitted.
     pub submitted_ms: u64,
     /// When the last attempt started. For a pending row: the expected start, if it is known.
     #[serde(skip_serializing_if = "is_default")]
     pub start_ms: Option<u64>,
-    /// When it ended.
     #[serde(skip_serializing_if = "is_default")]
     pub end_ms: Option<u64>,
     /// How often it was requeued.
@@ -140,7 +128,6 @@ pub struct Row {
     pub details: Option<Box<Details>>,
 }
 
-/// An attempt.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Run {
@@ -174,13 +161,9 @@ pub struct Details {
     pub command: String,
     /// The text of `--comment`.
     pub comment: String,
-    /// The working directory.
     pub directory: String,
-    /// The file for standard input.
     pub input: String,
-    /// The file for standard output.
     pub output: String,
-    /// The file for standard error.
     pub error: String,
     /// The unmet dependencies, such as `afterok:12(unfulfilled)`.
     pub dependency: String,

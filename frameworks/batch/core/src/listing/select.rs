@@ -11,7 +11,6 @@ const ROWS_MAX: usize = 1_000_000;
 /// The most comparisons of a job's shape with an agent in one listing. Further shapes are assumed to fit.
 const COMPARISONS_MAX: usize = 50_000;
 
-/// A selection is too large.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 #[error("more than {ROWS_MAX} jobs and array elements are selected; select fewer by id, user, state or time")]
 pub struct TooManyRows;
@@ -36,9 +35,6 @@ struct Lister<'a> {
 
 impl View {
     /// Lists the selected jobs that the caller sees. `agents` tell which jobs can never start, and may be empty.
-    ///
-    /// # Errors
-    /// The selection is too large.
     pub fn list(
         &self,
         caller: &Caller,

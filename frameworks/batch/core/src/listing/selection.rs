@@ -20,9 +20,7 @@ const LISTED_MAX: usize = 10;
 pub struct Selection {
     /// Jobs or elements.
     pub jobs: Vec<Target>,
-    /// Owners.
     pub users: BTreeSet<String>,
-    /// Job names.
     pub names: BTreeSet<String>,
     /// Values by label, such as `partition` or `account`.
     pub labels: BTreeMap<String, BTreeSet<String>>,
@@ -30,7 +28,6 @@ pub struct Selection {
     pub hosts: BTreeSet<String>,
     /// States. Default: all.
     pub states: Option<Vec<State>>,
-    /// The time.
     pub period: Period,
     /// Whether elements that never started get a row each.
     pub expand: bool,
@@ -44,7 +41,6 @@ pub struct Selection {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Period {
-    /// Any time.
     #[default]
     Any,
     /// The last [`RECENT_SECONDS`].
@@ -63,7 +59,6 @@ pub struct Target {
     pub elements: Option<Array>,
 }
 
-/// A text that names no job.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid job id {0:.100}")]
 pub struct InvalidTarget(String);

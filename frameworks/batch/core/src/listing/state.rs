@@ -7,13 +7,11 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
-    /// It waits.
     Pending,
     /// It has its agents.
     Running,
     /// Its tasks are being stopped.
     Completing,
-    /// It has ended.
     Ended(Outcome),
 }
 
@@ -21,7 +19,6 @@ impl State {
     /// The states of jobs that have not ended.
     pub const LIVE: [Self; 3] = [Self::Pending, Self::Running, Self::Completing];
 
-    /// All states.
     pub fn all() -> impl Iterator<Item = Self> {
         Self::LIVE.into_iter().chain(Outcome::ALL.map(Self::Ended))
     }
@@ -69,7 +66,6 @@ impl State {
 /// Why a job waits or has failed. The names of the variants are Slurm's, and the commands print them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Reason {
-    /// It is held.
     JobHeldUser,
     /// The whole queue is held after a restore.
     JobHeldAdmin,
@@ -93,9 +89,7 @@ pub enum Reason {
     NonZeroExitCode,
     /// It failed without an exit code.
     JobLaunchFailure,
-    /// It reached its time limit.
     TimeLimit,
-    /// It exceeded its memory.
     OutOfMemory,
     /// Its agent was lost.
     NodeDown,

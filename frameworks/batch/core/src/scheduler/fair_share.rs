@@ -38,7 +38,6 @@ pub(crate) struct Shares {
 /// One user's fair share.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Share {
-    /// The user.
     pub user: String,
     /// The user with the lowest score goes first. In seconds of a processor.
     pub score: f64,

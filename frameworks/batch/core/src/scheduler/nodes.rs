@@ -38,12 +38,10 @@ impl Node {
     }
 }
 
-/// All of them.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Nodes(BTreeMap<AgentId, Node>);
 
 impl Nodes {
-    /// An offer came.
     pub(crate) fn add(&mut self, offer: &Offer, now: Monotonic) {
         let fresh = || Node {
             agent: offer.agent.clone(),
@@ -86,7 +84,6 @@ impl Nodes {
         self.0.contains_key(agent)
     }
 
-    /// Whether there is none.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

@@ -39,7 +39,6 @@ const REFUSE_NEEDED: Duration = Duration::from_secs(1);
 /// Shapes of tasks whose search for a place goes on where it stopped.
 const SEARCHES_MAX: usize = 64;
 
-/// One round.
 pub(crate) struct Round {
     /// Those with the least processors first, so that small tasks leave the large ones whole.
     pub(crate) nodes: Vec<Node>,

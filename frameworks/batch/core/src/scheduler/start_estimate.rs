@@ -13,7 +13,6 @@ use std::collections::BTreeMap;
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "forecast")]
 pub enum StartEstimate {
-    /// It can start.
     Starts {
         /// The number that it would get.
         id: JobId,
@@ -34,9 +33,7 @@ pub enum StartEstimate {
 /// An agent that takes jobs.
 #[derive(Debug, Clone)]
 pub struct FreeAgent<'a> {
-    /// Its id.
     pub id: AgentId,
-    /// Its description.
     pub info: &'a AgentInfo,
     /// The resources that no task uses.
     pub free: Quantities,

@@ -6,15 +6,11 @@ const HOSTS_MAX: usize = 100_000;
 /// The longest host name, in bytes.
 const NAME_BYTES_MAX: usize = 255;
 
-/// A text that is no list of hosts.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid hostlist: {0:.100}; write a list such as n[1-3],x07 with at most {HOSTS_MAX} hosts")]
 pub struct InvalidHostlist(String);
 
 /// The hosts of a list, in its order. Commas and white space separate entries.
-///
-/// # Errors
-/// The list is malformed or too long.
 pub fn expand(list: &str) -> Result<Vec<String>, InvalidHostlist> {
     let mut is_inside = false;
     let entries = list.split(|c: char| {
@@ -29,9 +25,6 @@ pub fn expand(list: &str) -> Result<Vec<String>, InvalidHostlist> {
 }
 
 /// The hosts of a host file. `#` starts a comment, and `n1*3` stands for three times `n1`.
-///
-/// # Errors
-/// A line is malformed, or the list is too long.
 pub fn expand_file(text: &str) -> Result<Vec<String>, InvalidHostlist> {
     let mut hosts = Vec::new();
     for line in text.trim_start_matches('\u{feff}').split(['\n', '\r']) {

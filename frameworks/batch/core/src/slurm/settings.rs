@@ -80,7 +80,6 @@ pub enum Memory {
 /// A signal before the time limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Warning {
-    /// The signal's number.
     pub signal: i32,
     /// Seconds before the limit.
     pub seconds: u64,

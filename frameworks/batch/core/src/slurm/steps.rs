@@ -18,7 +18,6 @@ const FAILURE_TEXT_MAX: usize = 1000;
 pub struct StepRecord {
     /// Its number in the job, from 0.
     pub number: u32,
-    /// Its name.
     pub name: String,
     /// The positions of its agents in the job, such as `0-2,5`.
     pub nodes: String,
@@ -44,7 +43,6 @@ impl StepRecord {
     }
 }
 
-/// How a step ended.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StepResult {

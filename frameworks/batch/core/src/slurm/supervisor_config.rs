@@ -39,7 +39,6 @@ pub struct Capacity {
     pub tasks: u32,
     /// Whole cpus, at least one per task.
     pub cpus: u32,
-    /// GPUs.
     pub gpus: u32,
 }
 
@@ -47,7 +46,6 @@ pub struct Capacity {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Script {
-    /// Its arguments.
     pub arguments: Vec<String>,
     /// The working directory. Default: the sandbox.
     pub directory: Option<String>,

@@ -5,7 +5,6 @@ use crate::{Element, Job, Rank};
 use access::token;
 use std::collections::BTreeMap;
 
-/// An environment.
 pub type Variables = BTreeMap<String, String>;
 
 /// The variable that lists a job's agents as `host:port:tasks`, separated by commas.

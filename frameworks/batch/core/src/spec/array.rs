@@ -27,13 +27,11 @@ struct Part {
     step: NonZeroU32,
 }
 
-/// Why a text names no indices.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidArray {
     /// A part of it is none.
     #[error("{0:?} is not a valid index; write 0-99, 1,5,7-9 or 0-100:10, and add %20 to run 20 at a time")]
     Part(String),
-    /// There are too many.
     #[error("has more than {ELEMENTS_MAX} indices; split it into several jobs")]
     TooMany,
 }
@@ -44,7 +42,6 @@ impl Array {
         self.sorted.iter().flat_map(|(part, _)| part.indices())
     }
 
-    /// The number of indices.
     #[must_use]
     pub fn count(&self) -> u32 {
         self.sorted.last().map_or(0, |(part, before)| before + part.count() as u32)

@@ -15,7 +15,6 @@ use std::{fmt, str::FromStr};
 #[serde(try_from = "String", into = "String")]
 pub struct NodeConstraint(Vec<Constraint>);
 
-/// Why a text is no constraint.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not a valid constraint; examples: rack=r1, rack!=r1, ssd or !ssd")]
 pub struct InvalidConstraint(pub String);

@@ -9,7 +9,6 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 pub enum Condition {
     /// All of it has begun, or will never.
     After,
-    /// It is over.
     AfterAny,
     /// All of it succeeded.
     AfterOk,
@@ -22,7 +21,6 @@ pub enum Condition {
 /// One job that another waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Dependency {
-    /// Which job.
     pub job: JobId,
     /// Only this element of its array. Default: the whole job.
     pub index: Option<u32>,
@@ -72,7 +70,6 @@ pub struct Dependencies {
     pub any: bool,
 }
 
-/// Why a text is no dependency.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error(
     "{0:?} is not a valid dependency; examples: afterok:12, afterany:12:13, afternotok:12, aftercorr:12, after:12 or \
@@ -83,7 +80,6 @@ pub struct InvalidDependency(pub String);
 impl Condition {
     const ALL: [Self; 5] = [Self::After, Self::AfterAny, Self::AfterOk, Self::AfterNotOk, Self::AfterCorr];
 
-    /// The word for it.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

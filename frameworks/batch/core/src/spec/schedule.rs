@@ -20,18 +20,11 @@ pub struct Schedule {
     zone: TimeZone,
 }
 
-/// Why a text names no times.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidSchedule {
     /// It is not in cron's form.
     #[error("{text:?} is not a valid schedule ({why}); examples: \"*/5 * * * *\", \"0 3 * * MON-FRI\" or @daily")]
-    Times {
-        /// The text.
-        text: String,
-        /// The mistake.
-        why: CronError,
-    },
-    /// There is no such time zone.
+    Times { text: String, why: CronError },
     #[error("there is no time zone {0:?}; examples: Europe/Berlin or UTC")]
     Zone(String),
 }
@@ -41,9 +34,6 @@ const ZONE_PREFIXES: [&str; 2] = ["CRON_TZ=", "TZ="];
 
 impl Schedule {
     /// The same times in another time zone, such as `Europe/Berlin`.
-    ///
-    /// # Errors
-    /// If there is no such zone.
     pub fn in_zone(self, name: &str) -> Result<Self, InvalidSchedule> {
         Ok(Self { zone: zone(name)?, ..self })
     }

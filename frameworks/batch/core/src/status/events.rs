@@ -20,11 +20,9 @@ const KINDS: [&str; 5] = ["job_submitted", "job_started", "job_retried", "job_re
 pub struct Event {
     /// Its id. A later leader that notices the same thing gives it the same id.
     pub id: String,
-    /// When it happened.
     pub at: Wall,
     /// `job_submitted`, `job_started`, `job_retried`, `job_requeued` or `job_ended`.
     pub kind: &'static str,
-    /// The job.
     pub subject: Subject,
     /// One line for people.
     pub summary: String,

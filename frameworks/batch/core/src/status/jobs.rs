@@ -12,11 +12,9 @@ use std::collections::BTreeMap;
 /// A job in a list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct JobSummary {
-    /// Its number.
     pub id: JobId,
     /// What people call it.
     pub name: String,
-    /// Whose it is.
     pub user: String,
     /// `PENDING`, `RUNNING`, `SCHEDULED` if it is run again and again, or with what it is over, such as `COMPLETED`, `FAILED` or `TIMEOUT`.
     pub state: String,
@@ -51,7 +49,6 @@ pub struct JobDetail {
     pub job: JobSummary,
     /// The framework's id, by which the master knows its tasks.
     pub framework: String,
-    /// What it is.
     pub spec: Spec,
     /// The `slurm` part of its description. It stands apart because earlier clients reject unknown fields in `spec`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -90,11 +87,8 @@ pub struct RunDetail {
 /// A task of an attempt.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TaskDetail {
-    /// Its id.
     pub id: String,
-    /// Its agent's id.
     pub agent: String,
-    /// Its agent's hostname.
     pub host: String,
 }
 
@@ -165,9 +159,6 @@ impl View {
     }
 
     /// Everything that the caller may know of a job.
-    ///
-    /// # Errors
-    /// There is no job of this number, or the caller may not see it.
     pub fn detail(&self, caller: &Caller, id: JobId, now: Now) -> Result<JobDetail, Refused> {
         let brief = self.brief(caller, id, now)?;
         let job = &self.jobs[&id];
@@ -176,9 +167,6 @@ impl View {
     }
 
     /// The same without its runs.
-    ///
-    /// # Errors
-    /// As for [`View::detail`].
     pub fn brief(&self, caller: &Caller, id: JobId, now: Now) -> Result<JobDetail, Refused> {
         caller.require_lists(self)?;
         let job = self.jobs.get(&id).ok_or(Refused::NotFound(id))?;

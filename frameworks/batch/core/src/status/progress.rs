@@ -9,7 +9,6 @@ use serde::{Deserialize, Serialize};
 /// The answer to a submission.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Submitted {
-    /// The job's number.
     pub id: JobId,
     /// Why it will never start on the present agents.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -30,7 +29,6 @@ pub enum Progress {
         /// The variables that let a process start steps in it. Empty without Slurm's conventions.
         variables: Variables,
     },
-    /// It has ended.
     Over {
         /// The highest exit code. A failure without one counts as 1.
         exit_code: i32,
@@ -41,9 +39,6 @@ pub enum Progress {
 
 impl View {
     /// The progress of a job or of one element, as far as the caller may know it. Without `derive_key`, it has no key.
-    ///
-    /// # Errors
-    /// There is no such job, or the caller may not see it.
     pub fn progress(
         &self,
         caller: &Caller,

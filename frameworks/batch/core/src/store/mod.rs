@@ -15,7 +15,6 @@ use std::{borrow::Cow, fmt};
 /// The key of an object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Key {
-    /// The framework's id.
     Framework,
     /// The number of the last job.
     Last,

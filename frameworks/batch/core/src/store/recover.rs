@@ -42,9 +42,6 @@ struct Parts {
 
 impl Batch {
     /// Goes on where the leader before was, from everything that is stored.
-    ///
-    /// # Errors
-    /// An object that cannot be read.
     pub fn recover<K: AsRef<str>, V: AsRef<[u8]>>(
         config: Config,
         objects: impl IntoIterator<Item = (K, V)>,

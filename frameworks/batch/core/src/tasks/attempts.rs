@@ -31,22 +31,18 @@ pub(crate) struct Attempt {
     pub(crate) start_failure: Option<String>,
 }
 
-/// How a task does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RankState {
     /// It is on its way.
     Launched,
     /// An earlier leader launched it, and no update has arrived since this one took over.
     Unknown(Monotonic),
-    /// It runs.
     Running,
     /// Its agent has not answered since then.
     Unreachable(Monotonic),
-    /// It is over.
     Over,
 }
 
-/// How a task ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct TaskEnd {
     pub(crate) verdict: Verdict,
@@ -58,7 +54,6 @@ pub(crate) struct TaskEnd {
 /// What the end of a task means for its job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Verdict {
-    /// All is well.
     Succeeded,
     /// It certainly never ran: it is simply begun again.
     NeverRan,
@@ -127,7 +122,6 @@ impl Attempt {
         self.ranks.iter().all(|rank| *rank == RankState::Over)
     }
 
-    /// Whether all tasks run.
     pub(crate) fn runs(&self) -> bool {
         self.ranks.iter().all(|rank| *rank == RankState::Running)
     }

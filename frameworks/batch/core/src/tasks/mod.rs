@@ -31,7 +31,6 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 pub(crate) struct Placement {
     /// The number of its agent among those of the attempt.
     pub(crate) node: u32,
-    /// The agent's hostname.
     pub(crate) host: String,
     /// How many of the job's tasks are meant.
     pub(crate) slots: u32,

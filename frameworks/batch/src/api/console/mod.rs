@@ -50,7 +50,6 @@ pub(super) const ROUTES: [Route; 11] = [
 pub(crate) struct Console {
     /// The way to the master.
     pub(crate) cluster: Cluster,
-    /// The framework's problems.
     pub(crate) problems: Problems,
     /// The agents and limits from which they were found.
     pub(crate) descriptions: watch::Receiver<Description>,

@@ -51,9 +51,6 @@ pub struct Launchers {
 
 impl Launchers {
     /// Writes the host files into a directory of [`crate::symlinks::create_for_job`].
-    ///
-    /// # Errors
-    /// They cannot be written.
     pub fn write(tools: &Path, hosts: &[Host]) -> io::Result<Self> {
         let file = |path: &Path, lines: fn(&Host) -> String| {
             fs::write(path, hosts.iter().map(lines).collect::<String>()).map(|()| path.display().to_string())

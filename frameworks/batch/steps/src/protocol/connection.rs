@@ -31,7 +31,6 @@ const PAUSE_MAX: Duration = Duration::from_millis(200);
 /// Seconds of silence after which the kernel checks that the other machine still exists.
 const KEEPALIVE_SECONDS: u32 = 60;
 
-/// A connection.
 pub(crate) type Link = Either<Plain, Encrypted>;
 
 /// A connection before any handshake.

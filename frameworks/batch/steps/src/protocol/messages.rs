@@ -17,7 +17,6 @@ pub(crate) enum Operation {
     Hold,
     /// Keep an allocation alive without its holder, until it is cancelled or its time is up.
     Keep,
-    /// Send a signal.
     Signal(i32, SignalScope),
     /// Answer with a [`Usage`] for each task.
     Measure,
@@ -75,7 +74,6 @@ pub(crate) enum Stream {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Mpi {
-    /// Not at all.
     #[default]
     None,
     /// PMI-1 or PMI-2, for MPICH's family.
@@ -88,9 +86,7 @@ pub enum Mpi {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StepRequest {
-    /// The step's name.
     pub name: String,
-    /// The number of tasks.
     pub tasks: u32,
     /// The least and the most agents.
     pub nodes: (u32, u32),
@@ -98,7 +94,6 @@ pub struct StepRequest {
     pub tasks_per_node: Option<u32>,
     /// Cpus for each task. With 0, any number of tasks fits.
     pub cpus_per_task: u32,
-    /// GPUs for each task.
     pub gpus_per_task: u32,
     /// GPUs that the tasks on an agent share.
     pub gpus_per_node: u32,
@@ -155,7 +150,6 @@ pub struct Usage {
     pub step: Option<u32>,
     /// The rank in the step.
     pub rank: u32,
-    /// The process id.
     pub pid: i32,
     /// Cpu time in milliseconds.
     pub cpu_ms: u64,

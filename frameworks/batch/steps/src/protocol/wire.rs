@@ -27,7 +27,6 @@ pub(crate) struct Request {
 /// A frame that waits to be written or handled.
 pub(crate) type Frame = (Kind, Vec<u8>);
 
-/// What a frame is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
     Request = 0,
@@ -48,7 +47,6 @@ pub(crate) enum Kind {
     Answer = 8,
 }
 
-/// Writes a frame.
 pub(crate) async fn write(to: &mut (impl AsyncWrite + Unpin), kind: Kind, bytes: &[u8]) -> io::Result<()> {
     let length = u32::try_from(bytes.len()).ok().filter(|length| *length <= FRAME_BYTES_MAX);
     let length = length.ok_or_else(|| io::Error::other("the environment is too large"))?;
@@ -75,7 +73,6 @@ pub(crate) async fn read_json<T: DeserializeOwned>(from: &mut (impl AsyncRead + 
     Ok(serde_json::from_slice(&read(from).await?.1)?)
 }
 
-/// Reads a frame.
 pub(crate) async fn read(from: &mut (impl AsyncRead + Unpin)) -> io::Result<(Kind, Vec<u8>)> {
     let kind = match from.read_u8().await? {
         0 => Kind::Request,

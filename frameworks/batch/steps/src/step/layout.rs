@@ -57,7 +57,6 @@ impl<'a> Layout<'a> {
         layout
     }
 
-    /// The number of tasks.
     pub(super) const fn size(&self) -> usize {
         self.places.len()
     }

@@ -49,7 +49,6 @@ const STALL: Duration = Duration::from_secs(2);
 /// The capacity of each channel. Input and PMI have at most one frame under way per task.
 const QUEUED_MAX: usize = 64;
 
-/// A running step.
 pub(super) struct Running<'a> {
     layout: &'a Layout<'a>,
     /// The tasks that have not ended, by rank.

@@ -91,7 +91,6 @@ impl NodeEnvironment {
         self.own.get(name).map_or("", String::as_str)
     }
 
-    /// The agent's hostname.
     pub(super) fn host(&self) -> &str {
         self.variable("PROFFER_HOSTNAME")
     }

@@ -50,7 +50,6 @@ const END_TIMEOUT: Duration = Duration::from_secs(3);
 /// The agent signals a job's processes one by one, so the script may end this long before the supervisor's SIGTERM arrives.
 const SIGNAL_SPREAD: Duration = Duration::from_millis(100);
 
-/// The supervisor.
 struct Supervisor {
     key: String,
     node_env: NodeEnvironment,

@@ -48,9 +48,7 @@ pub struct Evidence {
 /// A task as the master lists it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SeenTask {
-    /// Its latest status.
     pub status: TaskStatus,
-    /// Its agent's hostname.
     pub host: String,
 }
 
