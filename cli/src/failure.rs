@@ -48,7 +48,7 @@ fn code(error: &anyhow::Error) -> u8 {
             || matches!(cause.downcast_ref(), Some(Error::Address { .. } | Error::Role(_) | Error::Unreachable { .. }))
             || matches!(cause.downcast_ref(), Some(OperatorError::Unreachable { .. }))
             || matches!(cause.downcast_ref(), Some(Refused(proffer_framework::Refusal::Invalid { .. })))
-            || cause.downcast_ref::<Refusal>().is_some_and(Refusal::is_misuse)
+            || cause.downcast_ref::<Refusal>().is_some_and(Refusal::is_usage)
             || cause.downcast_ref::<job::Refusal>().is_some_and(job::Refusal::is_misuse)
     });
     if usage { proffer_client::exit::USAGE } else { proffer_client::exit::FAILED }

@@ -51,10 +51,10 @@ impl MasterOption {
     /// Waits until a master leads, also one that is only just starting. A command that handles signals itself calls
     /// this first, so that a signal still ends it at once.
     pub(crate) async fn await_leader(&self) -> Result<(), OperatorError> {
-        let (operator, mut retry) = (self.operator(), Retry::new(Some(tell_wait)));
+        let (operator, mut retry) = (self.operator(), Retry::new(Some(print_wait)));
         while let Err(missing) = operator.discovery().connect().await {
-            let patience = if missing.is_rejection { Duration::ZERO } else { missing.retry_for.max(RESTART_TIME) };
-            if !retry.pause(patience, &missing.to_string()).await {
+            let retry_limit = if missing.is_rejection { Duration::ZERO } else { missing.retry_for.max(RESTART_TIME) };
+            if !retry.pause(retry_limit, &missing.to_string()).await {
                 return Err(OperatorError::Unreachable { master: missing.addresses(), message: missing.why() });
             }
         }
@@ -64,9 +64,9 @@ impl MasterOption {
 
 /// A client of whichever of these masters leads. It says why it waits.
 pub(crate) fn operator(masters: Vec<MasterAddress>) -> Operator {
-    Operator::of(masters).on_wait(tell_wait)
+    Operator::of(masters).on_wait(print_wait)
 }
 
-fn tell_wait(why: &str) {
+fn print_wait(why: &str) {
     eprintln!("proffer: waiting for a leader: {}", proffer_client::printable::lines(why));
 }

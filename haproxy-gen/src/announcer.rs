@@ -44,7 +44,7 @@ impl Announcer {
         Self { problems: Problems::new(reporter), announcements }
     }
 
-    /// The current problems. The master hears of them if they have changed.
+    /// The current problems. The master receives them if they have changed.
     pub fn update(&mut self, findings: Findings<'_>) -> Vec<Problem> {
         let problems = self.problems.update(findings, Wall(proffer_client::datetime::now()));
         let announced: Vec<_> = problems.iter().take(PROBLEMS_MAX).cloned().map(Into::into).collect();

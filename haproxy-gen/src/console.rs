@@ -23,9 +23,9 @@ pub struct Console {
 
 impl Console {
     /// The navigation, which leads to the master's pages if there is a master.
-    pub async fn frame(&self, visit: &PageRequest) -> Frame {
+    pub async fn frame(&self, request: &PageRequest) -> Frame {
         match &self.cluster {
-            Some(cluster) => cluster.frame(self.role, visit).await,
+            Some(cluster) => cluster.frame(self.role, request).await,
             None => Frame::new(self.role, Places::default()),
         }
     }

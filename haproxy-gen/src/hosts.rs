@@ -14,10 +14,10 @@ use tokio::{
 const FRESH: Duration = Duration::from_secs(60);
 
 /// The same for an address that cannot be reached.
-const FRESH_IN_DOUBT: Duration = Duration::from_secs(4);
+const FRESH_UNREACHABLE: Duration = Duration::from_secs(4);
 
 /// How long a new name is waited for before servers are left out that need it.
-const PATIENCE: Duration = Duration::from_secs(3);
+const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long a name server may take.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(20);
@@ -49,7 +49,7 @@ impl Hosts {
     pub(crate) async fn addresses(&mut self, names: &BTreeSet<&str>) -> BTreeMap<String, IpAddr> {
         // This starts the lookups.
         self.known(names);
-        let enough = sleep(PATIENCE);
+        let enough = sleep(FIRST_LOOKUP_TIMEOUT);
         tokio::pin!(enough);
         while self.known.values().any(|host| host.is_new) {
             tokio::select! {
@@ -79,11 +79,11 @@ impl Hosts {
     }
 
     /// Looks up the names of these addresses again soon.
-    pub(crate) fn doubt(&mut self, addresses: &BTreeSet<IpAddr>) {
+    pub(crate) fn expire(&mut self, addresses: &BTreeSet<IpAddr>) {
         for host in
             self.known.values_mut().filter(|host| host.address.is_some_and(|address| addresses.contains(&address)))
         {
-            host.asked.take_if(|asked| asked.elapsed() > FRESH_IN_DOUBT);
+            host.asked.take_if(|asked| asked.elapsed() > FRESH_UNREACHABLE);
         }
     }
 

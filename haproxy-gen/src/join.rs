@@ -24,17 +24,17 @@ pub enum JoinError {
 }
 
 /// The flags of a role that matter for joining.
-pub struct Applicant<'a> {
+pub struct JoinOptions<'a> {
     pub options: &'a membership::Options,
     pub directory: &'a Path,
     /// None: the operator has named none.
     pub master: Option<&'a str>,
     pub listen: SocketAddr,
-    pub guard: &'a HostOptions,
+    pub host_options: &'a HostOptions,
     pub is_insecure: bool,
 }
 
-impl Applicant<'_> {
+impl JoinOptions<'_> {
     /// Joins if the flags say so. None: it was stopped while it waited for a master.
     pub async fn join(self, stop: &CancellationToken) -> Result<Option<Member>, JoinError> {
         let has_credentials = self.directory.join(membership::DIRECTORY).try_exists();
@@ -45,16 +45,16 @@ impl Applicant<'_> {
             false => self.master.and_then(|master| master.parse().ok()),
         };
         // A role that keeps nothing may be started in a directory of another user.
-        let is_homeless = !is_asked && self.directory.try_exists().is_err();
+        let is_inaccessible = !is_asked && self.directory.try_exists().is_err();
         let setup = Setup {
             kind: Kind::Service,
             options: self.options,
-            directory: if is_homeless { Path::new(NOWHERE) } else { self.directory },
+            directory: if is_inaccessible { Path::new(NOWHERE) } else { self.directory },
             masters,
             listen: self.listen,
             advertise: None,
             framework: None,
-            host_options: self.guard,
+            host_options: self.host_options,
             is_insecure: self.is_insecure,
         };
         Ok(stop.run_until_cancelled(Box::pin(Member::start(setup, stop))).await.transpose()?)

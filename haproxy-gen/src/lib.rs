@@ -33,7 +33,7 @@ pub use options::{Options, PROGRAM};
 pub use web::routes;
 
 use announcer::Announcer;
-use config::Composer;
+use config::Generator;
 use console::Console;
 use driver::{Driver, Parts};
 use haproxy::{control::Haproxy, files::Files, program::Program};
@@ -41,10 +41,10 @@ use membership::Member;
 use metrics::Metrics;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use prometheus_client::registry::Registry;
-use saved_state::Memory;
+use saved_state::SavedState;
 use source::SourceMetrics;
 use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
-use web::Asked;
+use web::WebState;
 use web_console::Cluster;
 
 /// Its name in announcements and on pages.
@@ -66,7 +66,7 @@ pub enum Error {
     Open(SocketAddr),
     /// The source could not tell it from the others.
     #[error("--balancer: required when --balancers is more than 1")]
-    Nameless,
+    MissingBalancerName,
     /// HAProxy's files cannot be there.
     #[error("--dir")]
     Directory(#[source] Cause),
@@ -82,7 +82,7 @@ pub enum Error {
     Join(#[from] JoinError),
     /// There is no place for a configuration that is only looked at.
     #[error("cannot create a temporary directory")]
-    Scratch(#[source] io::Error),
+    TempDir(#[source] io::Error),
     /// It cannot be told to look again.
     #[error("cannot listen for signals")]
     Signal(#[source] io::Error),
@@ -105,7 +105,7 @@ impl Error {
             self,
             Self::Listen(_)
                 | Self::Join(_)
-                | Self::Nameless
+                | Self::MissingBalancerName
                 | Self::Open(_)
                 | Self::Directory(_)
                 | Self::Name(_)
@@ -126,14 +126,14 @@ pub async fn find_program() -> Result<bool, Error> {
     program.version().await.map(|_| true).map_err(|error| Error::Program(error.into()))
 }
 
-/// Has HAProxy serve what runs until it is asked to stop, or only writes or compares its files. `ready` hears where
+/// Has HAProxy serve what runs until it is asked to stop, or only writes or compares its files. `ready` receives where
 /// haproxy-gen listens.
 ///
 /// # Errors
 /// If it cannot begin. What goes wrong later is told and set right, and ends nothing.
 pub async fn run(mut options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
-    if options.speaker.is_nameless() {
-        return Err(Error::Nameless);
+    if options.identity.lacks_name() {
+        return Err(Error::MissingBalancerName);
     }
     let program = Program(options.haproxy.clone());
     let version = program.version().await.map_err(|error| Error::Program(error.into()))?;
@@ -143,10 +143,10 @@ pub async fn run(mut options: Options, stop: CancellationToken, ready: impl FnOn
     if let Some(stats) = options.stats.filter(|stats| !stats.ip().is_loopback() && !options.insecure && !options.once) {
         return Err(Error::Open(stats));
     }
-    let Some(member) = options.applicant().join(&stop).await.map_err(with_own_flag)? else {
+    let Some(member) = options.join_options().join(&stop).await.map_err(with_own_flag)? else {
         return if options.once { Err(Error::Stopped) } else { Ok(()) };
     };
-    options.settle_stats(member.has_joined());
+    options.default_stats(member.has_joined());
     if options.once {
         return once::write(&options, &program, member.discovery(), stop).await;
     }
@@ -178,30 +178,32 @@ async fn serve(
     if place.to_str().is_none_or(|place| place.contains([' ', '\t', '"', '\'', '#', '\\'])) {
         return Err(Error::Name(place.to_owned()));
     }
-    let memory = Memory::read(&files);
+    let saved = SavedState::read(&files);
     let mut registry = Registry::with_prefix("haproxy_gen");
     let (metrics, source_metrics) = (Metrics::register(&mut registry), SourceMetrics::register(&mut registry));
     let source = options.source.locate(member.discovery(), source::MARATHON);
-    let snapshots = source::follow(&source, memory.verdicts(), source_metrics, stop.child_token());
+    let snapshots = source::follow(&source, saved.verdicts(), source_metrics, stop.child_token());
     let haproxy = Haproxy::find(&files, &program, options.master_socket.clone()).await;
-    let board = Arc::default();
+    let published = Arc::default();
     let serving = stop.child_token();
-    let (shown, stop_streams) = (Arc::clone(&board), serving.clone());
-    let asked = Asked { board: shown, files: files.clone(), master: haproxy.master().clone(), stop: stop_streams };
+    let (shown, stop_streams) = (Arc::clone(&published), serving.clone());
+    let state =
+        WebState { published: shown, files: files.clone(), master: haproxy.master().clone(), stop: stop_streams };
     let ends_serving = serving.clone().drop_guard();
-    let guard = OriginCheck::new(&options.guard).with_gate(member.gate(routes(), format!("haproxy-gen {own}")));
+    let origin_check =
+        OriginCheck::new(&options.host_options).with_gate(member.gate(routes(), format!("haproxy-gen {own}")));
     let cluster = (member.has_joined() || options.master.is_some()).then(|| Cluster::new(member.clone()));
-    let pages = web::pages::router(Console { role: ROLE, cluster, stop: serving.clone() }, Arc::clone(&board));
-    let router = web::router(asked, Arc::new(registry)).merge(pages);
-    let guard = guard.with_error_pages(web_console::error_pages);
-    let server = tokio::spawn(proffer_server::serve::serve(listener, guard, router, serving));
+    let pages = web::pages::router(Console { role: ROLE, cluster, stop: serving.clone() }, Arc::clone(&published));
+    let router = web::router(state, Arc::new(registry)).merge(pages);
+    let origin_check = origin_check.with_error_pages(web_console::error_pages);
+    let server = tokio::spawn(proffer_server::serve::serve(listener, origin_check, router, serving));
     ready(own);
     let reporter = announcer::reporter(ROLE, own, &options.source, files.directory());
     let driver = Driver::new(Parts {
         announcer: Announcer::start(reporter, member, &stop),
-        composer: Composer::of(options, own, &files, &program, &memory),
+        generator: Generator::of(options, own, &files, &program, &saved),
         snapshots,
-        releases: source::release(&source, options.speaker.clone(), stop.child_token()),
+        drain_reports: source::report_drained(&source, options.identity.clone(), stop.child_token()),
         drain_timeout: options.drain_timeout(),
         reload_interval: options.reload_interval(),
         expiry_warning: options.certificate_warning(),
@@ -209,9 +211,9 @@ async fn serve(
         files,
         program,
         haproxy,
-        memory,
+        saved,
         metrics,
-        board,
+        published,
     });
     driver.run(&stop).await.map_err(Error::Signal)?;
     drop(ends_serving);

@@ -27,7 +27,7 @@ pub(crate) struct Metrics {
     rounds: Histogram,
     loads: Family<Outcome, Counter>,
     commands: Family<Outcome, Counter>,
-    trouble: Gauge,
+    error: Gauge,
     services: Gauge,
     servers: Family<State, Gauge>,
     left_out: Gauge,
@@ -44,7 +44,7 @@ impl Metrics {
             rounds: Histogram::new(SECONDS),
             loads: Family::default(),
             commands: Family::default(),
-            trouble: Gauge::default(),
+            error: Gauge::default(),
             services: Gauge::default(),
             servers: Family::default(),
             left_out: Gauge::default(),
@@ -57,7 +57,7 @@ impl Metrics {
         registry.register_with_unit("round", help, Unit::Seconds, metrics.rounds.clone());
         registry.register("loads", "Starts and reloads of HAProxy", metrics.loads.clone());
         registry.register("commands", "Runtime API commands that changed HAProxy", metrics.commands.clone());
-        registry.register("trouble", "Whether an error prevents updating HAProxy", metrics.trouble.clone());
+        registry.register("trouble", "Whether an error prevents updating HAProxy", metrics.error.clone());
         registry.register("services", "Services that get traffic", metrics.services.clone());
         registry.register("servers", "Servers of all services", metrics.servers.clone());
         registry.register("left_out", "Apps and ports that are left out; /status says why", metrics.left_out.clone());
@@ -93,7 +93,7 @@ impl Metrics {
 
     pub(crate) fn on_status(&self, status: &Status) {
         let sum = |count: fn(&crate::status::Service) -> usize| narrow(status.services.iter().map(count).sum());
-        self.trouble.set(i64::from(status.trouble.is_some()));
+        self.error.set(i64::from(status.error.is_some()));
         self.services.set(narrow(status.services.len()));
         self.servers.get_or_create(&State { state: "ready" }).set(sum(|service| service.ready));
         self.servers.get_or_create(&State { state: "draining" }).set(sum(|service| service.draining));

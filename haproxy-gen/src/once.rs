@@ -2,10 +2,10 @@
 
 use crate::{
     Error, JoinError, Options,
-    config::{Composed, Composer, Copies},
-    driver::settle,
+    config::{Copies, Generated, Generator},
+    driver::validate,
     haproxy::{files::Files, program::Program},
-    saved_state::Memory,
+    saved_state::SavedState,
     source::{self, SourceMetrics},
     status::Status,
 };
@@ -23,12 +23,12 @@ pub(crate) async fn write(
     stop: CancellationToken,
 ) -> Result<(), Error> {
     let files = Files::open(&options.dir).map_err(|error| Error::Directory(error.into()))?;
-    let mut memory = Memory::read(&files);
-    let (composer, composed) = compose(options, program, &files, &memory, masters, stop).await?;
-    composer.remember(&mut memory);
-    let written = files.accept(&composed.rendered).and_then(|()| memory.write(&files));
+    let mut saved = SavedState::read(&files);
+    let (generator, generated) = generate(options, program, &files, &saved, masters, stop).await?;
+    generator.remember(&mut saved);
+    let written = files.accept(&generated.rendered).and_then(|()| saved.write(&files));
     written.map_err(|error| Error::Directory(error.into()))?;
-    composer.prune(&composed.rendered);
+    generator.prune(&generated.rendered);
     Ok(())
 }
 
@@ -36,24 +36,24 @@ pub(crate) async fn write(
 pub(crate) async fn compare(mut options: Options, program: &Program, stop: CancellationToken) -> Result<(), Error> {
     // It changes nothing, so it does not join. It borrows the certificate of the haproxy-gen in that directory.
     let credential = membership::credential_in(&options.dir).map_err(JoinError::from)?;
-    options.settle_stats(credential.is_some());
+    options.default_stats(credential.is_some());
     Store::of_server(&options.dir).read_only().adopt();
     // As when it runs, a secured cluster has a master on this machine unless another is named.
     let masters =
         options.master.as_deref().or(credential.as_ref().map(|_| "")).and_then(|list| MasterAddress::list(list).ok());
     let masters = masters.map(|masters| Operator::of(masters).discovery().clone());
     credential.unwrap_or_else(source::no_credential).adopt();
-    let scratch = tempfile::tempdir().map_err(Error::Scratch)?;
+    let scratch = tempfile::tempdir().map_err(Error::TempDir)?;
     let files = Files::open(scratch.path()).map_err(|error| Error::Directory(error.into()))?;
     let directory = options.dir.canonicalize().unwrap_or_else(|_| options.dir.clone());
     let text = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
-    let memory = serde_json::from_str(&text(&directory.join("memory.json"))).unwrap_or_default();
+    let saved = serde_json::from_str(&text(&directory.join("memory.json"))).unwrap_or_default();
     // There may be none, or none that this user may read.
     let _ = Copies::in_directory(files.directory()).import(&Copies::in_directory(&directory));
-    let (_, composed) = compose(&options, program, &files, &memory, masters, stop).await?;
+    let (_, generated) = generate(&options, program, &files, &saved, masters, stop).await?;
     // What HAProxy had a look at lies elsewhere, and is the same otherwise.
     let place = |path: &Path| path.display().to_string();
-    let after = composed.rendered.config.replace(&place(files.directory()), &place(&directory));
+    let after = generated.rendered.config.replace(&place(files.directory()), &place(&directory));
     let path = directory.join("haproxy.cfg");
     let before = text(&path);
     let difference = TextDiff::from_lines(&before, &after);
@@ -64,30 +64,30 @@ pub(crate) async fn compare(mut options: Options, program: &Program, stop: Cance
 }
 
 /// What HAProxy would take for what runs now. What is left out is logged.
-async fn compose(
+async fn generate(
     options: &Options,
     program: &Program,
     files: &Files,
-    memory: &Memory,
+    saved: &SavedState,
     masters: Option<Discovery>,
     stop: CancellationToken,
-) -> Result<(Composer, Composed), Error> {
+) -> Result<(Generator, Generated), Error> {
     let metrics = SourceMetrics::default();
     let mut snapshots =
-        source::follow(&options.source.locate(masters, source::MARATHON), memory.verdicts(), metrics, stop);
-    let has_spoken = snapshots.wait_for(|snapshot| snapshot.apps.is_some() || snapshot.away.is_some()).await;
-    let snapshot = has_spoken.map(|snapshot| (*snapshot).clone()).map_err(|_| Error::Stopped)?;
+        source::follow(&options.source.locate(masters, source::MARATHON), saved.verdicts(), metrics, stop);
+    let first = snapshots.wait_for(|snapshot| snapshot.apps.is_some() || snapshot.away.is_some()).await;
+    let snapshot = first.map(|snapshot| (*snapshot).clone()).map_err(|_| Error::Stopped)?;
     let Some(apps) = &snapshot.apps else {
         return Err(Error::Away(snapshot.away.clone().unwrap_or_default()));
     };
-    let mut composer = Composer::of(options, options.listen, files, program, memory);
-    let composed =
-        settle(&mut composer, files, program, apps, None).await.map_err(|error| Error::Nothing(error.into()))?;
-    if let Some(fault) = composer.fault() {
+    let mut generator = Generator::of(options, options.listen, files, program, saved);
+    let generated =
+        validate(&mut generator, files, program, apps, None).await.map_err(|error| Error::Nothing(error.into()))?;
+    if let Some(fault) = generator.fault() {
         return Err(Error::Nothing(proffer_client::exit::chain(fault).into()));
     }
     let mut status = Status::default();
-    status.note(&composed.built);
-    status.note_certificates(composer.certificates());
-    Ok((composer, composed))
+    status.note(&generated.built);
+    status.note_certificates(generator.certificates());
+    Ok((generator, generated))
 }

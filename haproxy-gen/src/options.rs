@@ -1,8 +1,8 @@
 //! The flags of `proffer haproxy-gen`.
 
 use crate::{
-    join::Applicant,
-    source::{SourceOptions, Speaker},
+    join::JoinOptions,
+    source::{BalancerIdentity, SourceOptions},
 };
 use clap::Args;
 use haproxy_gen_core::{
@@ -38,7 +38,7 @@ pub struct Options {
     #[command(flatten)]
     pub(crate) source: SourceOptions,
     #[command(flatten)]
-    pub(crate) speaker: Speaker,
+    pub(crate) identity: BalancerIdentity,
     /// Directory for HAProxy's files: haproxy.cfg, maps, sockets and earlier configurations. Credentials and the
     /// audit log are kept there too.
     #[arg(long, env = "PROFFER_HAPROXY_DIR", default_value = "proffer-haproxy", value_name = "DIRECTORY")]
@@ -77,7 +77,7 @@ pub struct Options {
     #[command(flatten)]
     membership: membership::Options,
     #[command(flatten)]
-    pub(crate) guard: HostOptions,
+    pub(crate) host_options: HostOptions,
     #[command(flatten)]
     services: ServiceOptions,
     #[command(flatten)]
@@ -172,19 +172,19 @@ fn chosen(port: u16) -> Option<u16> {
 
 impl Options {
     /// The flags for joining.
-    pub(crate) fn applicant(&self) -> Applicant<'_> {
-        Applicant {
+    pub(crate) fn join_options(&self) -> JoinOptions<'_> {
+        JoinOptions {
             options: &self.membership,
             directory: &self.dir,
             master: self.master.as_deref(),
             listen: self.listen,
-            guard: &self.guard,
+            host_options: &self.host_options,
             is_insecure: self.insecure,
         }
     }
 
     /// Fills in the default of --stats. Every user of the machine can read that page, so a secured cluster has none.
-    pub(crate) fn settle_stats(&mut self, has_joined: bool) {
+    pub(crate) fn default_stats(&mut self, has_joined: bool) {
         self.stats = self.stats.or((self.insecure || !has_joined).then_some(STATS));
     }
 

@@ -5,7 +5,7 @@ use crate::{
     haproxy::files::{Error, Files},
 };
 use haproxy_gen_core::{
-    apply::Departures,
+    apply::StoppingTasks,
     certificates::Version,
     model::Owners,
     source::{AppId, Apps, TaskId, verdicts},
@@ -19,10 +19,10 @@ use std::{
 /// Where it is kept.
 const FILE: &str = "memory.json";
 
-/// What a haproxy-gen leaves to the next one.
+/// The state that survives a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(crate) struct Memory {
+pub(crate) struct SavedState {
     /// The fingerprint of the topology with which HAProxy runs.
     pub(crate) loaded: Option<String>,
     /// The ports that were given to services without one: app, index, port.
@@ -38,17 +38,17 @@ pub(crate) struct Memory {
     /// The last templates that HAProxy accepted.
     pub(crate) templates: Option<Texts>,
     /// The tasks that were served and whose apps are gone.
-    departed: BTreeMap<String, Departed>,
+    departed: BTreeMap<String, StoppedTask>,
 }
 
 /// A task that was served.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Departed {
+struct StoppedTask {
     app: String,
     servers: BTreeSet<String>,
 }
 
-impl Memory {
+impl SavedState {
     /// What was left; nothing if that cannot be read.
     pub(crate) fn read(files: &Files) -> Self {
         let text = files.read(FILE).ok().flatten().unwrap_or_default();
@@ -78,21 +78,21 @@ impl Memory {
     }
 
     /// The tasks that an earlier run served.
-    pub(crate) fn departures(&self) -> Departures {
-        let mut departures = Departures::default();
+    pub(crate) fn stopping_tasks(&self) -> StoppingTasks {
+        let mut stopping_tasks = StoppingTasks::default();
         for (task, departed) in &self.departed {
             if let Ok(app) = AppId::new(&departed.app) {
-                departures.restore(TaskId(task.clone()), app, departed.servers.clone());
+                stopping_tasks.restore(TaskId(task.clone()), app, departed.servers.clone());
             }
         }
-        departures
+        stopping_tasks
     }
 
     /// Notes what is known now.
-    pub(crate) fn note(&mut self, apps: &Apps, departures: &Departures) {
-        let departed = departures
-            .abandoned(apps)
-            .map(|(task, app, servers)| (task.0.clone(), Departed { app: app.to_string(), servers: servers.clone() }));
+    pub(crate) fn note(&mut self, apps: &Apps, stopping_tasks: &StoppingTasks) {
+        let departed = stopping_tasks.abandoned(apps).map(|(task, app, servers)| {
+            (task.0.clone(), StoppedTask { app: app.to_string(), servers: servers.clone() })
+        });
         self.departed = departed.collect();
         self.healthy = verdicts(apps).into_iter().map(|(task, healthy)| (task.0, healthy)).collect();
     }

@@ -14,12 +14,13 @@ use serde::Serialize;
 use std::{collections::BTreeSet, sync::Arc, time::SystemTime};
 use tokio::sync::watch;
 
-/// How all is.
+/// The state of haproxy-gen, as `/status` shows it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Status {
-    /// What keeps HAProxy from being as it is wanted.
-    pub(crate) trouble: Option<String>,
+    /// Why HAProxy cannot be updated.
+    #[serde(rename = "trouble")]
+    pub(crate) error: Option<String>,
     pub(crate) source: Source,
     /// What is not done as apps ask for it.
     pub(crate) reports: Vec<Report>,
@@ -144,7 +145,7 @@ impl Status {
     /// The facts from which the core computes the problems.
     pub(crate) fn findings<'a>(&'a self, snapshot: &'a Snapshot) -> Findings<'a> {
         Findings {
-            trouble: self.trouble.as_deref(),
+            error: self.error.as_deref(),
             reports: &self.built_reports,
             outages: &self.outages,
             certificates: &self.certificates,
@@ -161,11 +162,11 @@ impl Status {
     }
 }
 
-/// Where the last status stands, for everybody who asks.
+/// The latest status, for the HTTP handlers.
 #[derive(Debug, Default)]
-pub(crate) struct Board(watch::Sender<Arc<Status>>);
+pub(crate) struct PublishedStatus(watch::Sender<Arc<Status>>);
 
-impl Board {
+impl PublishedStatus {
     /// Shows this one, if it differs from the last one.
     pub(crate) fn show(&self, status: &Status) {
         if *self.read() != *status {

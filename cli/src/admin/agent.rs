@@ -12,7 +12,7 @@ use proffer_framework::operator::{Operator, v1};
 use std::{process::ExitCode, time::Duration};
 use tokio::time::timeout;
 
-/// How often it is looked whether agents are drained although nothing was heard of them.
+/// How often to check whether agents are drained without an event about them.
 const REFRESH: Duration = Duration::from_secs(10);
 
 /// What is done to agents.

@@ -7,7 +7,7 @@ use std::{
 };
 
 /// Directories that hold no work of people.
-const PASSED_OVER: [&str; 3] = [".git", "target", "node_modules"];
+const SKIPPED: [&str; 3] = [".git", "target", "node_modules"];
 
 /// The number of sample files.
 const SAMPLES: u64 = 200;
@@ -61,7 +61,7 @@ fn walk(root: &Path) -> Result<Vec<PathBuf>> {
         for entry in entries {
             let entry = entry.with_context(|| directory.display().to_string())?;
             let kind = entry.file_type().with_context(|| entry.path().display().to_string())?;
-            if kind.is_dir() && !PASSED_OVER.iter().any(|name| entry.file_name() == *name) {
+            if kind.is_dir() && !SKIPPED.iter().any(|name| entry.file_name() == *name) {
                 directories.push(entry.path());
             } else if kind.is_file() {
                 found.push(entry.path());

@@ -15,9 +15,9 @@ use tokio::sync::mpsc;
 /// How often the task's health is looked at.
 const HEALTH_INTERVAL: Duration = Duration::from_millis(200);
 /// How long everything may take.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a master may take to answer at first.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// More processors than any machine has.
 const TOO_MANY_CPUS: &str = "cpus:100000";
 /// The token of the timer that ends it all.
@@ -28,10 +28,10 @@ pub(super) async fn run(master: &MasterAddress) -> Result<Vec<Part>> {
     let framework = Framework::builder("demo watch")
         .master(master.as_str())
         .failover_timeout(Duration::ZERO)
-        .connect_timeout(CONNECT_PATIENCE)
+        .connect_timeout(CONNECT_TIMEOUT)
         .build()?;
     let (explained, explanations) = mpsc::channel(1);
-    let mut scheduler = Watcher {
+    let mut scheduler = DemoScheduler {
         handle: framework.handle(),
         explained,
         explanations,
@@ -43,7 +43,7 @@ pub(super) async fn run(master: &MasterAddress) -> Result<Vec<Part>> {
     };
     say("a long-running task with a health check");
     framework.run(&mut scheduler).await?;
-    let Watcher { health, killed, why, .. } = scheduler;
+    let DemoScheduler { health, killed, why, .. } = scheduler;
     let killed = killed.unwrap_or_else(|| Part::begin("killed-task", 1));
     let why = why.unwrap_or_else(|| Part::begin("why", 1));
     Ok(vec![health, killed, why])
@@ -59,7 +59,7 @@ enum Stage {
     Asking,
 }
 
-struct Watcher {
+struct DemoScheduler {
     handle: Handle,
     explained: mpsc::Sender<Result<Explanation, String>>,
     explanations: mpsc::Receiver<Result<Explanation, String>>,
@@ -70,7 +70,7 @@ struct Watcher {
     why: Option<Part>,
 }
 
-impl Watcher {
+impl DemoScheduler {
     fn on_healthy(&mut self, context: &mut Context<'_>, status: &TaskStatus) {
         self.health.end(true);
         say("it is healthy");
@@ -117,10 +117,10 @@ impl Watcher {
     }
 }
 
-impl Scheduler for Watcher {
+impl Scheduler for DemoScheduler {
     fn subscribed(&mut self, context: &mut Context<'_>, _framework: &proffer_framework::FrameworkId, resumed: bool) {
         if !resumed {
-            context.after(PATIENCE, GIVE_UP);
+            context.after(TIMEOUT, GIVE_UP);
         }
     }
 

@@ -22,7 +22,7 @@ const PROGRAMS: [&str; 3] = ["sh", "gzip", "sha256sum"];
 /// The image's name without its tag.
 const NAME: &str = "proffer-demo";
 /// How long an engine may take to answer at all.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The image, or why there is none.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ impl Image {
 
 async fn make() -> Result<Image> {
     let engine = crate::up::containers::engine().docker().context("no engine")?;
-    timeout(PATIENCE, engine.ping()).await.context("the engine does not answer")?.context("no engine answers")?;
+    timeout(TIMEOUT, engine.ping()).await.context("the engine does not answer")?.context("no engine answers")?;
     let archive = archive()?;
     let size = archive.len();
     let tag = uuid::Uuid::new_v4().simple().to_string();

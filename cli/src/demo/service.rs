@@ -18,7 +18,7 @@ use std::{
 use tokio::net::TcpListener;
 
 /// Whether an instance says that it is sick.
-type Sick = State<Arc<AtomicBool>>;
+type Unhealthy = State<Arc<AtomicBool>>;
 
 /// Serves where marathon-lite says: `/` tells the version, `/health` how it does, and who posts to `/break` makes it sick.
 pub(crate) async fn serve() -> Result<ExitCode> {
@@ -28,13 +28,13 @@ pub(crate) async fn serve() -> Result<ExitCode> {
     let router = Router::new()
         .route("/", get(|| async { version }))
         .route("/health", get(health))
-        .route("/break", post(|State(sick): Sick| async move { sick.store(true, Ordering::Relaxed) }))
+        .route("/break", post(|State(sick): Unhealthy| async move { sick.store(true, Ordering::Relaxed) }))
         .with_state(Arc::default());
     let listener = TcpListener::bind(&address).await.with_context(|| address.clone())?;
     axum::serve(listener, router).await?;
     Ok(ExitCode::SUCCESS)
 }
 
-async fn health(State(sick): Sick) -> StatusCode {
+async fn health(State(sick): Unhealthy) -> StatusCode {
     if sick.load(Ordering::Relaxed) { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK }
 }

@@ -2,7 +2,7 @@
 //! each time.
 
 use super::{
-    clients::{Visitors, Visits},
+    clients::{Clients, RequestCounts},
     say,
     summary::Part,
 };
@@ -26,9 +26,9 @@ const MANY: usize = 4;
 /// So many requests that failed are shown.
 const FAILURES_SHOWN: usize = 3;
 /// How long a sick instance may go on.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// How often it is looked whether it is replaced.
-const LOOK: Duration = Duration::from_millis(100);
+const TIMEOUT: Duration = Duration::from_secs(60);
+/// How often to check whether it is replaced.
+const POLL: Duration = Duration::from_millis(100);
 /// How long an instance may take to answer.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -60,11 +60,11 @@ pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> 
     let deployed =
         service.part("service-deploy", FEW, "one", Request::new(Method::POST, "apps").json(definition()?)).await?;
     let mut traffic = Part::begin("service-traffic", 0);
-    let visitors = match http {
-        Some(port) => Some(Visitors::start(port, HOST).await?),
+    let clients = match http {
+        Some(port) => Some(Clients::start(port, HOST).await?),
         None => None,
     };
-    say(match visitors {
+    say(match clients {
         Some(_) => "clients now send requests to it through HAProxy",
         None => "no HAProxy: skipping the part with continuous requests",
     });
@@ -80,8 +80,8 @@ pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> 
     let back = service.change(json!({"version": before}));
     let taken_back = service.part("service-rollback", MANY, "one", back).await?;
     let mut parts = vec![deployed, scaled, healed, upgraded, taken_back];
-    if let Some(visitors) = visitors {
-        let Visits { answers, failures } = visitors.end().await?;
+    if let Some(clients) = clients {
+        let RequestCounts { answers, failures } = clients.end().await?;
         say(&format!(
             "{} requests went through HAProxy meanwhile, {} of them failed",
             answers + failures.len(),
@@ -136,10 +136,10 @@ impl Service {
             if now.iter().filter(|one| one.healthy).count() == MANY && now.iter().all(|one| one.id != sick.id) {
                 break;
             }
-            if begun.elapsed() > PATIENCE {
+            if begun.elapsed() > TIMEOUT {
                 bail!("the unhealthy instance {} was not replaced in time", sick.id);
             }
-            sleep(LOOK).await;
+            sleep(POLL).await;
         }
         say("it was replaced");
         part.end(self.answers(MANY, "one").await?);

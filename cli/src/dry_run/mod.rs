@@ -21,7 +21,7 @@ use std::{process::ExitCode, time::Duration};
 use tokio::time::timeout;
 
 /// How long a drain waits for its dry run.
-const WARNING_PATIENCE: Duration = Duration::from_secs(10);
+const WARNING_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prints what would become of the tasks of some agents. Exits with 1 if a task would have no place.
 pub(crate) async fn without(
@@ -52,17 +52,17 @@ pub(crate) async fn warn(operator: &mut Operator, agents: &[v1::AgentRecord], le
         return;
     }
     let unknown = |why: &str| vec![format!("cannot check whether the tasks have a place to go: {why}")];
-    let warnings = match timeout(WARNING_PATIENCE, Box::pin(report(operator, agents, let_jobs_finish))).await {
+    let warnings = match timeout(WARNING_TIMEOUT, Box::pin(report(operator, agents, let_jobs_finish))).await {
         Ok(Ok(report)) => report.warnings(when),
         Ok(Err(error)) => unknown(&format!("{error:#}")),
-        Err(_) => unknown(&format!("no answer within {} s", WARNING_PATIENCE.as_secs())),
+        Err(_) => unknown(&format!("no answer within {} s", WARNING_TIMEOUT.as_secs())),
     };
     warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
 }
 
 async fn report(operator: &mut Operator, agents: Vec<v1::AgentRecord>, let_jobs_finish: bool) -> Result<Report> {
     let mut request = v1::RehearseWithoutRequest { agent_ids: agent_ids(&agents), proposals: Vec::new() };
-    let mut moves = rehearse(operator, &request).await?;
+    let mut moves = request_dry_run(operator, &request).await?;
     let mut answers = frameworks::Answers::default();
     if !moves.is_empty() {
         answers = frameworks::ask(&operator.frameworks().await?, &request.agent_ids, let_jobs_finish, &moves).await;
@@ -70,7 +70,7 @@ async fn report(operator: &mut Operator, agents: Vec<v1::AgentRecord>, let_jobs_
     let frameworks::Answers { proposals, starts_first, mut notes } = answers;
     if !proposals.is_empty() {
         request.proposals = proposals;
-        moves = rehearse(operator, &request).await?;
+        moves = request_dry_run(operator, &request).await?;
     }
     let unheard = agents.iter().filter(|agent| agent.state() == v1::AgentState::Recovered);
     notes.extend(unheard.map(|agent| {
@@ -79,7 +79,7 @@ async fn report(operator: &mut Operator, agents: Vec<v1::AgentRecord>, let_jobs_
     Ok(Report { agents, moves, starts_first, notes })
 }
 
-async fn rehearse(operator: &mut Operator, request: &v1::RehearseWithoutRequest) -> Result<Vec<v1::Move>> {
+async fn request_dry_run(operator: &mut Operator, request: &v1::RehearseWithoutRequest) -> Result<Vec<v1::Move>> {
     let call =
         |channel| async move { client(channel).rehearse_without(request.clone()).await.map_err(explain_old_master) };
     Ok(operator.call(call).await?.moves)
@@ -87,6 +87,6 @@ async fn rehearse(operator: &mut Operator, request: &v1::RehearseWithoutRequest)
 
 /// The master's refusal, if the caller may not do dry runs at all.
 async fn refusal(operator: &mut Operator) -> Option<anyhow::Error> {
-    let error = rehearse(operator, &v1::RehearseWithoutRequest::default()).await.err()?;
+    let error = request_dry_run(operator, &v1::RehearseWithoutRequest::default()).await.err()?;
     matches!(error.downcast_ref(), Some(OperatorError::Refused(Refusal::Unauthorized(_)))).then_some(error)
 }

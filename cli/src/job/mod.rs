@@ -76,7 +76,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     }
 }
 
-impl crate::output::polling::Trouble for Refusal {
+impl crate::output::polling::RetryableError for Refusal {
     fn is_passing(&self) -> bool {
         Self::is_passing(self)
     }

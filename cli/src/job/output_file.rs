@@ -19,7 +19,7 @@ use std::{
 };
 
 /// Poll interval for a followed file.
-const LOOK: Duration = Duration::from_millis(200);
+const POLL: Duration = Duration::from_millis(200);
 
 /// The file of one task of a job.
 pub(super) struct OutputFile<'a> {
@@ -60,7 +60,7 @@ impl OutputFile<'_> {
                 Err(error) if !is_last && error.kind() == io::ErrorKind::NotFound => {}
                 copied => return Ok(copied.err().map(|error| error.to_string())),
             }
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL).await;
         }
     }
 

@@ -10,7 +10,7 @@ use std::{process::ExitCode, time::Duration};
 use tokio::time::sleep;
 
 /// Poll interval for a framework that is away, or too old to announce the end of a job.
-const LOOK: Duration = Duration::from_millis(300);
+const POLL: Duration = Duration::from_millis(300);
 
 /// What `job wait` takes.
 #[derive(Debug, Args)]
@@ -50,7 +50,7 @@ async fn watch(client: &BatchClient, job: JobId) -> Result<ExitCode> {
         }
         let news = async {
             if client.progress(job, "over").await.is_err() {
-                sleep(LOOK).await;
+                sleep(POLL).await;
             }
         };
         tokio::select! {

@@ -16,10 +16,10 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::time::sleep;
 
 /// How long a task is looked for that agents may know which have not come back to a new leader, and how often.
-const PATIENCE: Duration = Duration::from_secs(10);
+const TIMEOUT: Duration = Duration::from_secs(10);
 const RETRY: Duration = Duration::from_millis(200);
 /// How long an agent takes at most to tell a new leader which tasks are over.
-const TELLING: Duration = Duration::from_secs(1);
+const REPORT_DELAY: Duration = Duration::from_secs(1);
 
 /// The help for an argument that names tasks.
 pub(crate) const TASKS_HELP: &str = "A task, app, pod or job, by id or name, or as FRAMEWORK/TASK or POD/CONTAINER";
@@ -133,7 +133,7 @@ pub(crate) async fn search_tasks(operator: &mut Operator, name: &str, scope: Sco
         let agents = operator.agents().await?;
         let waited = since.get_or_insert_with(Instant::now).elapsed();
         let found = look_up_tasks(operator, name, scope).await?;
-        if found.is_some() || waited > PATIENCE || !agents.iter().any(may_have_more_to_tell) {
+        if found.is_some() || waited > TIMEOUT || !agents.iter().any(may_still_report) {
             return Ok(found);
         }
         sleep(RETRY).await;
@@ -141,9 +141,9 @@ pub(crate) async fn search_tasks(operator: &mut Operator, name: &str, scope: Sco
 }
 
 /// Whether an agent has not come back to a new leader, or has only just.
-fn may_have_more_to_tell(agent: &v1::AgentRecord) -> bool {
+fn may_still_report(agent: &v1::AgentRecord) -> bool {
     let since = UNIX_EPOCH + Duration::from_millis(agent.since_ms);
-    let is_new = SystemTime::now().duration_since(since).is_ok_and(|age| age < TELLING);
+    let is_new = SystemTime::now().duration_since(since).is_ok_and(|age| age < REPORT_DELAY);
     agent.state() == v1::AgentState::Recovered || (agent.state() == v1::AgentState::Connected && is_new)
 }
 

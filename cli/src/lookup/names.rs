@@ -2,7 +2,7 @@
 
 /// How well a name fits. Better ones come first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Fit {
+enum MatchQuality {
     Id,
     Name,
     IdIgnoringCase,
@@ -21,7 +21,7 @@ pub(super) struct Named<'a> {
 
 /// The ids of those that the text fits best: none, one, or several of the same name.
 pub(super) fn matching<'a>(text: &str, things: impl Iterator<Item = Named<'a>>) -> Vec<&'a str> {
-    let mut best: Option<Fit> = None;
+    let mut best: Option<MatchQuality> = None;
     let mut found = Vec::new();
     for thing in things {
         let Some(fit) = fit(text, thing) else { continue };
@@ -37,18 +37,18 @@ pub(super) fn matching<'a>(text: &str, things: impl Iterator<Item = Named<'a>>) 
     found
 }
 
-fn fit(text: &str, Named { id, name }: Named<'_>) -> Option<Fit> {
+fn fit(text: &str, Named { id, name }: Named<'_>) -> Option<MatchQuality> {
     let short_id = id.strip_prefix(|c: char| c.is_ascii_uppercase());
     // The first part of an IP address names nothing.
     let host =
         name.split_once('.').map(|(host, _)| host).filter(|host| !host.bytes().all(|byte| byte.is_ascii_digit()));
     let fits = [
-        (text == id, Fit::Id),
-        (text == name, Fit::Name),
-        (text.eq_ignore_ascii_case(id), Fit::IdIgnoringCase),
-        (text.eq_ignore_ascii_case(name), Fit::NameIgnoringCase),
-        (host.is_some_and(|host| text.eq_ignore_ascii_case(host)), Fit::Short),
-        (short_id == Some(text), Fit::Short),
+        (text == id, MatchQuality::Id),
+        (text == name, MatchQuality::Name),
+        (text.eq_ignore_ascii_case(id), MatchQuality::IdIgnoringCase),
+        (text.eq_ignore_ascii_case(name), MatchQuality::NameIgnoringCase),
+        (host.is_some_and(|host| text.eq_ignore_ascii_case(host)), MatchQuality::Short),
+        (short_id == Some(text), MatchQuality::Short),
     ];
     fits.into_iter().find(|(fits, _)| *fits && !text.is_empty()).map(|(_, fit)| fit)
 }

@@ -7,16 +7,16 @@ use std::{process::ExitCode, time::Duration};
 use tokio::time::sleep;
 
 /// How often a watched list is looked at.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL: Duration = Duration::from_secs(1);
 
 /// Why a list cannot be had.
-pub(crate) trait Trouble: std::error::Error + Send + Sync + 'static {
+pub(crate) trait RetryableError: std::error::Error + Send + Sync + 'static {
     /// Whether it may be otherwise in a moment.
     fn is_passing(&self) -> bool;
 }
 
 /// Shows a list, and with `watch` again whenever it changed. `server` is who is asked, for people.
-pub(crate) async fn show<T: Listed, E: Trouble>(
+pub(crate) async fn show<T: Listed, E: RetryableError>(
     output: Output,
     watch: bool,
     server: &str,
@@ -46,6 +46,6 @@ pub(crate) async fn show<T: Listed, E: Trouble>(
             }
             Err(error) => return Err(error.into()),
         }
-        sleep(LOOK).await;
+        sleep(POLL).await;
     }
 }

@@ -128,7 +128,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             let mut group = described(file)?;
             group["id"] = id.to_string().into();
             change
-                .carry_out(
+                .submit(
                     Request::new(Method::POST, "groups").with("allowedValues", true).json(group),
                     &[],
                     &format!("group {id} is created"),
@@ -140,15 +140,15 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             let request = Request::new(Method::PUT, format!("groups/{id}"))
                 .with("allowedValues", true)
                 .json(described(Some(file))?);
-            change.carry_out(request, &[], &format!("group {id} is updated")).await
+            change.submit(request, &[], &format!("group {id} is updated")).await
         }
         Action::Scale(Scale { change, id, factor }) => {
             let request = Request::new(Method::PUT, format!("groups/{id}")).json(json!({"scaleBy": factor}));
-            change.carry_out(request, &[], &format!("group {id} is scaled")).await
+            change.submit(request, &[], &format!("group {id} is scaled")).await
         }
         Action::Rm(Named { change, id }) => {
             let request = Request::new(Method::DELETE, format!("groups/{id}"));
-            change.carry_out(request, &[], &format!("group {id} is removed")).await
+            change.submit(request, &[], &format!("group {id} is removed")).await
         }
         Action::Versions(options) => versions::list(options, Kind::Group).await,
         Action::Rollback(options) => versions::roll_back(options, Kind::Group).await,

@@ -118,7 +118,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         Action::Show(options) => show(options).await,
         Action::Rm(Named { change, id }) => {
             let request = Request::new(Method::DELETE, format!("pods/{id}"));
-            change.carry_out(request, &[], &format!("pod {id} is removed")).await
+            change.submit(request, &[], &format!("pod {id} is removed")).await
         }
     }
 }

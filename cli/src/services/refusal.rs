@@ -1,6 +1,6 @@
 //! Why marathon-lite did not do something, as people read it.
 
-use crate::output::polling::Trouble;
+use crate::output::polling::RetryableError;
 use proffer_client::framework_api::Unanswered;
 use serde_json::Value;
 use std::fmt;
@@ -95,12 +95,12 @@ impl Refusal {
     }
 
     /// Whether it was asked for wrongly.
-    pub(crate) const fn is_misuse(&self) -> bool {
+    pub(crate) const fn is_usage(&self) -> bool {
         matches!(self, Self::Invalid(_) | Self::Unreachable { .. })
     }
 }
 
-impl Trouble for Refusal {
+impl RetryableError for Refusal {
     fn is_passing(&self) -> bool {
         matches!(self, Self::Unreachable { .. } | Self::Broken(_) | Self::Other { status: 429 | 502..=504, .. })
     }
@@ -178,7 +178,7 @@ mod tests {
         ]});
         let refusal = Refusal::of(422, &invalid);
         assert_eq!(refusal.to_string(), "/cpus: must be a number; /id: is missing");
-        assert!(refusal.is_misuse());
+        assert!(refusal.is_usage());
         let detail = |allowed: Value| json!({"path": "/mode", "errors": [NOT_ALLOWED], "allowed": allowed});
         let modes = Refusal::of(422, &json!({"details": [detail(json!(["RO", "RW"])), detail(json!(["RO"]))]}));
         assert_eq!(modes.to_string(), "/mode: must be one of RO, RW; /mode: must be RO");

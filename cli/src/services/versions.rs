@@ -167,7 +167,7 @@ pub(super) async fn roll_back(Rollback { change, id, to }: Rollback, kind: Kind)
     };
     let request = Request::new(Method::PUT, format!("{}/{id}", kind.path())).json(json!({"version": version}));
     let running = if kind == Kind::App { vec![id.to_string()] } else { Vec::new() };
-    change.carry_out(request, &running, &format!("{} {id} is rolled back to version {version}", kind.name())).await
+    change.submit(request, &running, &format!("{} {id} is rolled back to version {version}", kind.name())).await
 }
 
 /// The last version before the present one that is another configuration and did not fail.

@@ -48,7 +48,7 @@ pub(crate) struct Options {
 
 /// The two sides of a copy.
 #[derive(Debug, PartialEq, Eq)]
-struct Sides<'a> {
+struct Endpoints<'a> {
     task: &'a str,
     remote: &'a str,
     local: &'a str,
@@ -56,7 +56,7 @@ struct Sides<'a> {
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
-    let Sides { task, remote, local, is_upload } = sides(&options.source, &options.destination)?;
+    let Endpoints { task, remote, local, is_upload } = endpoints(&options.source, &options.destination)?;
     let mut operator = options.master.operator();
     let task = running_task(&mut operator, task).await?;
     let spooled = if is_upload { spool(local, remote)? } else { None };
@@ -69,7 +69,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-fn sides<'a>(source: &'a str, destination: &'a str) -> Result<Sides<'a>> {
+fn endpoints<'a>(source: &'a str, destination: &'a str) -> Result<Endpoints<'a>> {
     let in_task = |text: &'a str| {
         let (task, path) = text.split_once(':').filter(|_| !text.starts_with("./") && !text.starts_with("../"))?;
         Some((task, if path.is_empty() { "." } else { path }))
@@ -91,7 +91,7 @@ fn sides<'a>(source: &'a str, destination: &'a str) -> Result<Sides<'a>> {
     if task.is_empty() || local.is_empty() {
         return Err(usage("the task and the local path must not be empty"));
     }
-    Ok(Sides { task, remote, local, is_upload })
+    Ok(Endpoints { task, remote, local, is_upload })
 }
 
 /// Reads standard input or a pipe into a temporary file, because an archive needs the size first. None: it is neither.
@@ -213,7 +213,9 @@ mod tests {
     #[test]
     fn one_side_is_in_a_task() {
         let read = |source, destination| {
-            sides(source, destination).ok().map(|sides| (sides.task, sides.remote, sides.local, sides.is_upload))
+            endpoints(source, destination)
+                .ok()
+                .map(|endpoints| (endpoints.task, endpoints.remote, endpoints.local, endpoints.is_upload))
         };
         assert_eq!(read("/shop/web:/a:b", "."), Some(("/shop/web", "/a:b", ".", false)));
         assert_eq!(read("./a:b", "web:"), Some(("web", ".", "./a:b", true)));

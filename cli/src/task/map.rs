@@ -69,7 +69,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         options.master.await_leader().await?;
     }
     job.role = crate::security::role_or_own(options.role, &options.master).await;
-    let mut shown = Shown::new(job.inputs.len());
+    let mut shown = ProgressDisplay::new(job.inputs.len());
     let masters = options.master.masters;
     let interrupts = Interrupts::listen()?;
     match framework_map::run(&masters, job, &mut shown, interrupted(interrupts)).await {
@@ -113,13 +113,13 @@ fn input(text: String) -> Input {
 }
 
 /// What people see of it: a bar on a terminal, outputs, and failures at the end.
-struct Shown {
+struct ProgressDisplay {
     bar: ProgressBar,
     failures: Vec<String>,
-    trouble: Option<io::Error>,
+    write_error: Option<io::Error>,
 }
 
-impl Shown {
+impl ProgressDisplay {
     fn new(total: usize) -> Self {
         let target =
             if io::stderr().is_terminal() { ProgressDrawTarget::stderr() } else { ProgressDrawTarget::hidden() };
@@ -127,12 +127,12 @@ impl Shown {
         if let Ok(style) = ProgressStyle::with_template("{bar:30} {pos}/{len} {per_sec} {msg}") {
             bar.set_style(style);
         }
-        Self { bar, failures: Vec::new(), trouble: None }
+        Self { bar, failures: Vec::new(), write_error: None }
     }
 
     fn end(self, progress: Progress) -> Result<ExitCode> {
         self.bar.finish_and_clear();
-        if let Some(error) = self.trouble {
+        if let Some(error) = self.write_error {
             return Err(error.into());
         }
         for failure in &self.failures {
@@ -146,7 +146,7 @@ impl Shown {
     }
 }
 
-impl Observer for Shown {
+impl Observer for ProgressDisplay {
     fn progress(&mut self, progress: Progress) {
         self.bar.set_position((progress.succeeded + progress.failed) as u64);
         let mut message = format!("{} running", progress.running);
@@ -162,7 +162,7 @@ impl Observer for Shown {
             Screen::with_colours(Sink::Stderr).show(&outcome.stderr)
         });
         if let Err(error) = written {
-            self.trouble.get_or_insert(error);
+            self.write_error.get_or_insert(error);
         }
         if !outcome.ok {
             let attempts = if outcome.attempts == 1 { "attempt" } else { "attempts" };

@@ -3,9 +3,9 @@
 use super::{
     containers,
     layout::{Layout, Plan},
-    processes::{Ended, Family},
+    processes::{Ended, Processes},
     role::Role,
-    start::{last_words, start},
+    start::{log_tail, start},
     tokens::{Tokens, credential},
 };
 use crate::{interrupts::Interrupts, usage};
@@ -17,13 +17,13 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How long the cluster may take until every agent is registered.
-const START_PATIENCE: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long agents may take to end their tasks, and the master to end.
-const END_PATIENCE: Duration = Duration::from_secs(25);
+const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 /// How long killed processes may take to be gone.
-const KILL_PATIENCE: Duration = Duration::from_secs(5);
-/// How often it is looked whether the agents are registered.
-const LOOK: Duration = Duration::from_millis(50);
+const KILL_TIMEOUT: Duration = Duration::from_secs(5);
+/// How often to check whether the agents are registered.
+const POLL: Duration = Duration::from_millis(50);
 /// How long it takes until a role that died is started again.
 const RESTART_WAIT: Duration = Duration::from_secs(1);
 
@@ -31,7 +31,7 @@ const RESTART_WAIT: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(crate) struct Cluster {
     layout: Layout,
-    family: Family,
+    processes: Processes,
     tokens: Tokens,
 }
 
@@ -40,7 +40,7 @@ impl Cluster {
     pub(crate) async fn prepare(plan: Plan) -> Result<Self> {
         Ok(Self {
             layout: Layout::prepare(plan).await?,
-            family: Family::found().context("cannot adopt orphaned processes")?,
+            processes: Processes::new().context("cannot adopt orphaned processes")?,
             tokens: Tokens::default(),
         })
     }
@@ -54,7 +54,7 @@ impl Cluster {
     pub(crate) async fn start(&mut self) -> Result<()> {
         let is_first = |role: &Role| matches!(role, Role::ZooKeeper(_) | Role::Master(0));
         let (first, others): (Vec<Role>, Vec<Role>) = self.layout.roles().into_iter().partition(is_first);
-        let deadline = Instant::now() + START_PATIENCE;
+        let deadline = Instant::now() + START_TIMEOUT;
         first.into_iter().try_for_each(|role| self.start_role(role))?;
         self.tokens = self.create_tokens(deadline).await?;
         others.into_iter().try_for_each(|role| self.start_role(role))?;
@@ -64,20 +64,20 @@ impl Cluster {
     async fn create_tokens(&mut self, deadline: Instant) -> Result<Tokens> {
         loop {
             let create = async {
-                sleep(LOOK).await;
+                sleep(POLL).await;
                 Tokens::create(&self.layout).await
             };
             let ended = tokio::select! {
-                ended = self.family.ended() => ended,
+                ended = self.processes.ended() => ended,
                 created = Box::pin(create) => match created {
                     Err(error) if error.is_passing() && Instant::now() < deadline => continue,
                     created => {
-                        let words = || format!("the master's last output: {}", self.last_words(Role::Master(0)));
+                        let words = || format!("the master's last output: {}", self.log_tail(Role::Master(0)));
                         return created.with_context(words);
                     }
                 },
             };
-            self.miss(&ended)?;
+            self.on_early_exit(&ended)?;
         }
     }
 
@@ -89,8 +89,8 @@ impl Cluster {
         let mut operator = Operator::new(self.layout.address.clone()).with_credential(credential);
         loop {
             tokio::select! {
-                ended = self.family.ended() => self.miss(&ended)?,
-                () = sleep(LOOK) => {}
+                ended = self.processes.ended() => self.on_early_exit(&ended)?,
+                () = sleep(POLL) => {}
             }
             let registered = operator.cluster().await.map_or(0, |cluster| cluster.agents_connected) as usize;
             let is_complete = registered >= agents;
@@ -105,18 +105,18 @@ impl Cluster {
             }
             if Instant::now() >= deadline {
                 if is_complete {
-                    bail!("marathon-lite did not start in time; its last output: {}", self.last_words(Role::Marathon));
+                    bail!("marathon-lite did not start in time; its last output: {}", self.log_tail(Role::Marathon));
                 }
-                let words = self.last_words(Role::Master(0));
+                let words = self.log_tail(Role::Master(0));
                 bail!("only {registered} of {agents} agents registered in time; the master's last output: {words}");
             }
         }
     }
 
     /// A process has ended that was just started.
-    fn miss(&self, ended: &Ended) -> Result<()> {
+    fn on_early_exit(&self, ended: &Ended) -> Result<()> {
         let Ended { role, code, how } = ended;
-        let words = self.last_words(*role);
+        let words = self.log_tail(*role);
         let words = words.trim_start_matches("proffer: ");
         if role.is_extra() {
             eprintln!("proffer: continuing without {role}: {words}");
@@ -132,10 +132,10 @@ impl Cluster {
     pub(crate) async fn run(&mut self, interrupts: &mut Interrupts) {
         loop {
             let Ended { role, code, how } = tokio::select! {
-                ended = self.family.ended() => ended,
+                ended = self.processes.ended() => ended,
                 () = interrupts.next() => return,
             };
-            let words = self.last_words(role);
+            let words = self.log_tail(role);
             if code == Some(i32::from(proffer_client::exit::FINAL)) {
                 let words = words.trim_start_matches("proffer: ");
                 eprintln!("proffer: {role} has ended and will not be restarted: {words}");
@@ -159,10 +159,10 @@ impl Cluster {
     /// when nobody is left who could start another. A further request to end makes short work of it.
     pub(crate) async fn end(&mut self, interrupts: &mut Interrupts) {
         tokio::select! {
-            () = self.end_politely() => {}
+            () = self.stop_gracefully() => {}
             () = interrupts.next() => {}
         }
-        self.family.kill_all(KILL_PATIENCE).await;
+        self.processes.kill_all(KILL_TIMEOUT).await;
         containers::remove(&self.layout.directory).await;
         if self.layout.is_temporary() {
             // A login that stays would only be tried in vain.
@@ -170,20 +170,20 @@ impl Cluster {
         }
     }
 
-    async fn end_politely(&mut self) {
+    async fn stop_gracefully(&mut self) {
         // First of all, so that they do not start anew what ends with the agents.
-        self.end_those(KILL_PATIENCE, |role| matches!(role, Role::Marathon | Role::Batch)).await;
-        if !self.end_those(END_PATIENCE, |role| matches!(role, Role::Agent(_))).await {
+        self.stop_roles(KILL_TIMEOUT, |role| matches!(role, Role::Marathon | Role::Batch)).await;
+        if !self.stop_roles(STOP_TIMEOUT, |role| matches!(role, Role::Agent(_))).await {
             eprintln!("proffer: the agents did not stop; killing them");
         }
-        self.end_those(KILL_PATIENCE, |role| !matches!(role, Role::ZooKeeper(_))).await;
-        self.end_those(KILL_PATIENCE, |_| true).await;
+        self.stop_roles(KILL_TIMEOUT, |role| !matches!(role, Role::ZooKeeper(_))).await;
+        self.stop_roles(KILL_TIMEOUT, |_| true).await;
     }
 
     /// Ends the processes that this chooses; false if some do not end in time.
-    async fn end_those(&mut self, patience: Duration, chosen: impl Fn(Role) -> bool) -> bool {
-        self.family.signal(Signal::SIGTERM, &chosen);
-        self.family.gone(patience, &chosen).await
+    async fn stop_roles(&mut self, limit: Duration, chosen: impl Fn(Role) -> bool) -> bool {
+        self.processes.signal(Signal::SIGTERM, &chosen);
+        self.processes.gone(limit, &chosen).await
     }
 
     fn start_role(&mut self, role: Role) -> Result<()> {
@@ -191,11 +191,11 @@ impl Cluster {
         let mut environment = self.layout.environment(role);
         environment.extend(self.tokens.variable(role));
         let pid = start(&role.to_string(), &self.layout.directory, &program, &arguments, &environment)?;
-        self.family.add(pid, role);
+        self.processes.add(pid, role);
         Ok(())
     }
 
-    fn last_words(&self, role: Role) -> String {
-        last_words(&role.to_string(), &self.layout.directory)
+    fn log_tail(&self, role: Role) -> String {
+        log_tail(&role.to_string(), &self.layout.directory)
     }
 }

@@ -8,7 +8,7 @@ use std::{
 use tokio::time::timeout;
 
 /// How long an engine may take to say what it has.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The engine that the agents use.
 pub(crate) fn engine() -> Engine {
@@ -27,7 +27,7 @@ fn socket(flags: &[&str]) -> Option<PathBuf> {
 /// Removes all containers whose sandboxes lie in this directory. Without an engine there are none.
 pub(super) async fn remove(directory: &Path) {
     let engine = engine();
-    let removed = match timeout(PATIENCE, engine.in_directory(directory)).await {
+    let removed = match timeout(TIMEOUT, engine.in_directory(directory)).await {
         Ok(Ok(found)) => engine.remove_all(found).await,
         Ok(Err(error)) if error.is_passing() => return,
         Ok(Err(error)) => Err(error),

@@ -18,12 +18,12 @@ use tokio::{
     time::{Instant, sleep},
 };
 
-/// How often it is looked whether processes are gone.
-const LOOK: Duration = Duration::from_millis(20);
+/// How often to check whether processes are gone.
+const POLL: Duration = Duration::from_millis(20);
 
 /// The processes under this one.
 #[derive(Debug)]
-pub(super) struct Family {
+pub(super) struct Processes {
     /// Those that were started as a part of the cluster.
     roles: BTreeMap<Pid, Role>,
     children: tokio::signal::unix::Signal,
@@ -39,9 +39,9 @@ pub(super) struct Ended {
     pub(super) how: String,
 }
 
-impl Family {
+impl Processes {
     /// Becomes the one who adopts orphans.
-    pub(super) fn found() -> std::io::Result<Self> {
+    pub(super) fn new() -> std::io::Result<Self> {
         prctl::set_child_subreaper(true)?;
         Ok(Self { roles: BTreeMap::new(), children: signal(SignalKind::child())? })
     }
@@ -81,22 +81,22 @@ impl Family {
     }
 
     /// Waits until the parts of the cluster that this chooses have ended; false if some have not in time.
-    pub(super) async fn gone(&mut self, patience: Duration, chosen: impl Fn(Role) -> bool) -> bool {
-        let deadline = Instant::now() + patience;
+    pub(super) async fn gone(&mut self, limit: Duration, chosen: impl Fn(Role) -> bool) -> bool {
+        let deadline = Instant::now() + limit;
         while self.roles.values().any(|role| chosen(*role)) {
             if Instant::now() >= deadline {
                 return false;
             }
             if self.reap().is_none() {
-                sleep(LOOK).await;
+                sleep(POLL).await;
             }
         }
         true
     }
 
     /// Kills every process under this one, and those that they leave to it, until there is none.
-    pub(super) async fn kill_all(&mut self, patience: Duration) {
-        let deadline = Instant::now() + patience;
+    pub(super) async fn kill_all(&mut self, limit: Duration) {
+        let deadline = Instant::now() + limit;
         loop {
             while self.reap().is_some() {}
             let children = children_of(getpid());
@@ -107,7 +107,7 @@ impl Family {
                 // It may have ended meanwhile.
                 let _ = kill(child, Signal::SIGKILL);
             }
-            sleep(LOOK).await;
+            sleep(POLL).await;
         }
     }
 }
@@ -146,11 +146,11 @@ mod tests {
 
     #[tokio::test]
     async fn the_end_by_a_real_time_signal_is_noticed() {
-        let mut family = Family::found().unwrap();
-        #[expect(clippy::zombie_processes, reason = "the family waits for it")]
+        let mut processes = Processes::new().unwrap();
+        #[expect(clippy::zombie_processes, reason = "`Processes` waits for it")]
         let child = Command::new("sh").args(["-c", "kill -40 $$"]).spawn().unwrap();
-        family.add(Pid::from_raw(i32::try_from(child.id()).unwrap()), Role::Marathon);
-        let ended = family.ended().await;
+        processes.add(Pid::from_raw(i32::try_from(child.id()).unwrap()), Role::Marathon);
+        let ended = processes.ended().await;
         assert_eq!((ended.role, ended.code, &*ended.how), (Role::Marathon, None, "signal 40"));
     }
 }

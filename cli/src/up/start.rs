@@ -64,7 +64,7 @@ pub(super) fn start(
 }
 
 /// The last line that a role wrote.
-pub(super) fn last_words(name: &str, directory: &Path) -> String {
+pub(super) fn log_tail(name: &str, directory: &Path) -> String {
     let text = std::fs::read(directory.join(format!("{name}.log"))).unwrap_or_default();
     let text = String::from_utf8_lossy(&text);
     text.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output").to_owned()

@@ -8,7 +8,7 @@ use haproxy_gen_core::model::{Built, Options, build};
 use harness::{
     haproxies,
     haproxy::{Haproxy, free_port},
-    wait::{PATIENCE, until},
+    wait::{TIMEOUT, until},
 };
 use serde_json::{Value, json};
 use std::{
@@ -198,7 +198,7 @@ fn health_checks_ask_for_a_name_that_the_app_knows() {
         ];
         for (labels, name) in names {
             let haproxy = Haproxy::start(&program, &checked(labels), free_port());
-            assert_eq!(hosts.recv_timeout(PATIENCE), Ok(name), "{}", program.display());
+            assert_eq!(hosts.recv_timeout(TIMEOUT), Ok(name), "{}", program.display());
             drop(haproxy);
             while hosts.try_recv().is_ok() {}
         }

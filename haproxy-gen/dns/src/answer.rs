@@ -1,6 +1,6 @@
 //! Answers queries for names in the cluster's domain.
 
-use super::names::{Board, Names};
+use super::names::{Names, PublishedNames};
 use haproxy_gen_dns_core::{self as dns, Answer, DnsOptions, Kind};
 use hickory_server::proto::{
     op::{Query, ResponseCode},
@@ -14,7 +14,7 @@ use std::time::SystemTime;
 
 /// How often a copy of the zone would have to be looked at, how soon again if that failed, and how long it would be good
 /// for, in seconds. There are no such copies; the record must say something.
-const COPIES_S: (i32, i32, i32) = (60, 600, 86_400);
+const SOA_TIMERS_S: (i32, i32, i32) = (60, 600, 86_400);
 
 /// An answer, before it is fitted into a message.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -46,20 +46,20 @@ pub(crate) struct Authority {
     domain: Name,
     server: Name,
     /// Whom to write to, as names say it.
-    person: Name,
+    mailbox: Name,
     ttl_s: u32,
     /// Serial numbers grow over restarts as long as there is less than one change a second.
     serial_base: u32,
-    board: Board,
+    published: PublishedNames,
 }
 
 impl Authority {
-    pub(crate) fn new(options: &DnsOptions, ttl_s: u32, board: Board) -> Self {
-        let born = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |age| age.as_secs());
-        let serial_base = u32::try_from(born).unwrap_or_default();
+    pub(crate) fn new(options: &DnsOptions, ttl_s: u32, published: PublishedNames) -> Self {
+        let started = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).map_or(0, |age| age.as_secs());
+        let serial_base = u32::try_from(started).unwrap_or_default();
         let (domain, server) = (name(options.domain()), name(options.server()));
-        let person = domain.prepend_label("hostmaster").unwrap_or_else(|_| domain.clone());
-        Self { domain, server, person, ttl_s, serial_base, board }
+        let mailbox = domain.prepend_label("hostmaster").unwrap_or_else(|_| domain.clone());
+        Self { domain, server, mailbox, ttl_s, serial_base, published }
     }
 
     /// The base of the zone's serial numbers.
@@ -73,10 +73,10 @@ impl Authority {
     }
 
     /// Answers a question about a name here.
-    pub(crate) fn answer(&self, question: &Query) -> Reply {
-        let names = self.board.read();
+    pub(crate) fn answer(&self, query: &Query) -> Reply {
+        let names = self.published.read();
         let whole = Reply { authoritative: true, ..Reply::default() };
-        let kind = match question.query_type {
+        let kind = match query.query_type {
             // Nobody has to copy the zone, and nothing would keep strangers from it.
             RecordType::AXFR | RecordType::IXFR => return Reply::bare(ResponseCode::Refused),
             RecordType::A => Kind::A,
@@ -85,23 +85,23 @@ impl Authority {
             RecordType::ANY => Kind::Any,
             _ => Kind::Other,
         };
-        let about_domain = self.about_domain(question, &names);
+        let about_domain = self.about_domain(query, &names);
         if !about_domain.is_empty() {
             let additionals = self.addresses(&names, &[]);
             return Reply { answers: about_domain, additionals, ..whole };
         }
-        let answer = plain(&question.name).map_or(Answer::NoSuchName, |name| names.zone.lookup(&name, kind));
+        let answer = plain(&query.name).map_or(Answer::NoSuchName, |name| names.zone.lookup(&name, kind));
         match answer {
             Answer::Records(mut records) => {
                 let additionals = self.addresses(&names, &records);
                 // Most of those who ask take the first.
                 records.shuffle(&mut rand::rng());
-                let answers = records.iter().map(|record| self.record(question.name.clone(), record));
+                let answers = records.iter().map(|record| self.record(query.name.clone(), record));
                 Reply { answers: answers.collect(), additionals, ..whole }
             }
-            Answer::NoData => Reply { authorities: vec![self.start(&names)], ..whole },
+            Answer::NoData => Reply { authorities: vec![self.soa(&names)], ..whole },
             Answer::NoSuchName | Answer::NotOurs if names.are_complete() => {
-                Reply { code: ResponseCode::NXDomain, authorities: vec![self.start(&names)], ..whole }
+                Reply { code: ResponseCode::NXDomain, authorities: vec![self.soa(&names)], ..whole }
             }
             // It may be there all the same: another name server is to be asked, or this one again.
             Answer::NoSuchName | Answer::NotOurs => Reply::bare(ResponseCode::ServFail),
@@ -109,26 +109,26 @@ impl Authority {
     }
 
     /// The records that the domain itself has.
-    fn about_domain(&self, question: &Query, names: &Names) -> Vec<Record> {
-        if question.name != self.domain {
+    fn about_domain(&self, query: &Query, names: &Names) -> Vec<Record> {
+        if query.name != self.domain {
             return Vec::new();
         }
         let server = || self.with_ttl(self.domain.clone(), RData::NS(NS(self.server.clone())));
-        match question.query_type {
-            RecordType::SOA => vec![self.start(names)],
+        match query.query_type {
+            RecordType::SOA => vec![self.soa(names)],
             RecordType::NS => vec![server()],
-            RecordType::ANY => vec![self.start(names), server()],
+            RecordType::ANY => vec![self.soa(names), server()],
             _ => Vec::new(),
         }
     }
 
     /// The record that begins the zone; in answers without records it says how long these are good for.
-    fn start(&self, names: &Names) -> Record {
-        let (refresh, retry, expire) = COPIES_S;
+    fn soa(&self, names: &Names) -> Record {
+        let (refresh, retry, expire) = SOA_TIMERS_S;
         let serial = self.serial_base.wrapping_add(names.zone.serial());
-        let (server, person) = (self.server.clone(), self.person.clone());
-        let start = SOA::new(server, person, serial, refresh, retry, expire, self.ttl_s);
-        self.with_ttl(self.domain.clone(), RData::SOA(start))
+        let (server, mailbox) = (self.server.clone(), self.mailbox.clone());
+        let soa = SOA::new(server, mailbox, serial, refresh, retry, expire, self.ttl_s);
+        self.with_ttl(self.domain.clone(), RData::SOA(soa))
     }
 
     /// The addresses of those whom records name, or of the name server if there are none.

@@ -19,7 +19,7 @@ use tokio::{
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 
 /// Where something listens, as it says itself: a name or an address, and a port.
-pub(crate) type Place = (String, u16);
+pub(crate) type HostPort = (String, u16);
 
 /// A cluster as far as names go.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -27,11 +27,11 @@ pub(crate) struct Cluster {
     /// The agents that are there, by id.
     pub(crate) agents: OrdMap<String, Agent>,
     /// Where masters listen that are known.
-    pub(crate) masters: Vec<Place>,
+    pub(crate) masters: Vec<HostPort>,
     /// Where the one listens that leads.
-    pub(crate) leader: Option<Place>,
+    pub(crate) leader: Option<HostPort>,
     /// Where schedulers are found, by the id of their framework: its name, and where.
-    pub(crate) schedulers: OrdMap<String, (String, Place)>,
+    pub(crate) schedulers: OrdMap<String, (String, HostPort)>,
 }
 
 /// An agent.
@@ -40,7 +40,7 @@ pub(crate) struct Agent {
     /// Its host name.
     pub(crate) host: String,
     /// Where it listens itself, which may be for its own machine alone.
-    pub(crate) listens: Place,
+    pub(crate) listens: HostPort,
 }
 
 /// Follows the masters for as long as somebody watches. What was known stays while none answers.
@@ -60,9 +60,9 @@ async fn keep_watching(masters: Vec<MasterAddress>, sender: &watch::Sender<Arc<C
     let mut away = false;
     loop {
         let mut operator = Operator::of(masters.clone());
-        let mut told = false;
-        let ended = listen(&mut operator, &masters, sender, &mut told).await;
-        if told {
+        let mut is_synced = false;
+        let ended = listen(&mut operator, &masters, sender, &mut is_synced).await;
+        if is_synced {
             backoff.reset();
             away = false;
         }
@@ -81,7 +81,7 @@ async fn listen(
     operator: &mut Operator,
     masters: &[MasterAddress],
     sender: &watch::Sender<Arc<Cluster>>,
-    told: &mut bool,
+    is_synced: &mut bool,
 ) -> Result<(), OperatorError> {
     let mut changes = operator.watch(&[WatchKind::Agents, WatchKind::Frameworks]).await?;
     let leader = place(&operator.cluster().await?.leader);
@@ -107,11 +107,11 @@ async fn listen(
             Some(Change::Removed(removed)) if removed.kind() == WatchKind::Frameworks => {
                 set(&mut cluster.schedulers, removed.id, None)
             }
-            Some(Change::Synced(_)) => !std::mem::replace(told, true),
+            Some(Change::Synced(_)) => !std::mem::replace(is_synced, true),
             _ => false,
         };
         // Before everything was told, agents would seem to be gone. Most changes are about what agents have left.
-        if *told && changed {
+        if *is_synced && changed {
             sender.send_replace(Arc::new(cluster.clone()));
         }
     }
@@ -147,14 +147,14 @@ fn set<T: Clone + PartialEq>(map: &mut OrdMap<String, T>, id: String, value: Opt
 }
 
 /// Reads `host:port`.
-fn place(text: &str) -> Option<Place> {
+fn place(text: &str) -> Option<HostPort> {
     let (host, port) = text.rsplit_once(':')?;
     let host = host.trim_start_matches('[').trim_end_matches(']');
     Some((host.to_owned(), port.parse().ok()?)).filter(|_| !host.is_empty())
 }
 
 /// Where a page is found.
-fn web_place(url: &str) -> Option<Place> {
+fn web_place(url: &str) -> Option<HostPort> {
     let url = reqwest::Url::parse(url).ok()?;
     let host = url.host_str()?.trim_start_matches('[').trim_end_matches(']').to_owned();
     Some((host, url.port_or_known_default()?))

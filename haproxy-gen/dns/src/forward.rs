@@ -32,20 +32,20 @@ use tokio::{
 
 /// How long others have to answer. Most of those who ask here wait for five seconds, and shall hear that nobody knows
 /// before they give up.
-const PATIENCE: Duration = Duration::from_secs(4);
+const UPSTREAM_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Questions that may wait for others at once. More are answered with a failure, so that a dead name server cannot fill
 /// the memory.
 const WAITING_MAX: usize = 4096;
 
 /// How often the system is asked for its name servers, and how often these are probed.
-const LOOK: Duration = Duration::from_secs(10);
+const POLL: Duration = Duration::from_secs(10);
 
 /// The same while it is not clear whether the upstreams work.
-const LOOK_UNSETTLED: Duration = Duration::from_secs(2);
+const POLL_UNSETTLED: Duration = Duration::from_secs(2);
 
 /// The file in `--dir` with the last working upstreams.
-const MEMORY: &str = "upstreams.json";
+const STATE_FILE: &str = "upstreams.json";
 
 /// The port of name servers.
 const PORT: u16 = 53;
@@ -62,7 +62,7 @@ pub enum Forward {
     /// These.
     Servers(Vec<SocketAddr>),
     /// Nobody.
-    Nobody,
+    Disabled,
 }
 
 impl FromStr for Forward {
@@ -75,7 +75,7 @@ impl FromStr for Forward {
         };
         match text {
             "system" => Ok(Self::System),
-            "none" => Ok(Self::Nobody),
+            "none" => Ok(Self::Disabled),
             _ => text.split(',').map(|part| server(part.trim())).collect::<Result<_, _>>().map(Self::Servers),
         }
     }
@@ -85,7 +85,7 @@ impl fmt::Display for Forward {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::System => f.write_str("system"),
-            Self::Nobody => f.write_str("none"),
+            Self::Disabled => f.write_str("none"),
             Self::Servers(servers) => {
                 let servers: Vec<String> = servers.iter().map(ToString::to_string).collect();
                 f.write_str(&servers.join(","))
@@ -100,20 +100,20 @@ pub(crate) struct Forwarder {
     id: String,
     is_system: bool,
     /// Where the last working upstreams are stored, if they are.
-    memory: Option<PathBuf>,
+    state_file: Option<PathBuf>,
     upstreams: watch::Sender<Upstreams>,
     fault: watch::Sender<Option<UpstreamFault>>,
     /// False until a loop is possible, so that an unused server sends no probes.
     should_probe: watch::Sender<bool>,
     /// Whether the last forwarded query failed.
     is_failing: AtomicBool,
-    asked: ArcSwap<Asked>,
-    places: Semaphore,
+    targets: ArcSwap<Targets>,
+    permits: Semaphore,
 }
 
 /// The name servers that are asked; none without a pool.
 #[derive(Default)]
-struct Asked {
+struct Targets {
     servers: Vec<SocketAddr>,
     pool: Option<Pool>,
 }
@@ -122,30 +122,30 @@ impl Forwarder {
     /// Asks those, but never the server at `own`, which is this one.
     pub(crate) fn new(forward: &Forward, own: SocketAddr, directory: &Path) -> Self {
         let servers = match forward {
-            Forward::Nobody => Vec::new(),
+            Forward::Disabled => Vec::new(),
             Forward::Servers(servers) => servers.clone(),
             Forward::System => system(),
         };
         // Only a server on the standard port can be listed in resolv.conf.
         let (is_system, is_listable) = (*forward == Forward::System, own.port() == PORT);
-        let memory = (is_system && is_listable).then(|| directory.join(MEMORY));
+        let state_file = (is_system && is_listable).then(|| directory.join(STATE_FILE));
         let id = probe::random_id();
-        let mut upstreams = Upstreams::new(id.clone(), memory.as_deref().map(stored).unwrap_or_default());
+        let mut upstreams = Upstreams::new(id.clone(), state_file.as_deref().map(stored).unwrap_or_default());
         upstreams.configure(servers);
         let forwarder = Self {
             own,
             id,
             is_system,
-            memory,
+            state_file,
             upstreams: watch::Sender::new(upstreams),
             fault: watch::Sender::new(None),
             should_probe: watch::Sender::new(!is_system || is_listable),
             is_failing: AtomicBool::new(false),
-            asked: ArcSwap::default(),
-            places: Semaphore::new(WAITING_MAX),
+            targets: ArcSwap::default(),
+            permits: Semaphore::new(WAITING_MAX),
         };
         forwarder.apply();
-        if *forward != Forward::Nobody && !forwarder.asks_others() {
+        if *forward != Forward::Disabled && !forwarder.can_forward() {
             tracing::warn!(%forward, "there is no other name server to ask for external names; set one with --forward");
         }
         forwarder
@@ -159,14 +159,14 @@ impl Forwarder {
             if let Some(found) = self.is_system.then(system).filter(|found| !found.is_empty()) {
                 self.upstreams.send_modify(|upstreams| upstreams.configure(found));
             }
-            if timeout(LOOK, should_probe.wait_for(|should| *should)).await.is_err() {
+            if timeout(POLL, should_probe.wait_for(|should| *should)).await.is_err() {
                 self.apply();
                 continue;
             }
             self.probe().await;
             self.apply();
             let is_unsettled = self.upstreams.borrow().is_unsettled();
-            sleep(if is_unsettled { LOOK_UNSETTLED } else { LOOK }).await;
+            sleep(if is_unsettled { POLL_UNSETTLED } else { POLL }).await;
         }
     }
 
@@ -176,31 +176,31 @@ impl Forwarder {
     }
 
     /// Whether questions about names elsewhere are answered at all.
-    pub(crate) fn asks_others(&self) -> bool {
-        self.asked.load().pool.is_some()
+    pub(crate) fn can_forward(&self) -> bool {
+        self.targets.load().pool.is_some()
     }
 
     /// Asks the question of a request elsewhere.
-    pub(crate) async fn ask(&self, question: &Query, request: &Request) -> Reply {
+    pub(crate) async fn ask(&self, query: &Query, request: &Request) -> Reply {
         self.should_probe.send_if_modified(|should| !std::mem::replace(should, true));
-        if probe::is_probe(question) {
-            return probe::answer(question, &self.upstreams.borrow().path());
+        if probe::is_probe(query) {
+            return probe::answer(query, &self.upstreams.borrow().path());
         }
-        let reply = self.forward(question, request).await;
+        let reply = self.forward(query, request).await;
         self.is_failing.store(!probe::is_success(reply.code), Ordering::Relaxed);
         reply
     }
 
-    async fn forward(&self, question: &Query, request: &Request) -> Reply {
-        let Some(pool) = self.asked.load().pool.clone() else { return Reply::bare(ResponseCode::Refused) };
-        let Ok(_place) = self.places.try_acquire() else { return Reply::bare(ResponseCode::ServFail) };
+    async fn forward(&self, query: &Query, request: &Request) -> Reply {
+        let Some(pool) = self.targets.load().pool.clone() else { return Reply::bare(ResponseCode::Refused) };
+        let Ok(_permit) = self.permits.try_acquire() else { return Reply::bare(ResponseCode::ServFail) };
         let mut edns = Edns::new();
         edns.set_max_payload(DATAGRAM_BYTES_MAX);
         edns.set_dnssec_ok(request.edns.as_ref().is_some_and(|edns| edns.flags().dnssec_ok));
         let mut message = Message::query();
         message.metadata.recursion_desired = request.metadata.recursion_desired;
         message.metadata.checking_disabled = request.metadata.checking_disabled;
-        message.add_query(question.clone());
+        message.add_query(query.clone());
         message.set_edns(edns);
         match pool.send(DnsRequest::new(message, DnsRequestOptions::default())).next().await {
             Some(Ok(answer)) => {
@@ -230,7 +230,7 @@ impl Forwarder {
         let probes = join_all(candidates.into_iter().map(probe)).await;
         self.upstreams.send_modify(|upstreams| upstreams.note(probes));
         let working = self.upstreams.borrow().last_working().to_vec();
-        if let Some(path) = self.memory.as_ref().filter(|path| stored(path) != working)
+        if let Some(path) = self.state_file.as_ref().filter(|path| stored(path) != working)
             && let Err(error) = store(path, &working)
         {
             tracing::warn!(path = %path.display(), %error, "cannot store the working name servers");
@@ -240,7 +240,7 @@ impl Forwarder {
     /// Turns to the upstreams that the core has chosen.
     fn apply(&self) {
         let upstreams = self.upstreams.borrow().clone();
-        self.turn_to(without(self.own, &upstreams.in_use()));
+        self.set_servers(without(self.own, &upstreams.in_use()));
         let fault = upstreams.fault(self.is_failing.load(Ordering::Relaxed));
         if *self.fault.borrow() != fault {
             if let Some(UpstreamFault { looping, silent, fallback }) = &fault {
@@ -255,8 +255,8 @@ impl Forwarder {
         }
     }
 
-    fn turn_to(&self, servers: Vec<SocketAddr>) {
-        if self.asked.load().servers == servers {
+    fn set_servers(&self, servers: Vec<SocketAddr>) {
+        if self.targets.load().servers == servers {
             return;
         }
         let config = |server: &SocketAddr| {
@@ -265,7 +265,7 @@ impl Forwarder {
             config
         };
         let mut options = ResolverOpts::default();
-        options.timeout = PATIENCE;
+        options.timeout = UPSTREAM_TIMEOUT;
         // Without TLS nothing of it can fail.
         let context = TlsConfig::new().ok().filter(|_| !servers.is_empty());
         let pool = context.map(|tls| {
@@ -273,7 +273,7 @@ impl Forwarder {
             Pool::from_config(servers.iter().map(config), context, TokioRuntimeProvider::default())
         });
         tracing::info!(?servers, "forwarding queries for external names");
-        self.asked.store(Arc::new(Asked { servers, pool }));
+        self.targets.store(Arc::new(Targets { servers, pool }));
     }
 }
 

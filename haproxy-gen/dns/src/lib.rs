@@ -45,7 +45,7 @@ use prometheus_client::registry::Registry;
 use publisher::Publisher;
 use server::Handler;
 use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
-use web::Asked;
+use web::WebState;
 use web_console::Cluster;
 
 /// Its name in announcements and on pages.
@@ -74,7 +74,7 @@ pub enum Error {
     Join(#[from] JoinError),
     /// No more questions come.
     #[error("cannot receive DNS queries any more")]
-    Deaf(#[source] NetError),
+    Receive(#[source] NetError),
 }
 
 impl Error {
@@ -94,7 +94,7 @@ pub struct Bound {
     pub http: SocketAddr,
 }
 
-/// Serves names until it is asked to stop. `ready` hears where, before the source has told anything.
+/// Serves names until it is asked to stop. `ready` receives where, before the source has told anything.
 ///
 /// # Errors
 /// If it cannot listen or an option is wrong.
@@ -102,7 +102,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     proffer_os::rlimits::raise_open_files();
     let names = options.names().map_err(Error::Names)?;
     let masters = MasterAddress::list(&options.master).map_err(Error::Master)?;
-    let Some(member) = options.applicant().join(&stop).await? else { return Ok(()) };
+    let Some(member) = options.join_options().join(&stop).await? else { return Ok(()) };
     let (datagrams, connections, own) =
         proffer_server::listen::udp_and_tcp(options.listen, member.may_be_public()).await?;
     let http = SocketAddr::new(options.listen.ip(), options.http_port);
@@ -121,28 +121,29 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     let forwarder = Arc::new(Forwarder::new(&options.forward, own, &options.dir));
     let publisher =
         Publisher::new(names_now, snapshots, cluster::follow(masters), forwarder.faults(), metrics.clone(), announcer);
-    let board = publisher.board();
+    let published = publisher.published();
 
-    let authority = Authority::new(&names, options.ttl_s(), board.clone());
-    let asked = Asked {
+    let authority = Authority::new(&names, options.ttl_s(), published.clone());
+    let state = WebState {
         serial_base: authority.serial_base(),
-        board: board.clone(),
+        published: published.clone(),
         config: Arc::new(options.shown(own, http)),
         framework: options.framework_name.as_str().into(),
     };
     let serving = stop.child_token();
-    let guard = OriginCheck::new(&options.guard).with_gate(member.gate(routes(), format!("dns {http}")));
+    let origin_check = OriginCheck::new(&options.host_options).with_gate(member.gate(routes(), format!("dns {http}")));
     let console = Console { role: ROLE, cluster: Some(Cluster::new(member.clone())), stop: serving.clone() };
-    let router = web::router(asked, Arc::new(registry)).merge(page::router(page::Parts { console, board, dns: own }));
-    let guard = guard.with_error_pages(web_console::error_pages);
-    let web = tokio::spawn(proffer_server::serve::serve(listener, guard, router, serving.clone()));
+    let router =
+        web::router(state, Arc::new(registry)).merge(page::router(page::Parts { console, published, dns: own }));
+    let origin_check = origin_check.with_error_pages(web_console::error_pages);
+    let web = tokio::spawn(proffer_server::serve::serve(listener, origin_check, router, serving.clone()));
     let mut server = Server::new(Handler { authority, forwarder: Arc::clone(&forwarder), metrics });
     server.register_socket(datagrams);
     server.register_listener(connections, SILENCE_MAX, ANSWERS_WAITING_MAX);
     ready(Bound { dns: own, http });
     let ended = tokio::select! {
         () = stop.cancelled() => Ok(()),
-        ended = server.block_until_done() => ended.map_err(Error::Deaf),
+        ended = server.block_until_done() => ended.map_err(Error::Receive),
         () = publisher.run() => Ok(()),
         () = forwarder.follow() => Ok(()),
     };

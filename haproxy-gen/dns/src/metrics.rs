@@ -12,9 +12,9 @@ use std::time::Duration;
 /// The bounds of what takes time, in seconds: own names take microseconds, others a journey.
 const SECONDS: [f64; 8] = [0.000_03, 0.000_3, 0.003, 0.01, 0.03, 0.1, 1.0, 4.0];
 
-/// Whose names are asked about.
+/// Whether a query is for the cluster's names or for external ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Whose {
+pub(crate) enum NameScope {
     /// Those that are known here.
     Own,
     /// Those about which others are asked.
@@ -66,10 +66,10 @@ impl Metrics {
         metrics
     }
 
-    pub(crate) fn on_answer(&self, whose: Whose, code: ResponseCode, took: Duration) {
-        let names = match whose {
-            Whose::Own => "own",
-            Whose::Other => "other",
+    pub(crate) fn on_answer(&self, scope: NameScope, code: ResponseCode, took: Duration) {
+        let names = match scope {
+            NameScope::Own => "own",
+            NameScope::Other => "other",
         };
         self.answers.get_or_create(&Outcome { names, code: code.into() }).inc();
         self.took.get_or_create(&Part { names }).observe(took.as_secs_f64());

@@ -26,14 +26,14 @@ impl Names {
     }
 }
 
-/// Where the last names stand.
+/// The latest names, for the DNS and HTTP handlers.
 #[derive(Debug, Clone)]
-pub(crate) struct Board {
+pub(crate) struct PublishedNames {
     names: Arc<ArcSwap<Names>>,
     changes: watch::Sender<()>,
 }
 
-impl Board {
+impl PublishedNames {
     /// Shows the first names.
     pub(crate) fn new(names: Names) -> Self {
         Self { names: Arc::new(ArcSwap::from_pointee(names)), changes: watch::Sender::default() }

@@ -2,7 +2,7 @@
 
 use super::Forward;
 use clap::Args;
-use haproxy_gen::{join::Applicant, source::SourceOptions};
+use haproxy_gen::{join::JoinOptions, source::SourceOptions};
 use haproxy_gen_dns_core::DnsOptions;
 use proffer_server::origin_check::HostOptions;
 use serde_json::{Value, json};
@@ -37,7 +37,7 @@ pub struct Options {
     #[command(flatten)]
     membership: membership::Options,
     #[command(flatten)]
-    pub(crate) guard: HostOptions,
+    pub(crate) host_options: HostOptions,
     /// Port of the web page, of metrics and of Mesos-DNS's HTTP API. Port 0 picks a free port.
     #[arg(long, env = "PROFFER_DNS_HTTP_PORT", default_value_t = 8123, value_name = "PORT")]
     pub(crate) http_port: u16,
@@ -75,13 +75,13 @@ fn ttl(text: &str) -> Result<Duration, String> {
 
 impl Options {
     /// The flags for joining.
-    pub(crate) fn applicant(&self) -> Applicant<'_> {
-        Applicant {
+    pub(crate) fn join_options(&self) -> JoinOptions<'_> {
+        JoinOptions {
             options: &self.membership,
             directory: &self.dir,
             master: Some(&self.master),
             listen: self.listen,
-            guard: &self.guard,
+            host_options: &self.host_options,
             is_insecure: self.insecure,
         }
     }
@@ -105,13 +105,13 @@ impl Options {
     pub(crate) fn shown(&self, own: SocketAddr, web: SocketAddr) -> Value {
         let resolvers = match &self.forward {
             Forward::Servers(servers) => servers.iter().map(ToString::to_string).collect(),
-            Forward::System | Forward::Nobody => Vec::new(),
+            Forward::System | Forward::Disabled => Vec::new(),
         };
         json!({
             "Domain": self.domain, "TTL": self.ttl_s(), "RefreshSeconds": self.source.resync.as_secs(),
             "Listener": own.ip().to_string(), "Port": own.port(), "DnsOn": true,
             "HTTPListener": web.ip().to_string(), "HttpPort": web.port(), "HttpOn": true,
-            "Resolvers": resolvers, "ExternalOn": self.forward != Forward::Nobody,
+            "Resolvers": resolvers, "ExternalOn": self.forward != Forward::Disabled,
             "SOAMname": format!("ns1.{}.", self.domain), "SOARname": format!("hostmaster.{}.", self.domain),
         })
     }

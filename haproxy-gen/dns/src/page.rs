@@ -1,6 +1,6 @@
 //! The name server's page: its problems and state, and all names.
 
-use super::names::{Board, Names};
+use super::names::{Names, PublishedNames};
 use axum::{Router, extract::State, response::Response, routing::get};
 use haproxy_gen::console::{self, Console};
 use haproxy_gen_dns_core::{Name, Record};
@@ -14,14 +14,14 @@ const ADDRESSES_MAX: usize = 4;
 #[derive(Clone)]
 pub(crate) struct Parts {
     pub(crate) console: Console,
-    pub(crate) board: Board,
+    pub(crate) published: PublishedNames,
     /// Where it listens for DNS.
     pub(crate) dns: SocketAddr,
 }
 
 /// The page, and what it loads.
 pub(crate) fn router(parts: Parts) -> Router {
-    let changes = |State(parts): State<Parts>| async move { parts.console.changes(parts.board.ticks()) };
+    let changes = |State(parts): State<Parts>| async move { parts.console.changes(parts.published.ticks()) };
     Router::new()
         .route("/", get(page))
         .route("/ui/changes", get(changes))
@@ -29,8 +29,8 @@ pub(crate) fn router(parts: Parts) -> Router {
         .with_state(parts)
 }
 
-async fn page(State(parts): State<Parts>, visit: PageRequest) -> Response {
-    let (frame, names) = (parts.console.frame(&visit).await, parts.board.read());
+async fn page(State(parts): State<Parts>, request: PageRequest) -> Response {
+    let (frame, names) = (parts.console.frame(&request).await, parts.published.read());
     let source = names.snapshot.findings();
     let facts = Body::facts([
         ("Marathon", console::source(source.away, source.apps)),
@@ -39,11 +39,11 @@ async fn page(State(parts): State<Parts>, visit: PageRequest) -> Response {
     let note = if names.are_complete() { "" } else { "apps are missing until Marathon answers" };
     console::page("Name server", &names.problems, names.are_complete(), &frame.places)
         .section(Section::new("State", facts))
-        .section(Section::new("Names", list(&names, &visit)).note(note))
-        .render(&frame, Area::Other, &visit)
+        .section(Section::new("Names", list(&names, &request)).note(note))
+        .render(&frame, Area::Other, &request)
 }
 
-fn list(names: &Names, visit: &PageRequest) -> Body {
+fn list(names: &Names, request: &PageRequest) -> Body {
     let passes = |filter: &Filter, (name, records): &(&Name, BTreeSet<&Record>)| {
         filter.admits(&[&name.to_string(), &kinds(records), &answers(records, usize::MAX)])
     };
@@ -55,7 +55,7 @@ fn list(names: &Names, visit: &PageRequest) -> Body {
     };
     let answered = names.zone.iter().filter(|(_, records)| !records.is_empty());
     let (hosts, services): (Vec<_>, Vec<_>) = answered.partition(|(_, records)| has_address(records));
-    let list = List::new(visit, &["Name", "Type", "Answer"], "There are no names.");
+    let list = List::new(request, &["Name", "Type", "Answer"], "There are no names.");
     list.of(hosts.into_iter().chain(services), passes, row)
 }
 

@@ -24,14 +24,14 @@ pub(crate) fn random_id() -> String {
     format!("{:016x}", rand::random::<u64>())
 }
 
-pub(crate) fn is_probe(question: &Query) -> bool {
-    question.name.iter().next_back().is_some_and(|label| label.eq_ignore_ascii_case(DOMAIN.as_bytes()))
+pub(crate) fn is_probe(query: &Query) -> bool {
+    query.name.iter().next_back().is_some_and(|label| label.eq_ignore_ascii_case(DOMAIN.as_bytes()))
 }
 
 /// Answers a probe with the ids of this server and of those that it forwards to.
-pub(crate) fn answer(question: &Query, path: &[String]) -> Reply {
+pub(crate) fn answer(query: &Query, path: &[String]) -> Reply {
     let ids = TXT::try_new(path.iter().map(String::as_bytes));
-    let record = ids.map(|ids| Record::from_rdata(question.name.clone(), 0, RData::TXT(ids)));
+    let record = ids.map(|ids| Record::from_rdata(query.name.clone(), 0, RData::TXT(ids)));
     Reply { answers: record.into_iter().collect(), ..Reply::default() }
 }
 

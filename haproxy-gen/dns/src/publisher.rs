@@ -1,13 +1,13 @@
 //! The task that updates the zone from Marathon's apps and the master's agents, and publishes it.
 
 use super::{
-    cluster::{Cluster, Place},
+    cluster::{Cluster, HostPort},
     metrics::Metrics,
-    names::{Board, Names},
+    names::{Names, PublishedNames},
 };
 use haproxy_gen::{announcer::Announcer, hosts::Hosts, source::Snapshot};
 use haproxy_gen_core::{
-    problems::{Findings, SOURCE_PATIENCE},
+    problems::{Findings, SOURCE_GRACE_PERIOD},
     source::{App, AppId},
 };
 use haproxy_gen_dns_core::{Agent, Master, Scheduler, Unnamed, UpstreamFault, Zone};
@@ -24,7 +24,7 @@ use tokio::{
 };
 
 /// How often addresses of hosts are looked up again although nothing happened.
-const LOOK: Duration = Duration::from_secs(60);
+const POLL: Duration = Duration::from_secs(60);
 
 /// The addresses of hosts.
 type Addresses = BTreeMap<String, IpAddr>;
@@ -40,13 +40,13 @@ pub(crate) struct Publisher {
     cluster: Arc<Cluster>,
     found: Addresses,
     /// When to check the addresses of hosts again.
-    look_at: Instant,
+    poll_at: Instant,
     /// The apps without a name, and the agents.
     unnamed_apps: BTreeMap<AppId, Unnamed>,
     unnamed_agents: Vec<Unnamed>,
     metrics: Metrics,
     announcer: Announcer,
-    board: Board,
+    published: PublishedNames,
 }
 
 impl Publisher {
@@ -58,7 +58,7 @@ impl Publisher {
         metrics: Metrics,
         announcer: Announcer,
     ) -> Self {
-        let board = Board::new(names.clone());
+        let published = PublishedNames::new(names.clone());
         Self {
             snapshots,
             clusters,
@@ -67,21 +67,21 @@ impl Publisher {
             names,
             cluster: Arc::default(),
             found: Addresses::new(),
-            look_at: Instant::now(),
+            poll_at: Instant::now(),
             unnamed_apps: BTreeMap::new(),
             unnamed_agents: Vec::new(),
             metrics,
             announcer,
-            board,
+            published,
         }
     }
 
-    /// Where the names stand.
-    pub(crate) fn board(&self) -> Board {
-        self.board.clone()
+    /// The latest names.
+    pub(crate) fn published(&self) -> PublishedNames {
+        self.published.clone()
     }
 
-    /// Publishes until nothing is heard any more.
+    /// Publishes until its inputs close.
     pub(crate) async fn run(mut self) {
         loop {
             self.update();
@@ -90,10 +90,10 @@ impl Publisher {
                 changed = self.snapshots.changed() => if changed.is_err() { return },
                 changed = self.clusters.changed() => if changed.is_err() { return },
                 Ok(()) = self.upstreams.changed() => {}
-                () = self.hosts.found() => self.look_at = Instant::now(),
-                () = sleep_until(self.look_at) => {}
+                () = self.hosts.found() => self.poll_at = Instant::now(),
+                () = sleep_until(self.poll_at) => {}
                 // An unreachable source or upstream becomes a problem by lasting.
-                () = sleep(SOURCE_PATIENCE / 3), if is_failing => {}
+                () = sleep(SOURCE_GRACE_PERIOD / 3), if is_failing => {}
             }
         }
     }
@@ -105,9 +105,9 @@ impl Publisher {
         self.take_apps(&snapshot);
         self.names.snapshot = snapshot;
         let is_other_cluster = !Arc::ptr_eq(&cluster, &self.cluster);
-        if self.names.zone.take_has_new_hosts() || is_other_cluster || Instant::now() >= self.look_at {
+        if self.names.zone.take_has_new_hosts() || is_other_cluster || Instant::now() >= self.poll_at {
             let found = self.hosts.known(&hosts(&self.names.zone, &cluster));
-            self.look_at = Instant::now() + LOOK;
+            self.poll_at = Instant::now() + POLL;
             if is_other_cluster || found != self.found {
                 self.take_machines(cluster, found);
             }
@@ -120,7 +120,7 @@ impl Publisher {
         let findings = Findings { unnamed: &unnamed, upstreams: upstreams.as_ref(), ..self.names.snapshot.findings() };
         self.names.problems = self.announcer.update(findings);
         self.metrics.on_names(&self.names, unnamed.len());
-        self.board.show(self.names.clone());
+        self.published.show(self.names.clone());
     }
 
     /// Takes in the machines and the addresses of hosts.
@@ -182,7 +182,7 @@ impl Publisher {
 
 /// The hosts whose addresses are wanted.
 fn hosts<'a>(zone: &'a Zone, cluster: &'a Cluster) -> BTreeSet<&'a str> {
-    let of_place = |(host, _): &'a Place| host.as_str();
+    let of_place = |(host, _): &'a HostPort| host.as_str();
     let machines = cluster.agents.values().map(|agent| agent.host.as_str());
     let machines = machines.chain(cluster.masters.iter().map(of_place));
     let machines = machines.chain(cluster.schedulers.values().map(|(_, place)| of_place(place)));

@@ -3,7 +3,7 @@
 use super::{
     answer::{Authority, Reply},
     forward::Forwarder,
-    metrics::{Metrics, Whose},
+    metrics::{Metrics, NameScope},
 };
 use hickory_server::{
     net::{NetError, runtime::Time, xfer::Protocol},
@@ -37,8 +37,8 @@ pub(crate) struct Handler {
 impl RequestHandler for Handler {
     async fn handle_request<R: ResponseHandler, T: Time>(&self, request: &Request, responder: R) -> ResponseInfo {
         let begun = Instant::now();
-        let (whose, reply) = self.reply(request).await;
-        self.metrics.on_answer(whose, reply.code, begun.elapsed());
+        let (scope, reply) = self.reply(request).await;
+        self.metrics.on_answer(scope, reply.code, begun.elapsed());
         self.send(request, reply, responder).await.unwrap_or_else(|error| {
             tracing::debug!(%error, to = %request.src(), "cannot send an answer");
             let metadata = Metadata::response_from_request(&request.metadata);
@@ -48,26 +48,26 @@ impl RequestHandler for Handler {
 }
 
 impl Handler {
-    async fn reply(&self, request: &Request) -> (Whose, Reply) {
-        let [question] = request.queries.queries() else {
-            return (Whose::Other, Reply::bare(ResponseCode::FormErr));
+    async fn reply(&self, request: &Request) -> (NameScope, Reply) {
+        let [query] = request.queries.queries() else {
+            return (NameScope::Other, Reply::bare(ResponseCode::FormErr));
         };
-        let question = question.original();
-        let is_own = self.authority.holds(&question.name);
-        let whose = if is_own { Whose::Own } else { Whose::Other };
+        let query = query.original();
+        let is_own = self.authority.holds(&query.name);
+        let scope = if is_own { NameScope::Own } else { NameScope::Other };
         let refused = if request.edns.as_ref().is_some_and(|edns| edns.version() > 0) {
             Some(ResponseCode::BADVERS)
         } else if request.metadata.op_code != OpCode::Query {
             Some(ResponseCode::NotImp)
         } else {
-            (question.query_class != DNSClass::IN).then_some(ResponseCode::Refused)
+            (query.query_class != DNSClass::IN).then_some(ResponseCode::Refused)
         };
         let reply = match refused {
             Some(code) => Reply::bare(code),
-            None if is_own => self.authority.answer(question),
-            None => self.forwarder.ask(question, request).await,
+            None if is_own => self.authority.answer(query),
+            None => self.forwarder.ask(query, request).await,
         };
-        (whose, reply)
+        (scope, reply)
     }
 
     async fn send(
@@ -90,7 +90,7 @@ impl Handler {
         metadata.response_code = reply.code;
         metadata.authoritative = reply.authoritative;
         metadata.authentic_data = reply.authentic;
-        metadata.recursion_available = self.forwarder.asks_others();
+        metadata.recursion_available = self.forwarder.can_forward();
         metadata.truncation = fit(request, metadata, &mut reply, room - EDNS_BYTES);
         let builder = MessageResponseBuilder::new(&request.queries, edns.as_ref());
         let Reply { answers, authorities, additionals, .. } = &reply;

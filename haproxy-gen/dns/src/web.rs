@@ -1,6 +1,6 @@
 //! The HTTP API of Mesos-DNS.
 
-use super::names::{Board, Names};
+use super::names::{Names, PublishedNames};
 use axum::{
     Json, Router,
     extract::{Path, State},
@@ -13,10 +13,10 @@ use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// What answers are made of.
+/// The state of the HTTP handlers.
 #[derive(Clone)]
-pub(crate) struct Asked {
-    pub(crate) board: Board,
+pub(crate) struct WebState {
+    pub(crate) published: PublishedNames,
     /// The settings, by the names that Mesos-DNS has for them.
     pub(crate) config: Arc<Value>,
     pub(crate) framework: Arc<str>,
@@ -41,16 +41,16 @@ pub fn routes() -> Table {
 }
 
 /// All that can be asked.
-pub(crate) fn router(asked: Asked, metrics: Arc<Registry>) -> Router {
+pub(crate) fn router(state: WebState, metrics: Arc<Registry>) -> Router {
     let own = Router::new()
         .route("/v1/version", get(version))
-        .route("/v1/config", get(|State(asked): State<Asked>| async move { Json(Value::clone(&asked.config)) }))
+        .route("/v1/config", get(|State(state): State<WebState>| async move { Json(Value::clone(&state.config)) }))
         .route("/v1/hosts/{host}", get(host))
         .route("/v1/hosts/{host}/ports", get(ports))
         .route("/v1/services/{service}", get(service))
         .route("/v1/enumerate", get(enumerate))
         .route("/v1/axfr", get(zone));
-    own.with_state(asked).merge(proffer_server::web::router(metrics))
+    own.with_state(state).merge(proffer_server::web::router(metrics))
 }
 
 async fn version() -> Json<Value> {
@@ -58,22 +58,22 @@ async fn version() -> Json<Value> {
 }
 
 /// The addresses of a name; one without any if there are none.
-async fn host(State(asked): State<Asked>, Path(host): Path<String>) -> Json<Value> {
-    let names = asked.board.read();
+async fn host(State(state): State<WebState>, Path(host): Path<String>) -> Json<Value> {
+    let names = state.published.read();
     let found = addresses(&names, &host).into_iter().map(|ip| json!({"host": dotted(&host), "ip": ip}));
     or_one(found.collect(), json!({"host": "", "ip": ""}))
 }
 
 /// The ports at which a name is reached; one entry without any if there are none. Mesos-DNS has this path, but no answer.
-async fn ports(State(asked): State<Asked>, Path(host): Path<String>) -> Json<Value> {
-    let ports = Name::new(&plain(&host)).map(|name| asked.board.read().zone.ports_of(&name)).unwrap_or_default();
+async fn ports(State(state): State<WebState>, Path(host): Path<String>) -> Json<Value> {
+    let ports = Name::new(&plain(&host)).map(|name| state.published.read().zone.ports_of(&name)).unwrap_or_default();
     let found = ports.iter().map(|(ip, port)| json!({"host": dotted(&host), "ip": ip, "port": port.to_string()}));
     or_one(found.collect(), json!({"host": "", "ip": "", "port": ""}))
 }
 
 /// The ports of a service and where they are; one without any if there are none.
-async fn service(State(asked): State<Asked>, Path(service): Path<String>) -> Json<Value> {
-    let names = asked.board.read();
+async fn service(State(state): State<WebState>, Path(service): Path<String>) -> Json<Value> {
+    let names = state.published.read();
     let mut found = Vec::new();
     for record in lookup(&names, &service, Kind::Srv) {
         let Record::Srv { port, target } = record else { continue };
@@ -86,25 +86,25 @@ async fn service(State(asked): State<Asked>, Path(service): Path<String>) -> Jso
 }
 
 /// All names of tasks.
-async fn enumerate(State(asked): State<Asked>) -> Json<Value> {
-    let names = asked.board.read();
+async fn enumerate(State(state): State<WebState>) -> Json<Value> {
+    let names = state.published.read();
     let apps = names.snapshot.apps.iter().flat_map(|apps| apps.values());
     let tasks: Vec<Value> = apps.flat_map(|app| tasks(&names, app)).collect();
-    Json(json!({"frameworks": [{"name": &*asked.framework, "tasks": tasks}]}))
+    Json(json!({"frameworks": [{"name": &*state.framework, "tasks": tasks}]}))
 }
 
 /// All records, as a name server's copy would have them.
-async fn zone(State(asked): State<Asked>) -> Json<Value> {
-    let names = asked.board.read();
+async fn zone(State(state): State<WebState>) -> Json<Value> {
+    let names = state.published.read();
     let mut records: BTreeMap<&str, BTreeMap<String, Vec<String>>> =
         ["As", "AAAAs", "SRVs"].map(|kind| (kind, BTreeMap::new())).into();
     for (name, record) in names.zone.iter().flat_map(|(name, found)| found.into_iter().map(move |one| (name, one))) {
-        let (kind, text) = told(record);
+        let (kind, text) = mesos_form(record);
         records.entry(kind).or_default().entry(format!("{name}.")).or_default().push(text);
     }
-    let config = &asked.config;
+    let config = &state.config;
     Json(json!({
-        "TTL": config["TTL"], "Serial": asked.serial_base.wrapping_add(names.zone.serial()),
+        "TTL": config["TTL"], "Serial": state.serial_base.wrapping_add(names.zone.serial()),
         "RefreshSeconds": config["RefreshSeconds"], "Mname": config["SOAMname"], "Rname": config["SOARname"],
         "Domain": config["Domain"], "Records": records,
     }))
@@ -121,12 +121,12 @@ fn tasks(names: &Names, app: &App) -> Vec<Value> {
 }
 
 fn written(name: &Name, record: &Record) -> Value {
-    let (kinds, host) = told(record);
+    let (kinds, host) = mesos_form(record);
     json!({"name": format!("{name}."), "host": host, "rtype": kinds.trim_end_matches('s')})
 }
 
 /// Mesos-DNS's word for records of this kind, and its text for this one.
-fn told(record: &Record) -> (&'static str, String) {
+fn mesos_form(record: &Record) -> (&'static str, String) {
     match record {
         Record::A(address) => ("As", address.to_string()),
         Record::Aaaa(address) => ("AAAAs", address.to_string()),

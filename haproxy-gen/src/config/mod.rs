@@ -12,7 +12,7 @@ use crate::{
     driver::Binds,
     haproxy::{control::RUNTIME_SOCKET, files::Files, program::Program},
     hosts::Hosts,
-    saved_state::Memory,
+    saved_state::SavedState,
 };
 use certificates::Certificates;
 use haproxy_gen_core::{
@@ -33,7 +33,7 @@ pub(crate) use haproxy_gen_core::source::Apps;
 
 /// A configuration, and the model that it says.
 #[derive(Debug, Clone)]
-pub(crate) struct Composed {
+pub(crate) struct Generated {
     /// The model, and what was left out of it.
     pub(crate) built: Built,
     /// Its text.
@@ -46,12 +46,12 @@ struct Refusal {
     complaint: String,
     app: AppId,
     /// What the app was like: it is tried again when that changes.
-    likeness: Digest,
+    fingerprint: Digest,
 }
 
 /// Makes configurations.
 #[derive(Debug)]
-pub(crate) struct Composer {
+pub(crate) struct Generator {
     options: model::Options,
     params: Params,
     templates: Templates,
@@ -62,16 +62,16 @@ pub(crate) struct Composer {
     accepted: BTreeMap<String, Digest>,
 }
 
-impl Composer {
+impl Generator {
     /// As the operator wants it, for HAProxy's files in this place. `own` is where haproxy-gen listens; what is remembered are
     /// ports that were given to services, and addresses that agents had.
-    pub(crate) fn of(options: &Options, own: SocketAddr, files: &Files, program: &Program, memory: &Memory) -> Self {
+    pub(crate) fn of(options: &Options, own: SocketAddr, files: &Files, program: &Program, saved: &SavedState) -> Self {
         Self {
-            options: model::Options { assigned: memory.ports(), owners: memory.owners(), ..options.model(own) },
+            options: model::Options { assigned: saved.ports(), owners: saved.owners(), ..options.model(own) },
             params: options.params(own, &files.directory().display().to_string(), RUNTIME_SOCKET),
-            templates: Templates::new(options.templates(), files.clone(), program.clone(), memory.templates.clone()),
-            hosts: Hosts::new(memory.hosts.clone()),
-            certificates: Certificates::new(files.clone(), program.clone(), memory.certificates.clone()),
+            templates: Templates::new(options.templates(), files.clone(), program.clone(), saved.templates.clone()),
+            hosts: Hosts::new(saved.hosts.clone()),
+            certificates: Certificates::new(files.clone(), program.clone(), saved.certificates.clone()),
             refusals: BTreeMap::new(),
             accepted: BTreeMap::new(),
         }
@@ -81,14 +81,15 @@ impl Composer {
     ///
     /// # Errors
     /// If the templates are of no use and never were.
-    pub(crate) async fn compose(&mut self, apps: &Apps) -> Result<Composed, Error> {
+    pub(crate) async fn generate(&mut self, apps: &Apps) -> Result<Generated, Error> {
         let mut named = certificates_named(apps, &self.options);
         named.extend(self.params.certificates.iter().map(|name| (name.clone(), FileKind::Certificate)));
         self.certificates.update(&named, &mut self.options).await;
         // What is refused for a certificate is tried again when that is another.
         let files = self.files();
-        let is_as_before =
-            |refusal: &Refusal| apps.get(&refusal.app).is_some_and(|app| likeness(app, files) == refusal.likeness);
+        let is_as_before = |refusal: &Refusal| {
+            apps.get(&refusal.app).is_some_and(|app| fingerprint(app, files) == refusal.fingerprint)
+        };
         self.refusals.retain(|_, refusal| is_as_before(refusal));
         let refused = |(name, refusal): (&String, &Refusal)| (name.clone(), refusal.complaint.clone());
         self.options.refused = self.refusals.iter().map(refused).collect();
@@ -98,7 +99,7 @@ impl Composer {
         self.options.assigned.clone_from(&built.model.assigned);
         self.options.owners.clone_from(&built.model.owners);
         let rendered = self.templates.render(&built.model, &self.params_with_copies()).await?;
-        Ok(Composed { built, rendered })
+        Ok(Generated { built, rendered })
     }
 
     /// A `--certificate` that never worked has no copy. HAProxy then gets the original, and keeps its previous
@@ -124,7 +125,7 @@ impl Composer {
         let files = self.files();
         for (name, complaint) in blamed {
             if let Some(app) = model.services.get(&name).and_then(|service| apps.get(&service.app)) {
-                let refusal = Refusal { complaint, app: app.id.clone(), likeness: likeness(app, files) };
+                let refusal = Refusal { complaint, app: app.id.clone(), fingerprint: fingerprint(app, files) };
                 self.refusals.insert(name, refusal);
             }
         }
@@ -134,9 +135,9 @@ impl Composer {
     pub(crate) fn accept(&mut self, model: &Model, apps: &Apps) {
         self.templates.accept();
         let files = self.files();
-        let likeness =
-            |(name, service): (&String, &Service)| Some((name.clone(), likeness(apps.get(&service.app)?, files)));
-        self.accepted = model.services.iter().filter_map(likeness).collect();
+        let fingerprint =
+            |(name, service): (&String, &Service)| Some((name.clone(), fingerprint(apps.get(&service.app)?, files)));
+        self.accepted = model.services.iter().filter_map(fingerprint).collect();
     }
 
     /// Of the services that HAProxy complains about, those that it has not taken before as they are. The others were spoilt by
@@ -150,13 +151,13 @@ impl Composer {
         let files = self.files();
         blamed.retain(|name, _| {
             let app = model.services.get(name).and_then(|service| apps.get(&service.app));
-            app.is_some_and(|app| self.accepted.get(name) != Some(&likeness(app, files)))
+            app.is_some_and(|app| self.accepted.get(name) != Some(&fingerprint(app, files)))
         });
         blamed
     }
 
     /// Serves these services again: it was not their fault.
-    pub(crate) fn pardon<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) {
+    pub(crate) fn readmit<'a>(&mut self, names: impl IntoIterator<Item = &'a String>) {
         for name in names {
             self.refusals.remove(name);
         }
@@ -197,23 +198,23 @@ impl Composer {
     }
 
     /// Looks up the names of unreachable agents sooner, because their addresses may have changed.
-    pub(crate) fn doubt_addresses(&mut self, unreachable: &Unreachable) {
-        self.hosts.doubt(&unreachable.keys().map(SocketAddr::ip).collect());
+    pub(crate) fn expire_addresses(&mut self, unreachable: &Unreachable) {
+        self.hosts.expire(&unreachable.keys().map(SocketAddr::ip).collect());
     }
 
     /// Notes what the next run needs to serve the same.
-    pub(crate) fn remember(&self, memory: &mut Memory) {
+    pub(crate) fn remember(&self, saved: &mut SavedState) {
         let assigned = self.options.assigned.iter();
-        memory.assigned = assigned.map(|((app, index), port)| (app.to_string(), *index, *port)).collect();
-        memory.hosts.clone_from(&self.options.hosts);
-        memory.owners = Some(self.options.owners.clone());
-        memory.certificates.clone_from(self.certificates.served());
-        memory.templates = self.templates.good().cloned();
+        saved.assigned = assigned.map(|((app, index), port)| (app.to_string(), *index, *port)).collect();
+        saved.hosts.clone_from(&self.options.hosts);
+        saved.owners = Some(self.options.owners.clone());
+        saved.certificates.clone_from(self.certificates.served());
+        saved.templates = self.templates.good().cloned();
     }
 }
 
 /// What HAProxy's complaints may follow from.
-fn likeness(app: &App, files: Digest) -> Digest {
+fn fingerprint(app: &App, files: Digest) -> Digest {
     Digest::of(&(&app.labels, &app.ports, &app.checks, files))
 }
 

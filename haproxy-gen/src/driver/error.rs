@@ -5,12 +5,12 @@ use crate::{
     haproxy::{alerts, control, files, program},
 };
 
-/// What keeps HAProxy from being as it is wanted. It goes on with what it has.
+/// Why HAProxy cannot be updated. It keeps its current configuration.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Trouble {
+pub(crate) enum UpdateError {
     /// There is no configuration.
     #[error(transparent)]
-    Compose(#[from] config::Error),
+    Generate(#[from] config::Error),
     /// It cannot be written.
     #[error("cannot write HAProxy's files")]
     Files(#[from] files::Error),
@@ -28,7 +28,7 @@ pub(crate) enum Trouble {
     Rejected(String),
 }
 
-impl Trouble {
+impl UpdateError {
     /// What HAProxy said about a configuration that it did not take.
     pub(crate) fn complaints(&self) -> Option<&str> {
         match self {

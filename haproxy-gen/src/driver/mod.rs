@@ -7,8 +7,8 @@ mod probes;
 mod reload;
 mod validate;
 
-pub(crate) use error::Trouble;
-pub(crate) use validate::settle;
+pub(crate) use error::UpdateError;
+pub(crate) use validate::validate;
 
 use old_workers::OldWorkers;
 use probes::Probes;
@@ -16,15 +16,15 @@ use reload::Rejected;
 
 use crate::{
     announcer::Announcer,
-    config::{Apps, Composed, Composer},
+    config::{Apps, Generated, Generator},
     haproxy::{control::Haproxy, files::Files, master, program::Program, socket},
     metrics::Metrics,
-    saved_state::Memory,
-    source::{Releases, Snapshot},
-    status::{Board, Status},
+    saved_state::SavedState,
+    source::{DrainReports, Snapshot},
+    status::{PublishedStatus, Status},
 };
 use haproxy_gen_core::{
-    apply::{Applied, Departures, Drains, Exchange, Plan, Process, Reason, Running, busy_servers, plan, reload_pause},
+    apply::{Applied, Batch, Drains, Plan, Process, Reason, Running, StoppingTasks, busy_servers, plan, reload_pause},
     availability::{Availability, Unreachable, avoiding},
     labels::BindAddress,
     model::Model,
@@ -43,25 +43,25 @@ use tokio::{
 
 /// How often HAProxy is compared with what is wanted although nothing happened: so long may an operator's hand or a port
 /// that was freed go unnoticed.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL: Duration = Duration::from_secs(2);
 
 /// The same if rounds take long, because there are many services.
-const LOOK_MAX: Duration = Duration::from_secs(5);
+const POLL_MAX: Duration = Duration::from_secs(5);
 
 /// The same while servers fail, so that the problem is reported on time.
-const LOOK_FAILING: Duration = Duration::from_secs(1);
+const POLL_FAILING: Duration = Duration::from_secs(1);
 
 /// How long a round may take before that is a problem. HAProxy may hang in the middle of a reload.
-const ROUND_PATIENCE: Duration = Duration::from_secs(10);
+const ROUND_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The same while servers wait for their last connections to end.
-const LOOK_DRAINING: Duration = Duration::from_millis(500);
+const POLL_DRAINING: Duration = Duration::from_millis(500);
 
 /// The same while tasks wait to be ended until nobody uses them any more.
-const LOOK_DEPARTING: Duration = Duration::from_millis(100);
+const POLL_STOPPING: Duration = Duration::from_millis(100);
 
 /// The same after a while.
-const LOOK_DEPARTING_LONG: Duration = Duration::from_secs(1);
+const POLL_STOPPING_LONG: Duration = Duration::from_secs(1);
 
 /// The longest rest after a round. It is as long as the round took, so that HAProxy has as much time for its own work.
 const REST_MAX: Duration = Duration::from_millis(200);
@@ -90,17 +90,17 @@ pub(crate) struct Parts {
     pub(crate) files: Files,
     pub(crate) program: Program,
     pub(crate) haproxy: Haproxy,
-    pub(crate) composer: Composer,
-    pub(crate) memory: Memory,
+    pub(crate) generator: Generator,
+    pub(crate) saved: SavedState,
     pub(crate) snapshots: watch::Receiver<Arc<Snapshot>>,
-    pub(crate) releases: Releases,
+    pub(crate) drain_reports: DrainReports,
     pub(crate) drain_timeout: Duration,
     pub(crate) reload_interval: Duration,
     pub(crate) expiry_warning: Duration,
     /// Whether a HAProxy that is run here ends with this process.
     pub(crate) stop_haproxy: bool,
     pub(crate) metrics: Metrics,
-    pub(crate) board: Arc<Board>,
+    pub(crate) published: Arc<PublishedStatus>,
     pub(crate) announcer: Announcer,
 }
 
@@ -109,7 +109,7 @@ pub(crate) struct Driver {
     parts: Parts,
     start: Instant,
     drains: Drains,
-    departures: Departures,
+    stopping_tasks: StoppingTasks,
     /// The tasks that are on their way out and still in use, and since when it is these.
     used: (BTreeSet<TaskId>, Instant),
     /// None: that is not known.
@@ -129,7 +129,7 @@ impl Driver {
         Self {
             start,
             drains: Drains::default(),
-            departures: parts.memory.departures(),
+            stopping_tasks: parts.saved.stopping_tasks(),
             used: (BTreeSet::new(), start),
             loaded: None,
             reload_at: start,
@@ -142,10 +142,10 @@ impl Driver {
         }
     }
 
-    /// Steers HAProxy until it is asked to stop. HAProxy keeps serving, unless the operator wants it to stop too.
+    /// Controls HAProxy until it is asked to stop. HAProxy keeps serving, unless the operator wants it to stop too.
     pub(crate) async fn run(mut self, stop: &CancellationToken) -> std::io::Result<()> {
         let mut hangup = signal(SignalKind::hangup())?;
-        stop.run_until_cancelled(self.steer(&mut hangup)).await;
+        stop.run_until_cancelled(self.control_loop(&mut hangup)).await;
         if self.parts.stop_haproxy {
             self.parts.haproxy.stop().await;
         } else {
@@ -154,10 +154,10 @@ impl Driver {
         Ok(())
     }
 
-    async fn steer(&mut self, hangup: &mut Signal) {
+    async fn control_loop(&mut self, hangup: &mut Signal) {
         loop {
             let begun = Instant::now();
-            let alarm = self.parts.announcer.warn_after(ROUND_PATIENCE);
+            let alarm = self.parts.announcer.warn_after(ROUND_TIMEOUT);
             let pause = tokio::select! {
                 pause = Box::pin(self.round()) => pause,
                 () = alarm => return,
@@ -180,31 +180,31 @@ impl Driver {
         let snapshot = Arc::clone(&self.parts.snapshots.borrow_and_update());
         let begun = Instant::now();
         let unreachable = self.probes.unreachable.borrow_and_update().clone();
-        self.parts.composer.doubt_addresses(&unreachable);
-        let approached = self.approach(&snapshot, &unreachable).await;
+        self.parts.generator.expire_addresses(&unreachable);
+        let reconciled = self.reconcile(&snapshot, &unreachable).await;
         let remembered = self.remember(&snapshot);
-        let trouble =
-            approached.as_ref().err().or(remembered.as_ref().err()).map(|trouble| proffer_client::exit::chain(trouble));
-        let trouble = trouble.or_else(|| self.parts.composer.fault().map(|fault| proffer_client::exit::chain(fault)));
-        match &trouble {
-            Some(trouble) if self.status.trouble.as_ref() != Some(trouble) => {
-                tracing::error!("{trouble}; still serving the last good configuration");
+        let error =
+            reconciled.as_ref().err().or(remembered.as_ref().err()).map(|error| proffer_client::exit::chain(error));
+        let error = error.or_else(|| self.parts.generator.fault().map(|fault| proffer_client::exit::chain(fault)));
+        match &error {
+            Some(error) if self.status.error.as_ref() != Some(error) => {
+                tracing::error!("{error}; still serving the last good configuration");
             }
-            None if self.status.trouble.is_some() => tracing::info!("HAProxy is up to date again"),
+            None if self.status.error.is_some() => tracing::info!("HAProxy is up to date again"),
             _ => {}
         }
-        self.status.trouble = trouble;
+        self.status.error = error;
         self.status.note_source(&snapshot);
-        self.status.note_certificates(self.parts.composer.certificates());
+        self.status.note_certificates(self.parts.generator.certificates());
         let findings = Findings { expiry_warning: self.parts.expiry_warning, ..self.status.findings(&snapshot) };
         self.status.problems = self.parts.announcer.update(findings);
         self.parts.metrics.on_status(&self.status);
-        self.parts.board.show(&self.status);
-        let idle = if self.availability.has_faults() { LOOK_FAILING } else { LOOK };
-        approached.unwrap_or(LOOK_MAX).min((begun.elapsed() * 20).clamp(idle, LOOK_MAX))
+        self.parts.published.show(&self.status);
+        let idle = if self.availability.has_faults() { POLL_FAILING } else { POLL };
+        reconciled.unwrap_or(POLL_MAX).min((begun.elapsed() * 20).clamp(idle, POLL_MAX))
     }
 
-    async fn approach(&mut self, snapshot: &Snapshot, unreachable: &Unreachable) -> Result<Duration, Trouble> {
+    async fn reconcile(&mut self, snapshot: &Snapshot, unreachable: &Unreachable) -> Result<Duration, UpdateError> {
         let mut failed = None;
         if self.parts.haproxy.is_missing() && self.parts.files.config().exists() {
             // What was served last is served at once; what is different by now follows.
@@ -214,15 +214,15 @@ impl Driver {
             }
         }
         let Some(apps) = &snapshot.apps else {
-            return failed.map_or(Ok(LOOK_MAX), |error| Err(error.into()));
+            return failed.map_or(Ok(POLL_MAX), |error| Err(error.into()));
         };
-        let composed = self.parts.composer.compose(apps).await?;
-        self.status.note(&composed.built);
-        self.recall(&composed);
+        let generated = self.parts.generator.generate(apps).await?;
+        self.status.note(&generated.built);
+        self.restore_loaded(&generated);
         let running = match self.parts.haproxy.running().await {
             Ok(running) => running,
             Err(error) => {
-                self.write(&composed)?;
+                self.write(&generated)?;
                 return Err(error.into());
             }
         };
@@ -230,35 +230,35 @@ impl Driver {
             self.loaded = None;
             // If another HAProxy than ours runs, its ports are its own.
             let held = self.parts.haproxy.is_missing().then(BTreeSet::new);
-            self.load(apps, &self.of(&composed), held.as_ref(), &[Reason::Unknown]).await?;
+            self.load(apps, &self.of(&generated), held.as_ref(), &[Reason::Unknown]).await?;
             return Ok(Duration::ZERO);
         };
-        let departing = self.departing(apps, &composed.built.model);
-        self.watch_servers(apps, &composed, &running, unreachable);
-        let model = avoiding(&composed.built.model, unreachable);
-        let Plan { exchanges, reload } = self.plan(&running, &model, &composed.rendered);
-        let is_early = self.carry_out(&exchanges).await?;
-        self.redirect_old_workers(&model, &composed.rendered, &running).await?;
-        let look = self.release(&departing, &running).await;
+        let stopping = self.stopping(apps, &generated.built.model);
+        self.watch_servers(apps, &generated, &running, unreachable);
+        let model = avoiding(&generated.built.model, unreachable);
+        let Plan { batches, reload } = self.plan(&running, &model, &generated.rendered);
+        let is_early = self.execute(&batches).await?;
+        self.redirect_old_workers(&model, &generated.rendered, &running).await?;
+        let look = self.report_drained(&stopping, &running).await;
         if !reload.is_empty() {
             let wait = self.next_reload().saturating_duration_since(Instant::now());
             if !wait.is_zero() {
                 return Ok(look.map_or(wait, |look| look.min(wait)));
             }
-            self.load(apps, &self.of(&composed), Some(&self.held(&running)), &reload).await?;
+            self.load(apps, &self.of(&generated), Some(&self.held(&running)), &reload).await?;
             return Ok(Duration::ZERO);
         }
-        self.write(&composed)?;
+        self.write(&generated)?;
         let is_draining = is_early || self.drains.next_deadline().is_some();
-        let rest = if is_draining { LOOK_DRAINING } else { LOOK_MAX };
+        let rest = if is_draining { POLL_DRAINING } else { POLL_MAX };
         Ok(look.map_or(rest, |look| look.min(rest)))
     }
 
     /// Finds the services whose servers do not work, and chooses the servers to probe.
-    fn watch_servers(&mut self, apps: &Apps, composed: &Composed, running: &Running, unreachable: &Unreachable) {
+    fn watch_servers(&mut self, apps: &Apps, generated: &Generated, running: &Running, unreachable: &Unreachable) {
         let now = Monotonic(self.start.elapsed());
-        self.status.outages = self.availability.update(apps, &composed.built, running, unreachable, now);
-        self.probes.targets.send_replace(self.availability.probes(&composed.built.model, unreachable));
+        self.status.outages = self.availability.update(apps, &generated.built, running, unreachable, now);
+        self.probes.targets.send_replace(self.availability.probes(&generated.built.model, unreachable));
     }
 
     /// # Errors
@@ -268,11 +268,13 @@ impl Driver {
         model: &Model,
         rendered: &Rendered,
         running: &Running,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), UpdateError> {
         let master = self.parts.haproxy.master();
         let workers = match master.processes().await {
             Ok(processes) => processes.old_workers,
-            Err(error @ master::Error::Socket(socket::Error::Hung(..))) => return Err(Trouble::Haproxy(error.into())),
+            Err(error @ master::Error::Socket(socket::Error::Hung(..))) => {
+                return Err(UpdateError::Haproxy(error.into()));
+            }
             Err(_) => return Ok(()),
         };
         self.old_workers.redirect(master, &workers, model, rendered, running).await;
@@ -288,24 +290,25 @@ impl Driver {
     }
 
     /// The tasks that are on their way out.
-    fn departing(&mut self, apps: &Apps, model: &Model) -> BTreeSet<TaskId> {
-        while let Some(task) = self.parts.releases.next_unknown() {
-            self.departures.forget(&task);
+    fn stopping(&mut self, apps: &Apps, model: &Model) -> BTreeSet<TaskId> {
+        while let Some(task) = self.parts.drain_reports.next_unknown() {
+            self.stopping_tasks.forget(&task);
         }
-        self.departures.note(apps, model);
-        let departing = self.departures.departing(apps);
-        self.drains.spare(self.departures.servers_of(&departing));
-        departing
+        self.stopping_tasks.note(apps, model);
+        let stopping = self.stopping_tasks.stopping(apps);
+        self.drains.spare(self.stopping_tasks.servers_of(&stopping));
+        stopping
     }
 
     /// Lets go of those that nobody uses any more; when to look at the others, if there are any.
-    async fn release(&mut self, departing: &BTreeSet<TaskId>, running: &Running) -> Option<Duration> {
+    async fn report_drained(&mut self, stopping: &BTreeSet<TaskId>, running: &Running) -> Option<Duration> {
         let mut unused = BTreeSet::new();
-        if !departing.is_empty() {
+        if !stopping.is_empty() {
             match self.parts.haproxy.finishing().await {
                 Ok(finishing) => {
                     let busy = busy_servers(running, &finishing);
-                    unused = departing.iter().filter(|task| !self.departures.is_used(task, &busy)).cloned().collect();
+                    unused =
+                        stopping.iter().filter(|task| !self.stopping_tasks.is_used(task, &busy)).cloned().collect();
                 }
                 Err(error) => {
                     tracing::debug!(
@@ -315,21 +318,21 @@ impl Driver {
                 }
             }
         }
-        let used: BTreeSet<TaskId> = departing - &unused;
-        self.parts.releases.tell(unused);
+        let used: BTreeSet<TaskId> = stopping - &unused;
+        self.parts.drain_reports.send(unused);
         if self.used.0 != used {
             self.used = (used, Instant::now());
         }
         // Whoever stays in use for long, such as a stream, is looked at more rarely.
-        let look = (self.used.1.elapsed() / 20).clamp(LOOK_DEPARTING, LOOK_DEPARTING_LONG);
+        let look = (self.used.1.elapsed() / 20).clamp(POLL_STOPPING, POLL_STOPPING_LONG);
         (!self.used.0.is_empty()).then_some(look)
     }
 
     /// Writes servers and maps down, so that a restart agrees.
-    fn write(&self, composed: &Composed) -> Result<(), Trouble> {
-        if self.loaded.as_ref() == Some(&self.of(composed)) {
-            self.parts.files.update(&composed.rendered)?;
-            self.parts.composer.prune(&composed.rendered);
+    fn write(&self, generated: &Generated) -> Result<(), UpdateError> {
+        if self.loaded.as_ref() == Some(&self.of(generated)) {
+            self.parts.files.update(&generated.rendered)?;
+            self.parts.generator.prune(&generated.rendered);
         }
         Ok(())
     }
@@ -339,20 +342,18 @@ impl Driver {
         let applied = Applied { topology: self.loaded.as_ref().map(|loaded| &loaded.topology), directory: &directory };
         let now = Monotonic(self.start.elapsed());
         let mut plan = plan(running, model, rendered, applied, &mut self.drains, now, self.parts.drain_timeout);
-        if self.loaded.as_ref().is_some_and(|loaded| loaded.stamps != self.parts.composer.stamps()) {
+        if self.loaded.as_ref().is_some_and(|loaded| loaded.stamps != self.parts.generator.stamps()) {
             plan.reload.push(Reason::Files);
         }
         plan
     }
 
     /// Whether some commands came too early.
-    async fn carry_out(&mut self, exchanges: &[Exchange]) -> Result<bool, Trouble> {
+    async fn execute(&mut self, batches: &[Batch]) -> Result<bool, UpdateError> {
         let mut is_early = false;
-        for exchange in exchanges {
-            let failed = self.parts.haproxy.carry_out(exchange).await?;
-            self.parts
-                .metrics
-                .on_commands(exchange.commands.len(), failed.iter().filter(|failed| !failed.early).count());
+        for batch in batches {
+            let failed = self.parts.haproxy.execute(batch).await?;
+            self.parts.metrics.on_commands(batch.commands.len(), failed.iter().filter(|failed| !failed.early).count());
             for failed in &failed {
                 is_early |= failed.early;
                 if failed.early {
@@ -366,26 +367,26 @@ impl Driver {
     }
 
     /// A haproxy-gen before this one may have left HAProxy as it is wanted.
-    fn recall(&mut self, composed: &Composed) {
+    fn restore_loaded(&mut self, generated: &Generated) {
         if self.loaded.is_none() {
-            let wanted = self.of(composed);
-            self.loaded = (self.parts.memory.loaded.as_ref() == Some(&wanted.fingerprint())).then_some(wanted);
+            let wanted = self.of(generated);
+            self.loaded = (self.parts.saved.loaded.as_ref() == Some(&wanted.fingerprint())).then_some(wanted);
         }
     }
 
     /// HAProxy has to read its file anew, whatever it says.
     fn forget_loaded(&mut self) {
         self.loaded = None;
-        self.parts.memory.loaded = None;
+        self.parts.saved.loaded = None;
     }
 
-    fn remember(&mut self, snapshot: &Snapshot) -> Result<(), Trouble> {
-        let Parts { memory, composer, files, .. } = &mut self.parts;
+    fn remember(&mut self, snapshot: &Snapshot) -> Result<(), UpdateError> {
+        let Parts { saved, generator, files, .. } = &mut self.parts;
         if let Some(apps) = &snapshot.apps {
-            memory.note(apps, &self.departures);
-            composer.remember(memory);
+            saved.note(apps, &self.stopping_tasks);
+            generator.remember(saved);
         }
-        Ok(memory.write(files)?)
+        Ok(saved.write(files)?)
     }
 
     /// Where HAProxy itself listens for services.

@@ -44,7 +44,7 @@ impl OldWorkers {
                     unknown => unknown.insert(OldWorker::new(master.servers_of(worker).await?)),
                 };
                 for redirect in state.plan(model, rendered, running) {
-                    let answer = master.tell(worker, &redirect.commands).await?;
+                    let answer = master.send(worker, &redirect.commands).await?;
                     tracing::debug!(worker.pid, ?redirect.commands, answer, "redirected an old worker");
                     state.note(redirect);
                 }

@@ -1,8 +1,8 @@
 //! Starts or reloads HAProxy with a new configuration, and restores the old one if that fails.
 
-use super::{Binds, Driver, Loaded, Trouble, validate::settle};
+use super::{Binds, Driver, Loaded, UpdateError, validate::validate};
 use crate::{
-    config::{Apps, Composed},
+    config::{Apps, Generated},
     haproxy::{control, master, socket},
 };
 use haproxy_gen_core::{apply::Reason, render::blame};
@@ -25,28 +25,28 @@ pub(super) struct Rejected {
 }
 
 impl Driver {
-    /// Has HAProxy read a configuration for these apps, without what it does not take. `held` as in [`settle`].
+    /// Has HAProxy read a configuration for these apps, without what it does not take. `held` as in [`validate`].
     pub(super) async fn load(
         &mut self,
         apps: &Apps,
         wanted: &Loaded,
         held: Option<&Binds>,
         reasons: &[Reason],
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), UpdateError> {
         if let Some(rejected) = self.rejected.as_ref().filter(|rejected| rejected.wanted == *wanted)
             && rejected.until > Instant::now()
         {
-            return Err(Trouble::Rejected(rejected.why.clone()));
+            return Err(UpdateError::Rejected(rejected.why.clone()));
         }
-        let loaded = self.try_out(apps, held).await;
+        let loaded = self.try_load(apps, held).await;
         match &loaded {
             Ok(()) => {
                 let reasons: Vec<String> = reasons.iter().map(ToString::to_string).collect();
                 tracing::info!(because = reasons.join("; "), "HAProxy loaded its configuration");
                 self.status.note_load(reasons);
             }
-            Err(trouble) if trouble.complaints().is_some() || has_read(trouble) => {
-                let why = proffer_client::exit::chain(trouble);
+            Err(error) if error.complaints().is_some() || has_read(error) => {
+                let why = proffer_client::exit::chain(error);
                 self.rejected = Some(Rejected { wanted: wanted.clone(), until: Instant::now() + RETRY, why });
             }
             Err(_) => {}
@@ -54,71 +54,71 @@ impl Driver {
         loaded
     }
 
-    async fn try_out(&mut self, apps: &Apps, held: Option<&Binds>) -> Result<(), Trouble> {
+    async fn try_load(&mut self, apps: &Apps, held: Option<&Binds>) -> Result<(), UpdateError> {
         let mut last = None;
         for _ in 0..TRIES_MAX {
             let parts = &mut self.parts;
-            let composed = settle(&mut parts.composer, &parts.files, &parts.program, apps, held).await?;
-            self.status.note(&composed.built);
+            let generated = validate(&mut parts.generator, &parts.files, &parts.program, apps, held).await?;
+            self.status.note(&generated.built);
             // Without what was left out it may be what HAProxy has already.
-            if !self.parts.haproxy.is_missing() && self.loaded.as_ref() == Some(&self.of(&composed)) {
+            if !self.parts.haproxy.is_missing() && self.loaded.as_ref() == Some(&self.of(&generated)) {
                 return Ok(());
             }
-            let Err(trouble) = self.switch(&composed).await else { return Ok(()) };
-            let blamed = trouble.complaints().map(|complaints| blame(&composed.rendered, complaints));
-            let Some(blamed) = blamed.filter(|blamed| !blamed.is_empty()) else { return Err(trouble) };
-            self.parts.composer.refuse(blamed, &composed.built.model, apps);
-            last = Some(trouble);
+            let Err(error) = self.switch(&generated).await else { return Ok(()) };
+            let blamed = error.complaints().map(|complaints| blame(&generated.rendered, complaints));
+            let Some(blamed) = blamed.filter(|blamed| !blamed.is_empty()) else { return Err(error) };
+            self.parts.generator.refuse(blamed, &generated.built.model, apps);
+            last = Some(error);
         }
         last.map_or(Ok(()), Err)
     }
 
     /// Puts a configuration in place and has HAProxy read it. If HAProxy does not take it, all is put back.
-    async fn switch(&mut self, composed: &Composed) -> Result<(), Trouble> {
+    async fn switch(&mut self, generated: &Generated) -> Result<(), UpdateError> {
         let files = self.parts.files.clone();
         let before = files.texts()?;
         // Should this process end now, the next one must not believe that all is as before.
-        let (loaded, fingerprint) = (self.loaded.take(), self.parts.memory.loaded.take());
-        self.parts.composer.remember(&mut self.parts.memory);
-        self.parts.memory.write(&files)?;
-        files.accept(&composed.rendered)?;
+        let (loaded, fingerprint) = (self.loaded.take(), self.parts.saved.loaded.take());
+        self.parts.generator.remember(&mut self.parts.saved);
+        self.parts.saved.write(&files)?;
+        files.accept(&generated.rendered)?;
         self.reload_at = Instant::now() + self.parts.reload_interval;
         let read = self.parts.haproxy.load().await;
         self.parts.metrics.on_load(read.is_ok());
-        let new = self.of(composed);
+        let new = self.of(generated);
         let error = match read {
             Err(error) if !error.has_read() => error,
             read => {
-                self.parts.memory.loaded = Some(new.fingerprint());
+                self.parts.saved.loaded = Some(new.fingerprint());
                 self.loaded = Some(new);
                 return Ok(read?);
             }
         };
         if error.complaints().is_some() {
             files.restore(&before)?;
-            (self.loaded, self.parts.memory.loaded) = (loaded, fingerprint);
+            (self.loaded, self.parts.saved.loaded) = (loaded, fingerprint);
         } else if is_absent(&error) {
             // Whoever runs it has it read the file when it starts.
-            self.parts.memory.loaded = Some(new.fingerprint());
+            self.parts.saved.loaded = Some(new.fingerprint());
         }
         Err(error.into())
     }
 
     /// What HAProxy has once it has read this.
-    pub(super) fn of(&self, composed: &Composed) -> Loaded {
-        let services = composed.built.model.services.values().filter(|service| service.listens);
+    pub(super) fn of(&self, generated: &Generated) -> Loaded {
+        let services = generated.built.model.services.values().filter(|service| service.listens);
         Loaded {
-            topology: composed.rendered.topology.clone(),
-            stamps: self.parts.composer.stamps(),
+            topology: generated.rendered.topology.clone(),
+            stamps: self.parts.generator.stamps(),
             binds: services.map(|service| (service.port, service.address)).collect(),
         }
     }
 }
 
-fn has_read(trouble: &Trouble) -> bool {
-    matches!(trouble, Trouble::Haproxy(error) if error.has_read())
+fn has_read(error: &UpdateError) -> bool {
+    matches!(error, UpdateError::Haproxy(error) if error.has_read())
 }
 
 fn is_absent(error: &control::Error) -> bool {
-    matches!(error, control::Error::Master(master::Error::Socket(socket::Error::Nobody(_))))
+    matches!(error, control::Error::Master(master::Error::Socket(socket::Error::NotListening(_))))
 }

@@ -1,8 +1,8 @@
 //! Lets HAProxy check a configuration, and leaves out the services that it rejects.
 
-use super::{Binds, Trouble};
+use super::{Binds, UpdateError};
 use crate::{
-    config::{Apps, Composed, Composer},
+    config::{Apps, Generated, Generator},
     haproxy::{files::Files, program::Program},
 };
 use haproxy_gen_core::render::{blame, is_general};
@@ -16,44 +16,44 @@ const TRIES_MAX: usize = 8;
 ///
 /// # Errors
 /// If it takes no configuration, or none with any service: then the templates are at fault, and no service is left out.
-pub(crate) async fn settle(
-    composer: &mut Composer,
+pub(crate) async fn validate(
+    generator: &mut Generator,
     files: &Files,
     program: &Program,
     apps: &Apps,
     held: Option<&Binds>,
-) -> Result<Composed, Trouble> {
+) -> Result<Generated, UpdateError> {
     let mut complaints = String::new();
     let mut left_out = BTreeMap::new();
     for _ in 0..TRIES_MAX {
-        let mut composed = composer.compose(apps).await?;
-        if held.is_some_and(|held| composer.avoid_taken_ports(&composed.built.model, held)) {
-            composed = composer.compose(apps).await?;
+        let mut generated = generator.generate(apps).await?;
+        if held.is_some_and(|held| generator.avoid_taken_ports(&generated.built.model, held)) {
+            generated = generator.generate(apps).await?;
         }
         // What stands already was taken before.
-        if files.read_config()?.as_ref() == Some(&composed.rendered.config) {
-            composer.accept(&composed.built.model, apps);
-            return Ok(composed);
+        if files.read_config()?.as_ref() == Some(&generated.rendered.config) {
+            generator.accept(&generated.built.model, apps);
+            return Ok(generated);
         }
-        complaints = match program.complaints(&files.propose(&composed.rendered)?).await? {
-            None if composed.built.model.services.is_empty() && is_general(&left_out) => {
-                composer.pardon(left_out.keys());
-                return Err(Trouble::Refused(complaints));
+        complaints = match program.complaints(&files.propose(&generated.rendered)?).await? {
+            None if generated.built.model.services.is_empty() && is_general(&left_out) => {
+                generator.readmit(left_out.keys());
+                return Err(UpdateError::Refused(complaints));
             }
             None => {
-                composer.accept(&composed.built.model, apps);
-                return Ok(composed);
+                generator.accept(&generated.built.model, apps);
+                return Ok(generated);
             }
             Some(complaints) => complaints,
         };
-        let blamed = composer.suspects(blame(&composed.rendered, &complaints), &composed.built.model, apps);
+        let blamed = generator.suspects(blame(&generated.rendered, &complaints), &generated.built.model, apps);
         if blamed.is_empty() {
-            composer.pardon(left_out.keys());
-            return Err(Trouble::Refused(complaints));
+            generator.readmit(left_out.keys());
+            return Err(UpdateError::Refused(complaints));
         }
-        composer.refuse(blamed.clone(), &composed.built.model, apps);
+        generator.refuse(blamed.clone(), &generated.built.model, apps);
         left_out.extend(blamed);
     }
     // The next attempt goes on without those that were left out so far.
-    Err(Trouble::Refused(complaints))
+    Err(UpdateError::Refused(complaints))
 }

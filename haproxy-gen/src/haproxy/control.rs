@@ -7,7 +7,7 @@ use super::{
     program::Program,
     socket::{self, Socket},
 };
-use haproxy_gen_core::apply::{Exchange, Failed, Running, ServerKey, Unreadable, answers, state_question};
+use haproxy_gen_core::apply::{Batch, Failed, Running, ServerKey, Unreadable, answers, state_question};
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -62,14 +62,14 @@ impl Error {
     }
 }
 
-/// The HAProxy that is steered.
+/// The HAProxy that haproxy-gen controls.
 #[derive(Debug)]
 pub(crate) struct Haproxy {
     runtime: Socket,
     master: Master,
     /// None if somebody else runs it.
     process: Option<Process>,
-    question: String,
+    request: String,
     /// When it read its file last, as far as this process knows.
     loaded_at: Option<Instant>,
 }
@@ -84,8 +84,8 @@ impl Haproxy {
             true => Some(Process::find(program.clone(), files.clone(), master.clone()).await),
             false => None,
         };
-        let question = state_question(&directory.display().to_string());
-        Self { runtime: Socket(directory.join(RUNTIME_SOCKET)), master, process, question, loaded_at: None }
+        let request = state_question(&directory.display().to_string());
+        Self { runtime: Socket(directory.join(RUNTIME_SOCKET)), master, process, request, loaded_at: None }
     }
 
     /// Its master, for those who only ask.
@@ -107,13 +107,13 @@ impl Haproxy {
             process.mark();
         }
         match self.state().await {
-            Err(Error::Socket(socket::Error::Nobody(_))) => Ok(None),
+            Err(Error::Socket(socket::Error::NotListening(_))) => Ok(None),
             state => state.map(Some),
         }
     }
 
     async fn state(&self) -> Result<Running, Error> {
-        Ok(Running::read(&self.runtime.ask(&self.question).await?)?)
+        Ok(Running::read(&self.runtime.ask(&self.request).await?)?)
     }
 
     /// The sessions that workers from before a reload still have with servers. For a while any client that is connected to one may
@@ -130,8 +130,8 @@ impl Haproxy {
     }
 
     /// Has it do some commands; those that it did not do.
-    pub(crate) async fn carry_out(&self, exchange: &Exchange) -> Result<Vec<Failed>, Error> {
-        Ok(answers(exchange, &self.runtime.ask(&exchange.line()).await?))
+    pub(crate) async fn execute(&self, batch: &Batch) -> Result<Vec<Failed>, Error> {
+        Ok(answers(batch, &self.runtime.ask(&batch.line()).await?))
     }
 
     /// Has it read its file: by a reload, or by being started.

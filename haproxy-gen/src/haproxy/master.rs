@@ -16,7 +16,7 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long a worker from before a reload may take to say what it has. What else there is to do waits for it.
 const SESSIONS_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// How often it is looked how a reload does.
+/// How often to check how a reload does.
 const PAUSE: Duration = Duration::from_millis(20);
 
 /// Why the master is of no help.
@@ -66,7 +66,7 @@ impl Master {
     }
 
     /// Gives commands to one of its workers, and returns the answers.
-    pub(crate) async fn tell(&self, worker: &Process, commands: &[String]) -> Result<String, Error> {
+    pub(crate) async fn send(&self, worker: &Process, commands: &[String]) -> Result<String, Error> {
         let commands: String = commands.iter().map(|command| format!("@!{} {command};", worker.pid)).collect();
         // HAProxy 2.6 sets variables only in this mode.
         Ok(self.0.ask_within(SESSIONS_TIMEOUT, &format!("experimental-mode on;{commands}quit")).await?)

@@ -24,10 +24,10 @@ use tokio::{
 const PID_FILE: &str = "haproxy.pid";
 
 /// How long connections have to finish when HAProxy is to end.
-const FAREWELL: Duration = Duration::from_secs(3);
+const STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How often it is looked whether a process that is not our child has ended.
-const LOOK: Duration = Duration::from_millis(200);
+/// How often to check whether a process that is not our child has ended.
+const POLL: Duration = Duration::from_millis(200);
 
 /// How large what HAProxy says may grow before it is begun anew.
 const LOG_BYTES_MAX: u64 = 1 << 20;
@@ -146,7 +146,7 @@ impl Process {
             }
             Some(Running::Found(pid)) => {
                 while kill(*pid, None) != Err(Errno::ESRCH) {
-                    sleep(LOOK).await;
+                    sleep(POLL).await;
                 }
             }
         }
@@ -165,7 +165,7 @@ impl Process {
                 // One that has just ended needs none.
                 let _ = kill(pid, signal);
             }
-            let _ = timeout(FAREWELL, self.ended()).await;
+            let _ = timeout(STOP_TIMEOUT, self.ended()).await;
         }
     }
 

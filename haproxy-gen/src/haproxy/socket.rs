@@ -18,7 +18,7 @@ const ANSWER_BYTES_MAX: u64 = 256 << 20;
 pub(crate) enum Error {
     /// Nobody listens there.
     #[error("no HAProxy listens at {}", .0.display())]
-    Nobody(PathBuf),
+    NotListening(PathBuf),
     /// It may not be opened.
     #[error("no permission to open {}; run haproxy-gen as HAProxy's user, or as root", .0.display())]
     Forbidden(PathBuf),
@@ -48,13 +48,13 @@ impl Socket {
 
     /// The same, if it does not take long.
     pub(crate) async fn ask_within(&self, limit: Duration, line: &str) -> Result<String, Error> {
-        match timeout(limit, self.converse(line)).await {
+        match timeout(limit, self.exchange(line)).await {
             Ok(answer) => answer.map_err(|source| self.error(source)),
             Err(_) => Err(Error::Hung(self.0.clone(), limit)),
         }
     }
 
-    async fn converse(&self, line: &str) -> io::Result<String> {
+    async fn exchange(&self, line: &str) -> io::Result<String> {
         let mut stream = UnixStream::connect(&self.0).await?;
         stream.write_all(format!("{line}\n").as_bytes()).await?;
         let mut answer = Vec::new();
@@ -65,7 +65,7 @@ impl Socket {
     fn error(&self, source: io::Error) -> Error {
         let path = self.0.clone();
         match source.kind() {
-            io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => Error::Nobody(path),
+            io::ErrorKind::NotFound | io::ErrorKind::ConnectionRefused => Error::NotListening(path),
             io::ErrorKind::PermissionDenied => Error::Forbidden(path),
             _ => Error::Broken { path, source },
         }
@@ -81,10 +81,10 @@ mod tests {
     async fn who_does_not_answer_is_told_apart() {
         let directory = tempfile::tempdir().unwrap();
         let socket = Socket(directory.path().join("socket"));
-        assert!(matches!(socket.ask("show info").await, Err(Error::Nobody(_))));
+        assert!(matches!(socket.ask("show info").await, Err(Error::NotListening(_))));
         let listener = UnixListener::bind(&socket.0).unwrap();
         drop(listener);
-        assert!(matches!(socket.ask("show info").await, Err(Error::Nobody(_))), "it left its file behind");
+        assert!(matches!(socket.ask("show info").await, Err(Error::NotListening(_))), "it left its file behind");
         // Root may open everything, so that this cannot be had from the system in every test.
         let error = socket.error(io::ErrorKind::PermissionDenied.into());
         assert!(error.to_string().contains("run haproxy-gen as HAProxy's user"), "{error}");

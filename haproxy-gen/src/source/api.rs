@@ -1,9 +1,9 @@
 //! Questions to Marathon's API.
 
-use super::{Source, drained::Speaker};
+use super::{Source, drained::BalancerIdentity};
 use access::token::Token;
 use bytes::Bytes;
-use haproxy_gen_core::source::{AppId, EVENT_TYPES, Garbage, Reading, TaskId, read_app, read_apps};
+use haproxy_gen_core::source::{AppId, EVENT_TYPES, InvalidResponse, ParsedApps, TaskId, read_app, read_apps};
 use proffer_client::{
     api_address::ApiAddress,
     credentials::Credential,
@@ -20,8 +20,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long an answer may take: a Marathon with thousands of tasks takes its time.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long it may take to take a word in.
-const WORD_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long the source may take to accept a report.
+const REPORT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The longest answer; a thousand apps with five tasks each are 3 MiB.
 const ANSWER_BYTES_MAX: usize = 512 << 20;
@@ -49,7 +49,7 @@ pub(super) enum Error {
     TooLong { address: ApiAddress },
     /// The answer cannot be read.
     #[error("{address} sent an invalid answer")]
-    Garbage { address: ApiAddress, source: Garbage },
+    InvalidResponse { address: ApiAddress, source: InvalidResponse },
     /// It sends the question to something that is no address.
     #[error("{address} sent an invalid redirect: {why}")]
     Redirect { address: ApiAddress, why: String },
@@ -65,7 +65,7 @@ impl Error {
 /// What was answered when all apps were asked for.
 #[derive(Debug)]
 pub(super) struct Listing {
-    pub(super) reading: Reading,
+    pub(super) reading: ParsedApps,
     /// The fingerprint by which the source knows it again; a Marathon gives none.
     tag: Option<String>,
 }
@@ -118,12 +118,12 @@ impl Api {
         let tag = answer.headers().get(header::ETAG).and_then(|tag| tag.to_str().ok().map(str::to_owned));
         let address = ApiAddress::server_of(answer.url());
         let text = self.body(answer).await?;
-        let garbage = |source| Error::Garbage { address, source };
+        let garbage = |source| Error::InvalidResponse { address, source };
         Ok(Arc::new(Listing { reading: read_apps(&text).map_err(garbage)?, tag }))
     }
 
     /// One app with its tasks; none if there is no such app.
-    pub(super) async fn app(&self, id: &AppId) -> Result<Option<Reading>, Error> {
+    pub(super) async fn app(&self, id: &AppId) -> Result<Option<ParsedApps>, Error> {
         let answer =
             self.get(&format!("/v2/apps{id}?embed=app.tasks&embed=app.readiness"), Some(ANSWER_TIMEOUT), &[]).await;
         let answer = match answer {
@@ -131,7 +131,8 @@ impl Api {
             answer => answer?,
         };
         let address = ApiAddress::server_of(answer.url());
-        let reading = read_app(&self.body(answer).await?).map_err(|source| Error::Garbage { address, source })?;
+        let reading =
+            read_app(&self.body(answer).await?).map_err(|source| Error::InvalidResponse { address, source })?;
         Ok(Some(reading))
     }
 
@@ -158,10 +159,10 @@ impl Api {
     }
 
     /// Says that nobody uses a task any more that is being killed, or will be.
-    pub(super) async fn drained(&self, task: &TaskId, speaker: &Speaker) -> Result<(), Error> {
-        let (balancer, balancers) = (speaker.balancer.as_deref().unwrap_or("haproxy-gen"), speaker.balancers);
+    pub(super) async fn drained(&self, task: &TaskId, identity: &BalancerIdentity) -> Result<(), Error> {
+        let (balancer, balancers) = (identity.balancer.as_deref().unwrap_or("haproxy-gen"), identity.balancers);
         let path = format!("/v2/tasks/{task}/drained?balancer={balancer}&balancers={balancers}");
-        self.send(Method::POST, &path, Some(WORD_TIMEOUT), &[]).await.map(drop)
+        self.send(Method::POST, &path, Some(REPORT_TIMEOUT), &[]).await.map(drop)
     }
 
     /// Waits for an instance, unless it falls silent and another one takes over.

@@ -19,17 +19,17 @@ use tokio::{
 };
 
 /// How many tasks are told of at once.
-const TOGETHER: usize = 16;
+const CONCURRENT_MAX: usize = 16;
 
 /// Tasks that the source did not know and that are not forgotten yet.
 const UNKNOWN_MAX: usize = 1024;
 
 /// When a task is told of again that is still there: a new leader of the source does not know what the one before heard.
-const AGAIN: Duration = Duration::from_secs(5);
+const REPEAT_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Which load balancer speaks, of all that serve the same apps.
+/// Identifies this load balancer among those that serve the same apps.
 #[derive(Debug, Clone, Args)]
-pub struct Speaker {
+pub struct BalancerIdentity {
     /// Number of load balancers for the same apps. A draining instance stops when every load balancer reports that
     /// the instance is idle.
     #[arg(long, env = "PROFFER_HAPROXY_BALANCERS", default_value_t = 1, value_name = "COUNT",
@@ -40,10 +40,10 @@ pub struct Speaker {
     pub balancer: Option<String>,
 }
 
-impl Speaker {
+impl BalancerIdentity {
     /// Whether the others could take it for themselves.
     #[must_use]
-    pub fn is_nameless(&self) -> bool {
+    pub fn lacks_name(&self) -> bool {
         self.balancers > 1 && self.balancer.is_none()
     }
 }
@@ -54,16 +54,16 @@ fn name(text: &str) -> Result<String, String> {
     is_name.then(|| text.to_owned()).ok_or_else(|| "write 1 to 255 letters, digits, dots, - and _".to_owned())
 }
 
-/// Which tasks nobody uses any more, for the source to hear.
+/// The drained tasks that are reported to the source.
 #[derive(Debug)]
-pub struct Releases {
+pub struct DrainReports {
     unused: watch::Sender<BTreeSet<TaskId>>,
     unknown: mpsc::Receiver<TaskId>,
 }
 
-impl Releases {
+impl DrainReports {
     /// From now on it is these.
-    pub fn tell(&self, unused: BTreeSet<TaskId>) {
+    pub fn send(&self, unused: BTreeSet<TaskId>) {
         self.unused.send_if_modified(|before| {
             let is_news = *before != unused;
             *before = unused;
@@ -79,33 +79,33 @@ impl Releases {
 
 /// Tells the source of tasks until it is asked to stop.
 #[must_use]
-pub fn release(source: &Source, speaker: Speaker, stop: CancellationToken) -> Releases {
+pub fn report_drained(source: &Source, identity: BalancerIdentity, stop: CancellationToken) -> DrainReports {
     let api = Api::new(source);
     let (sender, unused) = watch::channel(BTreeSet::new());
-    let (tell_unknown, unknown) = mpsc::channel(UNKNOWN_MAX);
-    let teller = Teller { api, speaker, told: BTreeMap::new(), refusal: None, unknown: tell_unknown };
-    tokio::spawn(stop.run_until_cancelled_owned(teller.run(unused)));
-    Releases { unused: sender, unknown }
+    let (unknown_sender, unknown) = mpsc::channel(UNKNOWN_MAX);
+    let reporter = DrainReporter { api, identity, reported: BTreeMap::new(), refusal: None, unknown: unknown_sender };
+    tokio::spawn(stop.run_until_cancelled_owned(reporter.run(unused)));
+    DrainReports { unused: sender, unknown }
 }
 
-/// Tells the source.
-struct Teller {
+/// Sends the reports.
+struct DrainReporter {
     api: Api,
-    speaker: Speaker,
+    identity: BalancerIdentity,
     /// When each is told of again.
-    told: BTreeMap<TaskId, Instant>,
-    /// Why the source does not want to hear it.
+    reported: BTreeMap<TaskId, Instant>,
+    /// Why the source rejects the reports.
     refusal: Option<String>,
     unknown: mpsc::Sender<TaskId>,
 }
 
-impl Teller {
+impl DrainReporter {
     async fn run(mut self, mut unused: watch::Receiver<BTreeSet<TaskId>>) {
         let mut backoff = BACKOFF;
         loop {
             let now = unused.borrow_and_update().clone();
-            self.told.retain(|task, _| now.contains(task));
-            let pause = match self.tell(&now).await {
+            self.reported.retain(|task, _| now.contains(task));
+            let pause = match self.send(&now).await {
                 true => {
                     backoff.reset();
                     None
@@ -115,7 +115,7 @@ impl Teller {
                     Some(backoff.next_pause())
                 }
             };
-            let again = self.told.values().min().copied();
+            let again = self.reported.values().min().copied();
             let again = pause.map(|pause| Instant::now() + pause).or(again);
             tokio::select! {
                 changed = unused.changed() => if changed.is_err() { return },
@@ -125,27 +125,27 @@ impl Teller {
     }
 
     /// Tells of all that are due; false if nobody answers.
-    async fn tell(&mut self, unused: &BTreeSet<TaskId>) -> bool {
+    async fn send(&mut self, unused: &BTreeSet<TaskId>) -> bool {
         let begun = Instant::now();
-        let is_due = |task: &&TaskId| self.told.get(*task).is_none_or(|again| *again <= begun);
+        let is_due = |task: &&TaskId| self.reported.get(*task).is_none_or(|again| *again <= begun);
         let due: Vec<TaskId> = unused.iter().filter(is_due).cloned().collect();
-        let (api, speaker) = (&self.api, &self.speaker);
-        let telling = stream::iter(due).map(|task| async { (api.drained(&task, speaker).await, task) });
-        let answers: Vec<(Result<(), Error>, TaskId)> = telling.buffer_unordered(TOGETHER).collect().await;
+        let (api, identity) = (&self.api, &self.identity);
+        let requests = stream::iter(due).map(|task| async { (api.drained(&task, identity).await, task) });
+        let answers: Vec<(Result<(), Error>, TaskId)> = requests.buffer_unordered(CONCURRENT_MAX).collect().await;
         let mut is_answered = true;
         for (answer, task) in answers {
             let again = match answer {
-                Ok(()) => Instant::now() + AGAIN,
+                Ok(()) => Instant::now() + REPEAT_INTERVAL,
                 Err(Error::Refused { status: StatusCode::NOT_FOUND | StatusCode::METHOD_NOT_ALLOWED, .. }) => {
                     // If there is no room it is told again.
                     let _ = self.unknown.try_send(task.clone());
-                    Instant::now() + AGAIN
+                    Instant::now() + REPEAT_INTERVAL
                 }
                 // It is about to be killed.
-                Err(Error::Refused { status: StatusCode::CONFLICT, .. }) => Instant::now() + AGAIN,
+                Err(Error::Refused { status: StatusCode::CONFLICT, .. }) => Instant::now() + REPEAT_INTERVAL,
                 Err(error @ Error::Refused { status, .. }) if status.is_client_error() => {
                     self.note_refusal(&error);
-                    Instant::now() + AGAIN
+                    Instant::now() + REPEAT_INTERVAL
                 }
                 Err(error) => {
                     let why = proffer_client::exit::chain(&error);
@@ -154,7 +154,7 @@ impl Teller {
                     continue;
                 }
             };
-            self.told.insert(task, again);
+            self.reported.insert(task, again);
         }
         is_answered
     }

@@ -19,9 +19,9 @@ const OPENING_MAX: Duration = Duration::from_secs(15);
 /// How long a stream may be silent: a sign of life comes every ten seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(25);
 
-/// What is heard.
+/// A message from the event stream's reader.
 #[derive(Debug)]
-pub(super) enum Heard {
+pub(super) enum StreamMessage {
     /// A stream is open. What happened before it is told only if it goes on where the last one ended.
     Open {
         /// Whether the source was asked to go on there; if it cannot, it says so.
@@ -41,25 +41,25 @@ pub(super) enum Heard {
     },
 }
 
-/// Listens until nobody wants to hear it any more.
-pub(super) async fn listen(mut api: Api, heard: mpsc::Sender<Heard>) {
+/// Reads event streams until the receiver is dropped.
+pub(super) async fn listen(mut api: Api, incoming: mpsc::Sender<StreamMessage>) {
     let mut last = None;
     let mut backoff = BACKOFF;
-    while !heard.is_closed() {
+    while !incoming.is_closed() {
         let begun = Instant::now();
         let why = match timeout(OPENING_MAX, api.events(last.as_deref())).await {
             Err(_) => "no answer in time".to_owned(),
             Ok(Ok(stream)) => {
-                let open = Heard::Open { resumed: last.is_some() };
-                if heard.send(open).await.is_err() {
+                let open = StreamMessage::Open { resumed: last.is_some() };
+                if incoming.send(open).await.is_err() {
                     return;
                 }
-                hear(&api, stream, &mut last, &heard).await
+                receive(&api, stream, &mut last, &incoming).await
             }
             Ok(Err(error)) => proffer_client::exit::chain(&error),
         };
         tracing::debug!(why, "no event stream is open");
-        if heard.send(Heard::Closed { why }).await.is_err() {
+        if incoming.send(StreamMessage::Closed { why }).await.is_err() {
             return;
         }
         api.turn();
@@ -71,7 +71,12 @@ pub(super) async fn listen(mut api: Api, heard: mpsc::Sender<Heard>) {
 }
 
 /// Passes on what a stream tells; why it ended.
-async fn hear(api: &Api, mut stream: Response, last: &mut Option<String>, heard: &mpsc::Sender<Heard>) -> String {
+async fn receive(
+    api: &Api,
+    mut stream: Response,
+    last: &mut Option<String>,
+    incoming: &mpsc::Sender<StreamMessage>,
+) -> String {
     let mut frames = Frames::default();
     loop {
         let piece = match timeout(SILENCE_MAX, api.piece(&mut stream)).await {
@@ -94,7 +99,7 @@ async fn hear(api: &Api, mut stream: Response, last: &mut Option<String>, heard:
             if numbered {
                 *last = id;
             }
-            if heard.send(Heard::Event { numbered, event }).await.is_err() {
+            if incoming.send(StreamMessage::Event { numbered, event }).await.is_err() {
                 return "the event reader has stopped".to_owned();
             }
         }

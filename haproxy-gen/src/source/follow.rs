@@ -3,11 +3,11 @@
 use super::{
     Snapshot, SourceMetrics,
     api::{Api, Error, Listing},
-    events::Heard,
-    requests::{Question, Questions},
+    events::StreamMessage,
+    requests::{Request, RequestQueue},
 };
 use futures::future::BoxFuture;
-use haproxy_gen_core::source::{AppId, Event, Known, Merge, Next, Reading, Refused, TaskId};
+use haproxy_gen_core::source::{AppCache, AppId, Event, Merge, Next, ParsedApps, SkippedPart, TaskId};
 use std::{
     collections::{BTreeMap, BTreeSet},
     mem,
@@ -36,7 +36,7 @@ const BATCH_MAX: usize = 256;
 
 /// What the source said, to which question, and how long it took.
 struct Answered {
-    question: Question,
+    request: Request,
     answer: Result<Answer, Error>,
     took: Duration,
 }
@@ -45,18 +45,18 @@ struct Answered {
 enum Answer {
     All(Arc<Listing>),
     /// None: there is no such app.
-    One(AppId, Option<Reading>),
+    One(AppId, Option<ParsedApps>),
 }
 
 /// Keeps what is known in step with what the source tells and answers.
 pub(super) struct Follower {
     api: Api,
-    heard: mpsc::Receiver<Heard>,
-    known: Known,
+    incoming: mpsc::Receiver<StreamMessage>,
+    known: AppCache,
     /// The last answer about all apps.
     listing: Option<Arc<Listing>>,
-    unread: Vec<Refused>,
-    questions: Questions,
+    unread: Vec<SkippedPart>,
+    requests: RequestQueue,
     /// Events that came while a question was under way: they may be newer than its answer.
     recent: Vec<Event>,
     resync: Duration,
@@ -74,7 +74,7 @@ pub(super) struct Follower {
 impl Follower {
     pub(super) fn new(
         api: Api,
-        heard: mpsc::Receiver<Heard>,
+        incoming: mpsc::Receiver<StreamMessage>,
         healthy: BTreeMap<TaskId, bool>,
         resync: Duration,
         metrics: SourceMetrics,
@@ -83,11 +83,11 @@ impl Follower {
         let now = Instant::now();
         Self {
             api,
-            heard,
-            known: Known::with_verdicts(healthy),
+            incoming,
+            known: AppCache::with_verdicts(healthy),
             listing: None,
             unread: Vec::new(),
-            questions: Questions::new(now),
+            requests: RequestQueue::new(now),
             recent: Vec::new(),
             resync,
             resync_at: now + resync,
@@ -100,33 +100,33 @@ impl Follower {
         }
     }
 
-    /// Follows until nobody watches or nothing is heard any more.
+    /// Follows until nobody watches or the event reader stops.
     pub(super) async fn run(mut self) {
         let mut asking: Option<BoxFuture<'static, Answered>> = None;
         let mut readiness_at = Instant::now();
         loop {
             if asking.is_none() {
-                asking = self.questions.next(Instant::now()).map(|question| self.ask(question));
+                asking = self.requests.next(Instant::now()).map(|request| self.ask(request));
             }
-            let due = self.questions.due().filter(|_| asking.is_none());
+            let due = self.requests.due().filter(|_| asking.is_none());
             tokio::select! {
-                heard = self.heard.recv() => {
-                    let Some(heard) = heard else { return };
-                    self.hear(heard, asking.is_some());
+                incoming = self.incoming.recv() => {
+                    let Some(incoming) = incoming else { return };
+                    self.receive(incoming, asking.is_some());
                     for _ in 1..BATCH_MAX {
-                        let Ok(heard) = self.heard.try_recv() else { break };
-                        self.hear(heard, asking.is_some());
+                        let Ok(incoming) = self.incoming.try_recv() else { break };
+                        self.receive(incoming, asking.is_some());
                     }
                 }
                 answered = answer(&mut asking) => self.take(answered),
                 () = sleep_until(due.unwrap_or(self.resync_at)), if due.is_some() => {}
                 () = sleep_until(self.resync_at) => {
                     self.resync_at = Instant::now() + self.resync;
-                    self.questions.want_all();
+                    self.requests.want_all();
                 }
                 () = sleep_until(readiness_at) => {
                     readiness_at = Instant::now() + READINESS_POLL;
-                    self.questions.want(self.known.unready_apps().cloned());
+                    self.requests.want(self.known.unready_apps().cloned());
                 }
                 () = self.snapshots.closed() => return,
             }
@@ -134,45 +134,45 @@ impl Follower {
         }
     }
 
-    fn ask(&mut self, question: Question) -> BoxFuture<'static, Answered> {
+    fn ask(&mut self, request: Request) -> BoxFuture<'static, Answered> {
         self.recent.clear();
         let (api, listing) = (self.api.clone(), self.listing.clone());
         Box::pin(async move {
             let begun = Instant::now();
-            let answer = match &question {
-                Question::All => api.apps(listing).await.map(Answer::All),
-                Question::App(id) => api.app(id).await.map(|reading| Answer::One(id.clone(), reading)),
+            let answer = match &request {
+                Request::All => api.apps(listing).await.map(Answer::All),
+                Request::App(id) => api.app(id).await.map(|reading| Answer::One(id.clone(), reading)),
             };
-            Answered { question, answer, took: begun.elapsed() }
+            Answered { request, answer, took: begun.elapsed() }
         })
     }
 
-    fn hear(&mut self, heard: Heard, is_asking: bool) {
-        match heard {
-            Heard::Open { resumed } => {
+    fn receive(&mut self, incoming: StreamMessage, is_asking: bool) {
+        match incoming {
+            StreamMessage::Open { resumed } => {
                 self.is_open = true;
                 self.resync_at = Instant::now() + self.resync;
                 if !resumed || self.failures > 0 {
-                    self.questions.want_all();
-                    self.questions.hasten(Instant::now());
+                    self.requests.want_all();
+                    self.requests.retry_now(Instant::now());
                 }
             }
-            Heard::Closed { why } => {
+            StreamMessage::Closed { why } => {
                 tracing::debug!(why, "not receiving events for now");
                 let pause = if mem::take(&mut self.is_open) { GAP } else { POLL };
                 self.resync_at = self.resync_at.min(Instant::now() + pause);
                 if !self.known.is_answered() {
-                    self.questions.want_all();
+                    self.requests.want_all();
                 }
             }
-            Heard::Event { numbered, event } => {
+            StreamMessage::Event { numbered, event } => {
                 self.metrics.events.inc();
                 let was_in_step = mem::replace(&mut self.in_step, numbered);
                 if !numbered {
                     if was_in_step {
-                        self.questions.want_all();
+                        self.requests.want_all();
                     }
-                    return self.look_into(event);
+                    return self.refetch(event);
                 }
                 let says_it_all = matches!(event, Event::Task { .. } | Event::Health { .. });
                 if is_asking && says_it_all && self.recent.len() <= RECENT_MAX {
@@ -184,11 +184,11 @@ impl Follower {
     }
 
     /// Events without numbers may come in any order: they only say what is to be asked.
-    fn look_into(&mut self, event: Event) {
+    fn refetch(&mut self, event: Event) {
         match event {
-            Event::Task { app, .. } | Event::Health { app, .. } => self.questions.want([app]),
-            Event::AppsChanged(apps) => self.questions.want(apps),
-            Event::Changed => self.questions.want_all(),
+            Event::Task { app, .. } | Event::Health { app, .. } => self.requests.want([app]),
+            Event::AppsChanged(apps) => self.requests.want(apps),
+            Event::Changed => self.requests.want_all(),
             Event::Other => {}
         }
     }
@@ -198,16 +198,16 @@ impl Follower {
         self.note(&merge);
         match next {
             Next::Nothing => {}
-            Next::Apps(apps) => self.questions.want(apps),
-            Next::All => self.questions.want_all(),
+            Next::Apps(apps) => self.requests.want(apps),
+            Next::All => self.requests.want_all(),
         }
     }
 
     fn take(&mut self, answered: Answered) {
-        let Answered { question, answer, took } = answered;
+        let Answered { request, answer, took } = answered;
         let now = Instant::now();
         let merge = match answer {
-            Err(error) => return self.fail(question, &error),
+            Err(error) => return self.fail(request, &error),
             Ok(Answer::All(listing)) => {
                 self.listing = Some(Arc::clone(&listing));
                 self.take_all(listing.reading.clone())
@@ -220,7 +220,7 @@ impl Follower {
             Ok(Answer::One(app, None)) => self.known.remove(&app),
         };
         self.metrics.answers.inc();
-        self.questions.answered(now, took);
+        self.requests.answered(now, took);
         if mem::take(&mut self.failures) > 0 || self.metrics.up.get() == 0 {
             self.metrics.up.set(1);
             self.is_news = true;
@@ -233,13 +233,13 @@ impl Follower {
         self.note(&merge);
         let recent = mem::take(&mut self.recent);
         if recent.len() > RECENT_MAX {
-            self.questions.want_all();
+            self.requests.want_all();
         } else {
             recent.into_iter().for_each(|event| self.apply(event));
         }
     }
 
-    fn take_all(&mut self, reading: Reading) -> Merge {
+    fn take_all(&mut self, reading: ParsedApps) -> Merge {
         let pause = if self.is_open { self.resync } else { POLL };
         self.resync_at = Instant::now() + pause;
         self.note_unread(reading.refused.clone());
@@ -252,8 +252,8 @@ impl Follower {
         merge
     }
 
-    fn note_unread(&mut self, unread: Vec<Refused>) {
-        let logged: BTreeSet<&Refused> = self.unread.iter().collect();
+    fn note_unread(&mut self, unread: Vec<SkippedPart>) {
+        let logged: BTreeSet<&SkippedPart> = self.unread.iter().collect();
         for refused in unread.iter().filter(|refused| !logged.contains(refused)) {
             tracing::warn!(
                 why = %refused.malformed,
@@ -264,12 +264,12 @@ impl Follower {
         self.unread = unread;
     }
 
-    fn fail(&mut self, question: Question, error: &Error) {
+    fn fail(&mut self, request: Request, error: &Error) {
         let why = proffer_client::exit::chain(error);
         self.metrics.failures.inc();
         self.failures += 1;
         self.api.turn();
-        self.questions.failed(Instant::now(), question);
+        self.requests.failed(Instant::now(), request);
         // One that does not answer is no news while another may.
         if self.failures < self.api.count() {
             return;
@@ -300,8 +300,8 @@ impl Follower {
 
 /// The answer that is waited for, if one is.
 async fn answer(asking: &mut Option<BoxFuture<'static, Answered>>) -> Answered {
-    let Some(question) = asking else { return std::future::pending().await };
-    let answered = question.await;
+    let Some(request) = asking else { return std::future::pending().await };
+    let answered = request.await;
     *asking = None;
     answered
 }

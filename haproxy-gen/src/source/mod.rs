@@ -22,7 +22,7 @@ mod sse;
 
 pub(crate) use api::no_credential;
 pub use backoff::BACKOFF;
-pub use drained::{Releases, Speaker, release};
+pub use drained::{BalancerIdentity, DrainReports, report_drained};
 pub use metrics::SourceMetrics;
 
 use api::Api;
@@ -30,7 +30,7 @@ use clap::Args;
 use follow::Follower;
 use haproxy_gen_core::{
     problems::Findings,
-    source::{Apps, Refused, TaskId},
+    source::{Apps, SkippedPart, TaskId},
 };
 use proffer_client::{
     api_address::ApiAddress,
@@ -112,7 +112,7 @@ pub struct Snapshot {
     /// same `Arc` as in the snapshot before.
     pub apps: Option<Apps>,
     /// What of the source's answers could not be read. Such apps and tasks stay as they were.
-    pub unread: Vec<Refused>,
+    pub unread: Vec<SkippedPart>,
     /// Why the source cannot be reached, while it cannot.
     pub away: Option<String>,
 }
@@ -136,13 +136,13 @@ pub fn follow(
     stop: CancellationToken,
 ) -> watch::Receiver<Arc<Snapshot>> {
     let api = Api::new(source);
-    let (tell, heard) = mpsc::channel(EVENTS_WAITING_MAX);
+    let (send, incoming) = mpsc::channel(EVENTS_WAITING_MAX);
     let (sender, snapshots) = watch::channel(Arc::default());
-    let follower = Follower::new(api.clone(), heard, healthy, source.resync, metrics, sender);
+    let follower = Follower::new(api.clone(), incoming, healthy, source.resync, metrics, sender);
     tokio::spawn(async move {
         tokio::select! {
             () = stop.cancelled() => {}
-            () = events::listen(api, tell) => {}
+            () = events::listen(api, send) => {}
             () = follower.run() => {}
         }
     });

@@ -9,9 +9,9 @@ use tokio::time::{Duration, Instant};
 /// With more apps than this, one question for all is cheaper.
 const APPS_MAX: usize = 16;
 
-/// A question.
+/// A request to the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Question {
+pub(super) enum Request {
     /// Which apps are there?
     All,
     /// How is this one?
@@ -20,14 +20,14 @@ pub(super) enum Question {
 
 /// What is to be asked. However often something is wanted, it is asked once.
 #[derive(Debug)]
-pub(super) struct Questions {
+pub(super) struct RequestQueue {
     all: bool,
     apps: BTreeSet<AppId>,
     due: Instant,
     backoff: Backoff,
 }
 
-impl Questions {
+impl RequestQueue {
     /// Nothing is to be asked yet.
     pub(super) fn new(now: Instant) -> Self {
         Self { all: false, apps: BTreeSet::new(), due: now, backoff: BACKOFF }
@@ -50,19 +50,19 @@ impl Questions {
     }
 
     /// The next question, if it is due.
-    pub(super) fn next(&mut self, now: Instant) -> Option<Question> {
+    pub(super) fn next(&mut self, now: Instant) -> Option<Request> {
         if self.due().is_none_or(|due| due > now) {
             return None;
         }
         if std::mem::take(&mut self.all) {
             self.apps.clear();
-            return Some(Question::All);
+            return Some(Request::All);
         }
-        self.apps.pop_first().map(Question::App)
+        self.apps.pop_first().map(Request::App)
     }
 
     /// The source came back: it need not be waited for.
-    pub(super) fn hasten(&mut self, now: Instant) {
+    pub(super) fn retry_now(&mut self, now: Instant) {
         self.due = now;
     }
 
@@ -73,10 +73,10 @@ impl Questions {
     }
 
     /// A question was not answered. It is asked again after a while.
-    pub(super) fn failed(&mut self, now: Instant, question: Question) {
-        match question {
-            Question::All => self.want_all(),
-            Question::App(app) => self.want([app]),
+    pub(super) fn failed(&mut self, now: Instant, request: Request) {
+        match request {
+            Request::All => self.want_all(),
+            Request::App(app) => self.want([app]),
         }
         self.due = now + self.backoff.next_pause();
     }
@@ -93,34 +93,34 @@ mod tests {
     #[test]
     fn each_is_asked_once_and_many_together() {
         let now = Instant::now();
-        let mut questions = Questions::new(now);
-        assert_eq!((questions.next(now), questions.due()), (None, None));
-        questions.want([app("/a")]);
-        questions.want_all();
-        assert_eq!(questions.next(now), Some(Question::All), "that includes the app");
-        assert_eq!((questions.next(now), questions.due()), (None, None));
-        questions.want([app("/b"), app("/a"), app("/b")]);
-        assert_eq!(questions.next(now), Some(Question::App(app("/a"))));
-        assert_eq!(questions.next(now), Some(Question::App(app("/b"))));
-        questions.want((0..=APPS_MAX).map(|number| app(&format!("/{number}"))));
-        assert_eq!((questions.next(now), questions.next(now)), (Some(Question::All), None));
+        let mut requests = RequestQueue::new(now);
+        assert_eq!((requests.next(now), requests.due()), (None, None));
+        requests.want([app("/a")]);
+        requests.want_all();
+        assert_eq!(requests.next(now), Some(Request::All), "that includes the app");
+        assert_eq!((requests.next(now), requests.due()), (None, None));
+        requests.want([app("/b"), app("/a"), app("/b")]);
+        assert_eq!(requests.next(now), Some(Request::App(app("/a"))));
+        assert_eq!(requests.next(now), Some(Request::App(app("/b"))));
+        requests.want((0..=APPS_MAX).map(|number| app(&format!("/{number}"))));
+        assert_eq!((requests.next(now), requests.next(now)), (Some(Request::All), None));
     }
 
     #[test]
     fn a_source_that_is_slow_or_away_is_given_time() {
         let now = Instant::now();
-        let mut questions = Questions::new(now);
-        questions.want_all();
-        let question = questions.next(now).unwrap();
-        questions.failed(now, question.clone());
-        let first = questions.due().unwrap();
-        assert!(first > now && questions.next(now).is_none());
-        questions.failed(now, question);
-        assert!(questions.due().unwrap() > first);
-        questions.hasten(now);
-        assert_eq!(questions.next(now), Some(Question::All));
-        questions.answered(now, Duration::from_secs(1));
-        questions.want([app("/a")]);
-        assert_eq!(questions.due(), Some(now + Duration::from_secs(1)));
+        let mut requests = RequestQueue::new(now);
+        requests.want_all();
+        let request = requests.next(now).unwrap();
+        requests.failed(now, request.clone());
+        let first = requests.due().unwrap();
+        assert!(first > now && requests.next(now).is_none());
+        requests.failed(now, request);
+        assert!(requests.due().unwrap() > first);
+        requests.retry_now(now);
+        assert_eq!(requests.next(now), Some(Request::All));
+        requests.answered(now, Duration::from_secs(1));
+        requests.want([app("/a")]);
+        assert_eq!(requests.due(), Some(now + Duration::from_secs(1)));
     }
 }

@@ -1,6 +1,6 @@
 //! Streams changes of the status as server-sent events.
 
-use crate::status::{Board, Report, Status};
+use crate::status::{PublishedStatus, Report, Status};
 use axum::response::{
     IntoResponse, Response,
     sse::{Event, KeepAlive, Sse},
@@ -11,8 +11,8 @@ use std::{collections::BTreeSet, convert::Infallible, sync::Arc};
 
 /// Tells what is not done as apps ask for it (`report`), and what is again (`report_over`); likewise of HAProxy itself
 /// (`trouble`, `trouble_over`). First of all comes what is so already.
-pub(crate) fn follow(board: &Board, stop: CancellationToken) -> Response {
-    let mut statuses = board.watch();
+pub(crate) fn follow(published: &PublishedStatus, stop: CancellationToken) -> Response {
+    let mut statuses = published.watch();
     statuses.mark_changed();
     let events = stream::unfold((statuses, Arc::new(Status::default())), |(mut statuses, before)| async move {
         statuses.changed().await.ok()?;
@@ -25,13 +25,13 @@ pub(crate) fn follow(board: &Board, stop: CancellationToken) -> Response {
 }
 
 fn news(before: &Status, now: &Status) -> Vec<Result<Event, axum::Error>> {
-    let tell = |name: &'static str, report: &Report| Event::default().event(name).json_data(report);
+    let send = |name: &'static str, report: &Report| Event::default().event(name).json_data(report);
     let [old, new] = [before, now].map(|status| status.reports.iter().collect::<BTreeSet<_>>());
-    let mut news: Vec<_> = new.difference(&old).map(|one| tell("report", one)).collect();
-    news.extend(old.difference(&new).map(|one| tell("report_over", one)));
-    if before.trouble != now.trouble {
-        news.push(match &now.trouble {
-            Some(trouble) => Ok(Event::default().event("trouble").data(trouble.replace(['\r', '\n'], " "))),
+    let mut news: Vec<_> = new.difference(&old).map(|one| send("report", one)).collect();
+    news.extend(old.difference(&new).map(|one| send("report_over", one)));
+    if before.error != now.error {
+        news.push(match &now.error {
+            Some(error) => Ok(Event::default().event("trouble").data(error.replace(['\r', '\n'], " "))),
             None => Ok(Event::default().event("trouble_over")),
         });
     }

@@ -7,7 +7,7 @@ mod redaction;
 
 use crate::{
     haproxy::{files::Files, master::Master},
-    status::Board,
+    status::PublishedStatus,
 };
 use access::Permission;
 use axum::{
@@ -26,10 +26,10 @@ use proffer_server::{
 use prometheus_client::registry::Registry;
 use std::sync::Arc;
 
-/// What answers are made of.
+/// The state of the HTTP handlers.
 #[derive(Clone)]
-pub(crate) struct Asked {
-    pub(crate) board: Arc<Board>,
+pub(crate) struct WebState {
+    pub(crate) published: Arc<PublishedStatus>,
     pub(crate) files: Files,
     pub(crate) master: Master,
     /// Ends streams.
@@ -56,38 +56,38 @@ pub fn routes() -> Table {
 }
 
 /// All that can be asked.
-pub(crate) fn router(asked: Asked, metrics: Arc<Registry>) -> Router {
-    let map = |map| get(move |State(asked): State<Asked>| async move { text(asked.files.read_map(map)) });
+pub(crate) fn router(state: WebState, metrics: Arc<Registry>) -> Router {
+    let map = |map| get(move |State(state): State<WebState>| async move { text(state.files.read_map(map)) });
     let own = Router::new()
         .route("/status", get(status))
         .route("/_haproxy_status", get(status))
         .route(
             "/_haproxy_events",
-            get(|State(asked): State<Asked>| async move { events::follow(&asked.board, asked.stop) }),
+            get(|State(state): State<WebState>| async move { events::follow(&state.published, state.stop) }),
         )
         .route("/_haproxy_health_check", get(health))
         .route("/_haproxy_getconfig", get(config))
         .route("/_haproxy_getvhostmap", map(Map::Domains))
         .route("/_haproxy_getappmap", map(Map::Apps))
         .route("/_haproxy_getpids", get(pids));
-    own.with_state(asked).merge(proffer_server::web::router(metrics))
+    own.with_state(state).merge(proffer_server::web::router(metrics))
 }
 
-async fn status(State(asked): State<Asked>) -> Response {
-    Json(&*asked.board.read()).into_response()
+async fn status(State(state): State<WebState>) -> Response {
+    Json(&*state.published.read()).into_response()
 }
 
 /// The configuration, with its secrets only for operators.
-async fn config(State(asked): State<Asked>, Extension(caller): Extension<Caller>) -> Response {
+async fn config(State(state): State<WebState>, Extension(caller): Extension<Caller>) -> Response {
     let shown = |config: String| match caller.may(&Permission::Operate) {
         true => config,
         false => redaction::without_secrets(&config),
     };
-    text(asked.files.read_config().map(|config| config.map(shown)))
+    text(state.files.read_config().map(|config| config.map(shown)))
 }
 
-async fn health(State(asked): State<Asked>) -> Response {
-    match asked.master.processes().await {
+async fn health(State(state): State<WebState>) -> Response {
+    match state.master.processes().await {
         Ok(processes) if !processes.workers.is_empty() => StatusCode::OK.into_response(),
         Ok(_) => unavailable("HAProxy has no worker".to_owned()),
         Err(error) => unavailable(proffer_client::exit::chain(&error)),
@@ -95,8 +95,8 @@ async fn health(State(asked): State<Asked>) -> Response {
 }
 
 /// The processes that serve. More than one: some still finish what they had before a reload.
-async fn pids(State(asked): State<Asked>) -> Response {
-    match asked.master.processes().await {
+async fn pids(State(state): State<WebState>) -> Response {
+    match state.master.processes().await {
         Ok(processes) => {
             let workers = processes.workers.iter().chain(&processes.old_workers);
             workers.map(|worker| worker.pid.to_string()).collect::<Vec<_>>().join(" ").into_response()

@@ -2,7 +2,7 @@
 
 use crate::{
     console::{self, Console},
-    status::{Board, Report, Service, Status},
+    status::{PublishedStatus, Report, Service, Status},
 };
 use axum::{Router, extract::State, response::Response, routing::get};
 use haproxy_gen_core::model::{Server, ServerState};
@@ -25,17 +25,18 @@ const REPORTS_MAX: usize = 100;
 /// Shown instead of a list until the source has answered.
 const NOT_KNOWN: &str = "Marathon has not answered yet, so the apps are not known.";
 
-type Shared = State<(Console, Arc<Board>)>;
+type Shared = State<(Console, Arc<PublishedStatus>)>;
 
 /// The pages, and what they load.
-pub(crate) fn router(console: Console, board: Arc<Board>) -> Router {
-    let changes = |State((console, board)): Shared| async move { console.changes(web_console::ticks(board.watch())) };
+pub(crate) fn router(console: Console, published: Arc<PublishedStatus>) -> Router {
+    let changes =
+        |State((console, published)): Shared| async move { console.changes(web_console::ticks(published.watch())) };
     let pages = Router::new().route("/", get(services)).route(SERVERS, get(servers)).route("/ui/changes", get(changes));
-    pages.merge(web_console::router()).with_state((console, board))
+    pages.merge(web_console::router()).with_state((console, published))
 }
 
-async fn services(State((console, board)): Shared, visit: PageRequest) -> Response {
-    let (frame, status) = (console.frame(&visit).await, board.read());
+async fn services(State((console, published)): Shared, request: PageRequest) -> Response {
+    let (frame, status) = (console.frame(&request).await, published.read());
     let columns = ["App", "Servers", "Service port", "Host names", "Backend"];
     let passes = |filter: &Filter, service: &&Service| {
         filter.admits(&[&service.app, &service.name, &service.vhosts.join(" "), &servers_of(service).1])
@@ -54,17 +55,17 @@ async fn services(State((console, board)): Shared, visit: PageRequest) -> Respon
             Cell::code(&service.name),
         ]
     };
-    let list = List::new(&visit, &columns, "No app has a port for HAProxy.").of(&status.services, passes, row);
+    let list = List::new(&request, &columns, "No app has a port for HAProxy.").of(&status.services, passes, row);
     let mut page = top(&status, "Services", &frame.places).section(Section::new("State", facts(&status)));
     page = page.section(Section::new("Services", if_known(&status, list)));
     if !status.reports.is_empty() {
         page = page.section(reports(&status.reports, &frame.places));
     }
-    page.render(&frame, Area::Other, &visit)
+    page.render(&frame, Area::Other, &request)
 }
 
-async fn servers(State((console, board)): Shared, visit: PageRequest) -> Response {
-    let (frame, status) = (console.frame(&visit).await, board.read());
+async fn servers(State((console, published)): Shared, request: PageRequest) -> Response {
+    let (frame, status) = (console.frame(&request).await, published.read());
     let servers = status.services.iter().flat_map(|service| service.servers.iter().map(move |one| (service, one)));
     let address = |server: &Server| SocketAddr::new(server.address, server.port).to_string();
     let passes = |filter: &Filter, (service, server): &(&Service, &Server)| {
@@ -81,9 +82,9 @@ async fn servers(State((console, board)): Shared, visit: PageRequest) -> Respons
         ]
     };
     let columns = ["Address", "State", "App", "Weight", "Task"];
-    let list = List::new(&visit, &columns, "No instance gets traffic.").of(servers, passes, row);
+    let list = List::new(&request, &columns, "No instance gets traffic.").of(servers, passes, row);
     let page = top(&status, "Servers", &frame.places).section(Section::new("Servers", if_known(&status, list)));
-    page.render(&frame, Area::Other, &visit)
+    page.render(&frame, Area::Other, &request)
 }
 
 fn top(status: &Status, tab: &str, places: &Places) -> Page {
@@ -99,7 +100,7 @@ fn if_known(status: &Status, list: Body) -> Body {
 }
 
 fn facts(status: &Status) -> Body {
-    let configuration = match (&status.trouble, status.source.apps) {
+    let configuration = match (&status.error, status.source.apps) {
         (Some(_), _) => Cell::state(Tone::Bad, "outdated"),
         (None, Some(_)) => Cell::state(Tone::Good, "current"),
         (None, None) => Cell::state(Tone::Busy, "waiting for Marathon"),

@@ -19,7 +19,7 @@ use std::{
 use tokio::{net::TcpListener, sync::mpsc, task::JoinHandle};
 
 #[derive(Default)]
-struct Told {
+struct Script {
     /// What is answered to questions for apps, by path; else there is no such app.
     answers: Vec<(String, String)>,
     /// What was asked for, without the query.
@@ -43,7 +43,7 @@ impl Stream {
     }
 
     /// Tells an event, with a number or without.
-    pub fn tell(&self, id: Option<&str>, event: &Value) {
+    pub fn send_event(&self, id: Option<&str>, event: &Value) {
         let id = id.map(|id| format!("id: {id}\r\n")).unwrap_or_default();
         self.send(&format!("{id}event: x\r\ndata: {event}\r\n\r\n"));
     }
@@ -52,7 +52,7 @@ impl Stream {
 /// The API. It ends when this is dropped.
 pub struct FakeApi {
     pub address: String,
-    told: Arc<Mutex<Told>>,
+    script: Arc<Mutex<Script>>,
     serving: JoinHandle<()>,
 }
 
@@ -64,12 +64,12 @@ impl Drop for FakeApi {
 
 impl FakeApi {
     pub async fn start() -> Self {
-        let told = Arc::new(Mutex::new(Told::default()));
+        let script = Arc::new(Mutex::new(Script::default()));
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = format!("http://{}", listener.local_addr().expect("an address"));
-        let router = Router::new().fallback(answer).with_state(Arc::clone(&told));
+        let router = Router::new().fallback(answer).with_state(Arc::clone(&script));
         let serving = tokio::spawn(async move { axum::serve(listener, router).await.expect("it serves") });
-        Self { address, told, serving }
+        Self { address, script, serving }
     }
 
     /// From now on this is said of all apps, and of each.
@@ -78,50 +78,50 @@ impl FakeApi {
             apps.iter().map(|app| (format!("/v2/apps{}", app["id"].as_str().expect("an id")), json!({"app": app})));
         let all = ("/v2/apps".to_owned(), json!({"apps": apps}));
         let answers = each.chain([all]).map(|(path, answer)| (path, answer.to_string())).collect();
-        self.told.lock().expect("a lock").answers = answers;
+        self.script.lock().expect("a lock").answers = answers;
     }
 
     /// From now on this is answered to whatever is asked.
-    pub fn babbles(&self, text: &str) {
-        self.told.lock().expect("a lock").answers = vec![(String::new(), text.to_owned())];
+    pub fn always_answers(&self, text: &str) {
+        self.script.lock().expect("a lock").answers = vec![(String::new(), text.to_owned())];
     }
 
     /// The next stream that a client opened.
     pub async fn stream(&self) -> Stream {
-        let next = || async { self.told.lock().expect("a lock").streams.pop_front() };
+        let next = || async { self.script.lock().expect("a lock").streams.pop_front() };
         until("a client listens", next).await.expect("a stream")
     }
 
     /// How often a client had the answer already.
     pub fn spared(&self) -> usize {
-        self.told.lock().expect("a lock").spared
+        self.script.lock().expect("a lock").spared
     }
 
     /// How often this was asked for.
     pub fn asked(&self, path: &str) -> usize {
-        self.told.lock().expect("a lock").asked.iter().filter(|asked| *asked == path).count()
+        self.script.lock().expect("a lock").asked.iter().filter(|asked| *asked == path).count()
     }
 }
 
-async fn answer(State(told): State<Arc<Mutex<Told>>>, request: Request) -> Response {
+async fn answer(State(script): State<Arc<Mutex<Script>>>, request: Request) -> Response {
     let path = request.uri().path().to_owned();
-    let mut told = told.lock().expect("a lock");
-    told.asked.push(path.clone());
+    let mut script = script.lock().expect("a lock");
+    script.asked.push(path.clone());
     if path == "/v2/events" {
         let last = request.headers().get("last-event-id").map(|id| id.to_str().expect("a text").to_owned());
         let (sender, receiver) = mpsc::unbounded_channel();
-        told.streams.push_back(Stream { last, sender });
+        script.streams.push_back(Stream { last, sender });
         let stream =
             futures::stream::unfold(receiver, |mut receiver| async move { Some((receiver.recv().await?, receiver)) });
         let body = Body::from_stream(stream.map(Ok::<_, Infallible>));
         return ([(header::CONTENT_TYPE, "text/event-stream")], body).into_response();
     }
-    let found = told.answers.iter().find(|(known, _)| known.is_empty() || *known == path);
+    let found = script.answers.iter().find(|(known, _)| known.is_empty() || *known == path);
     match found.cloned() {
         Some((_, text)) => {
             let tag = format!("\"{}\"", text.len());
             if request.headers().get(header::IF_NONE_MATCH).is_some_and(|known| *known == tag) {
-                told.spared += 1;
+                script.spared += 1;
                 return StatusCode::NOT_MODIFIED.into_response();
             }
             ([(header::ETAG, tag)], text).into_response()

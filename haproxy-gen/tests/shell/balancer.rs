@@ -117,15 +117,15 @@ impl Balancer {
     }
 
     /// What it tells as events, until one has this text.
-    pub(crate) async fn hears(&self, wanted: &str) -> String {
+    pub(crate) async fn events_until(&self, wanted: &str) -> String {
         let mut stream =
             self.client.get(format!("http://{}/_haproxy_events", self.own)).send().await.expect("a stream");
-        let mut heard = String::new();
-        while !heard.contains(wanted) {
+        let mut received = String::new();
+        while !received.contains(wanted) {
             let piece = timeout(PATIENCE, stream.chunk()).await.expect("news").expect("a stream").expect("no end");
-            heard.push_str(&String::from_utf8_lossy(&piece));
+            received.push_str(&String::from_utf8_lossy(&piece));
         }
-        heard
+        received
     }
 
     /// Waits until this is so of its status.

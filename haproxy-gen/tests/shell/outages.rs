@@ -42,7 +42,7 @@ async fn outages(haproxy: PathBuf) {
     for reason in ["half are down", "connection refused", "s health check", "No instance is running and healthy"] {
         assert!(page.contains(reason), "{reason}: {page}");
     }
-    stream.tell(Some("1-1"), &update("down", one, "TASK_RUNNING"));
+    stream.send_event(Some("1-1"), &update("down", one, "TASK_RUNNING"));
     balancer.mentions("/metrics", "proffer_haproxy_gen_services_down 2\n").await;
     balancer.stop().await;
 }

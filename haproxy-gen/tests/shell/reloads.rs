@@ -47,7 +47,7 @@ async fn many_reloads(haproxy: PathBuf) {
     for number in 1..=22 {
         apps.push(app(&format!("app{number}"), &[one], json!({})));
         api.has(&apps);
-        stream.tell(Some(&format!("1-{number}")), &json!({"eventType": "events_lost"}));
+        stream.send_event(Some(&format!("1-{number}")), &json!({"eventType": "events_lost"}));
         let is_loaded = async || (balancer.loads().await > number).then_some(());
         until("HAProxy has reloaded", is_loaded).await.unwrap();
     }
@@ -82,10 +82,10 @@ async fn last_requests(haproxy: PathBuf) {
     let cookie = answer.split_once("set-cookie: ").and_then(|(_, rest)| rest.split(';').next()).unwrap();
 
     api.has(&[web, app("other", &[two], json!({}))]);
-    stream.tell(Some("1-1"), &json!({"eventType": "events_lost"}));
+    stream.send_event(Some("1-1"), &json!({"eventType": "events_lost"}));
     balancer.serves("other.org", "two").await;
-    stream.tell(Some("1-2"), &update("web", two, "TASK_RUNNING"));
-    stream.tell(Some("1-3"), &update("web", one, "TASK_KILLED"));
+    stream.send_event(Some("1-2"), &update("web", two, "TASK_RUNNING"));
+    stream.send_event(Some("1-3"), &update("web", one, "TASK_KILLED"));
     // The file is written at the end of the round that redirects the old worker.
     let is_gone = async || (!balancer.ask("/_haproxy_getconfig").await.contains(&format!(":{one} "))).then_some(());
     until("the instance is gone", is_gone).await.unwrap();

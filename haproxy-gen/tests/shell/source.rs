@@ -67,7 +67,7 @@ async fn a_stream_that_stops_in_the_middle_of_an_event_goes_on_where_it_ended() 
     let stream = api.stream().await;
     assert_eq!(stream.last, None);
     let before = watched.knows(&[("/a", 1), ("/b", 0)]).await;
-    stream.tell(Some("7-1"), &update("a.2", "TASK_RUNNING"));
+    stream.send_event(Some("7-1"), &update("a.2", "TASK_RUNNING"));
     let after = watched.knows(&[("/a", 2), ("/b", 0)]).await;
     let other =
         |snapshot: &Snapshot| Arc::clone(snapshot.apps.as_ref().expect("apps").values().next_back().expect("/b"));
@@ -76,9 +76,9 @@ async fn a_stream_that_stops_in_the_middle_of_an_event_goes_on_where_it_ended() 
     drop(stream);
     let stream = api.stream().await;
     assert_eq!(stream.last.as_deref(), Some("7-1"));
-    stream.tell(Some("7-2"), &update("a.1", "TASK_KILLED"));
+    stream.send_event(Some("7-2"), &update("a.1", "TASK_KILLED"));
     watched.knows(&[("/a", 1), ("/b", 0)]).await;
-    stream.tell(None, &json!({"eventType": "events_lost"}));
+    stream.send_event(None, &json!({"eventType": "events_lost"}));
     api.has(&[app("/c", &[])]);
     watched.knows(&[("/c", 0)]).await;
 }
@@ -92,10 +92,10 @@ async fn a_source_without_numbers_is_asked_about_what_its_events_name() {
     watched.knows(&[("/a", 1)]).await;
     // The answer counts, not what the event says.
     api.has(&[app("/a", &["a.1", "a.2", "a.3"])]);
-    stream.tell(None, &update("a.1", "TASK_KILLED"));
+    stream.send_event(None, &update("a.1", "TASK_KILLED"));
     watched.knows(&[("/a", 3)]).await;
     api.has(&[]);
-    stream.tell(None, &json!({"eventType": "app_terminated_event", "appId": "/a"}));
+    stream.send_event(None, &json!({"eventType": "app_terminated_event", "appId": "/a"}));
     watched.knows(&[]).await;
     assert_eq!((api.asked("/v2/apps"), api.asked("/v2/apps/a")), (1, 2));
 }
@@ -107,7 +107,7 @@ async fn what_is_wrong_here_is_set_right_although_nothing_changed_there() {
     let mut watched = Watched::of(&[&api.address], Duration::from_secs(1));
     let stream = api.stream().await;
     watched.knows(&[("/a", 2)]).await;
-    stream.tell(Some("7-1"), &update("a.2", "TASK_KILLED"));
+    stream.send_event(Some("7-1"), &update("a.2", "TASK_KILLED"));
     watched.knows(&[("/a", 1)]).await;
     watched.knows(&[("/a", 2)]).await;
     assert!(api.spared() > 0, "the answer is not sent again");
@@ -121,9 +121,9 @@ async fn garbage_takes_nothing_away_and_another_instance_is_asked() {
     let mut watched = Watched::of(&[&one.address, &other.address], Duration::from_secs(1));
     let stream = one.stream().await;
     watched.knows(&[("/a", 1)]).await;
-    one.babbles("<html>");
-    other.babbles("{\"apps\": [{\"id\": \"/a\"");
-    stream.tell(Some("1-1"), &json!("nonsense"));
+    one.always_answers("<html>");
+    other.always_answers("{\"apps\": [{\"id\": \"/a\"");
+    stream.send_event(Some("1-1"), &json!("nonsense"));
     let away = watched.until("both talk nonsense", |snapshot| snapshot.away.is_some()).await;
     assert_eq!(away.apps.as_ref().map(|apps| apps.len()), Some(1));
     let why = away.away.as_deref().expect("a reason");

@@ -88,9 +88,9 @@ async fn servers_come_and_go_without_a_reload_and_a_restart_agrees(haproxy: Path
     let stream = api.stream().await;
     balancer.serves("web.org", "one").await;
     let loads = balancer.loads().await;
-    stream.tell(Some("1-1"), &update("web", two, "TASK_RUNNING"));
+    stream.send_event(Some("1-1"), &update("web", two, "TASK_RUNNING"));
     balancer.serves("web.org", "two").await;
-    stream.tell(Some("1-2"), &update("web", one, "TASK_KILLING"));
+    stream.send_event(Some("1-2"), &update("web", one, "TASK_KILLING"));
     let drains = |status: &Value| (status["services"][0]["draining"] == 1).then_some(());
     balancer.shows("one drains", drains).await;
     balancer.serves("web.org", "two").await;
@@ -104,7 +104,7 @@ async fn servers_come_and_go_without_a_reload_and_a_restart_agrees(haproxy: Path
     UnixStream::connect(&socket).unwrap().write_all(command.as_bytes()).unwrap();
     balancer.serves("web.org", "503").await;
     balancer.serves("web.org", "two").await;
-    stream.tell(Some("1-3"), &update("web", one, "TASK_KILLED"));
+    stream.send_event(Some("1-3"), &update("web", one, "TASK_KILLED"));
     let gone =
         || async { (!balancer.ask("/_haproxy_getconfig").await.contains(&format!("127.0.0.1:{one} "))).then_some(()) };
     until("the file forgets it", gone).await.unwrap();
@@ -144,7 +144,7 @@ async fn what_the_first_release_left_is_served_on(haproxy: PathBuf) {
             until("it runs or does not", decided).await.unwrap();
         }
         let api = FakeApi::start().await;
-        api.babbles("<html>");
+        api.always_answers("<html>");
         let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &[]).await;
         let page = format!("http://127.0.0.1:{service}/");
         let serves = async |expected: &str| {
@@ -194,7 +194,7 @@ async fn haproxy_serves_on_while_haproxy_gen_restarts(haproxy: PathBuf) {
     let next = api.stream().await;
     drop(stream);
     api.has(&[web, app("new", &[two], json!({}))]);
-    next.tell(Some("1-1"), &json!({"eventType": "events_lost"}));
+    next.send_event(Some("1-1"), &json!({"eventType": "events_lost"}));
     second.serves("new.org", "two").await;
     assert_eq!(noted(), Some(master));
     second.stop().await;
@@ -215,9 +215,9 @@ async fn a_task_that_is_being_killed_is_let_go_once_nobody_uses_it(haproxy: Path
         slow.asked.notified().await;
         // A reload leaves the request to a worker that takes no others.
         api.has(&[web, app("other", &[other], json!({}))]);
-        stream.tell(Some("1-1"), &json!({"eventType": "events_lost"}));
+        stream.send_event(Some("1-1"), &json!({"eventType": "events_lost"}));
         balancer.serves("other.org", "other").await;
-        stream.tell(Some("1-2"), &update("web", slow.port, "TASK_KILLING"));
+        stream.send_event(Some("1-2"), &update("web", slow.port, "TASK_KILLING"));
         let drains = |status: &Value| {
             status["services"].as_array()?.iter().any(|service| service["draining"] == 1).then_some(())
         };
@@ -259,8 +259,8 @@ async fn an_app_that_haproxy_refuses_is_left_out_and_named(haproxy: PathBuf) {
     assert!(reports[0]["why"].as_str().unwrap().contains("odd.pem"), "{}", reports[0]);
     assert!(reports[1]["why"].as_str().unwrap().contains(&format!("listens on port {port}")), "{}", reports[1]);
     balancer.serves("taken.org", "good").await;
-    let heard = balancer.hears("/taken").await;
-    assert!(heard.starts_with("event: report\ndata: {\"app\":\"/odd\""), "{heard}");
+    let received = balancer.events_until("/taken").await;
+    assert!(received.starts_with("event: report\ndata: {\"app\":\"/odd\""), "{received}");
     let page = balancer.ask("/").await;
     assert!(page.contains("2 problems") && page.contains("gets no traffic from HAProxy"), "{page}");
     // What was in the way goes away by itself.
@@ -271,7 +271,7 @@ async fn an_app_that_haproxy_refuses_is_left_out_and_named(haproxy: PathBuf) {
     let mut healed = apps.clone();
     healed[1] = app("odd", &[good], json!({}));
     api.has(&healed);
-    api.stream().await.tell(Some("1-1"), &json!({"eventType": "events_lost"}));
+    api.stream().await.send_event(Some("1-1"), &json!({"eventType": "events_lost"}));
     balancer.serves("odd.org", "good").await;
     balancer.stop().await;
 }
@@ -287,23 +287,22 @@ async fn templates_with_errors_change_nothing_and_servers_still_come(haproxy: Pa
     let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &flags).await;
     let stream = api.stream().await;
     balancer.serves("web.org", "one").await;
-    let trouble =
-        |wanted: &'static str| move |status: &Value| status["trouble"].as_str()?.contains(wanted).then_some(());
+    let error = |wanted: &'static str| move |status: &Value| status["trouble"].as_str()?.contains(wanted).then_some(());
     // One that does not read, one that HAProxy does not take.
     fs::write(templates.join("userlist.cfg"), "{% if %}").unwrap();
-    balancer.shows("the template is named", trouble("userlist.cfg line 1")).await;
+    balancer.shows("the template is named", error("userlist.cfg line 1")).await;
     fs::remove_file(templates.join("userlist.cfg")).unwrap();
     fs::write(templates.join("http_frontend.cfg"), "frontend x\n  bidn *:1\n").unwrap();
-    balancer.shows("HAProxy's complaint is told", trouble("unknown keyword 'bidn'")).await;
+    balancer.shows("HAProxy's complaint is told", error("unknown keyword 'bidn'")).await;
     fs::remove_file(templates.join("http_frontend.cfg")).unwrap();
     // A mistake that spoils every service is not the fault of their labels.
     fs::write(templates.join("backend.cfg"), "backend {{ service.name }}\n  mode http\n  balnace x\n").unwrap();
-    balancer.shows("HAProxy's complaint is told", trouble("unknown keyword 'balnace'")).await;
+    balancer.shows("HAProxy's complaint is told", error("unknown keyword 'balnace'")).await;
     let page = balancer.ask("/").await;
     assert!(page.contains("cannot update HAProxy") && page.contains("balnace"), "{page}");
     balancer.serves("web.org", "one").await;
-    stream.tell(Some("1-1"), &update("web", two, "TASK_RUNNING"));
-    stream.tell(Some("1-2"), &update("web", one, "TASK_KILLED"));
+    stream.send_event(Some("1-1"), &update("web", two, "TASK_RUNNING"));
+    stream.send_event(Some("1-2"), &update("web", one, "TASK_KILLED"));
     balancer.serves("web.org", "two").await;
     fs::remove_file(templates.join("backend.cfg")).unwrap();
     balancer.shows("all is well", |status| status["trouble"].is_null().then_some(())).await;
@@ -375,7 +374,7 @@ async fn a_haproxy_of_somebody_else_is_steered_and_left_running(haproxy: PathBuf
     balancer.serves("web.org", "one").await;
     api.has(&[web, app("new", &[two], json!({}))]);
     let stream = api.stream().await;
-    stream.tell(Some("1-1"), &json!({"eventType": "events_lost"}));
+    stream.send_event(Some("1-1"), &json!({"eventType": "events_lost"}));
     balancer.serves("new.org", "two").await;
     balancer.stop().await;
     let question = reqwest::Client::new().get(format!("http://127.0.0.1:{http}/")).header("host", "new.org");

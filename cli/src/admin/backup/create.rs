@@ -24,7 +24,7 @@ use tempfile::NamedTempFile;
 use tonic::Status;
 
 /// How long the master may be silent between two chunks.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The exit code after Ctrl-C.
 const INTERRUPTED: u8 = 130;
@@ -118,7 +118,7 @@ async fn copy_master(operator: &mut Operator, draft: &mut Draft) -> Result<()> {
     });
     let mut chunks = chunks.await?;
     loop {
-        let chunk = tokio::time::timeout(PATIENCE, chunks.message()).await.context("it has stopped answering")?;
+        let chunk = tokio::time::timeout(TIMEOUT, chunks.message()).await.context("it has stopped answering")?;
         let chunk = chunk.map_err(|status| anyhow!("{}; try again", status.message()))?;
         let chunk = chunk.context("its answer ended early; try again")?;
         let is_last = chunk.is_last;

@@ -6,7 +6,7 @@
 use super::{
     file::Reader,
     frameworks::ROLES,
-    stores::{Places, show},
+    stores::{StoreOptions, show},
 };
 use crate::{output, usage};
 use anyhow::{Context, Result, anyhow, ensure};
@@ -28,7 +28,7 @@ use std::{
 use tokio::time::timeout;
 
 /// How long a store in ZooKeeper may stay in use. The session of a killed server lasts 10 s by default.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// After this time, the operator is told what the command waits for.
 const SILENCE: Duration = Duration::from_secs(2);
@@ -40,7 +40,7 @@ pub(crate) struct Options {
     #[arg(value_name = "FILE")]
     file: PathBuf,
     #[command(flatten)]
-    places: Places,
+    places: StoreOptions,
     /// Name of the framework to restore, if the backup has several of one kind.
     #[arg(long, value_name = "NAME")]
     framework: Vec<String>,
@@ -153,7 +153,7 @@ impl Stores {
         &mut self,
         backup: Backup,
         frameworks: Vec<(FrameworkBackup, StoreLocation)>,
-        places: &Places,
+        places: &StoreOptions,
     ) -> Result<()> {
         if let Some((directory, zk)) = places.master() {
             let registry = zk.as_ref().map(|zk| format!("{zk} and ")).unwrap_or_default();
@@ -210,7 +210,7 @@ async fn wait_for<T, E: Into<anyhow::Error>>(
         Ok(begun) => begun,
         Err(_) => {
             eprintln!("proffer: waiting until no server uses {part}");
-            timeout(PATIENCE, begun).await.map_err(|_| {
+            timeout(TIMEOUT, begun).await.map_err(|_| {
                 anyhow!("{part} is still in use, or ZooKeeper does not answer; stop all masters and frameworks first")
             })?
         }

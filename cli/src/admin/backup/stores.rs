@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 /// The flags that say where the servers keep their state.
 #[derive(Debug, Args)]
-pub(super) struct Places {
+pub(super) struct StoreOptions {
     /// The --dir of `proffer up`. This restores all parts.
     #[arg(long, value_name = "DIR", conflicts_with_all = ["master_dir", "marathon_dir", "batch_dir"])]
     dir: Option<PathBuf>,
@@ -33,7 +33,7 @@ pub(super) struct Places {
     batch_zk: Option<Address>,
 }
 
-impl Places {
+impl StoreOptions {
     pub(super) fn check(&self) -> Result<()> {
         if self.zk.is_none() && self.dir.as_ref().is_some_and(|dir| dir.join("zookeeper1").exists()) {
             return Err(usage(

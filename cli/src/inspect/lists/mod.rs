@@ -19,7 +19,7 @@ use tokio::time::{sleep, timeout};
 
 /// How often a watched list is shown again at most.
 const REFRESH_MIN: Duration = Duration::from_millis(300);
-/// How often it is shown again although nothing was heard.
+/// How often it is shown again without an event.
 const REFRESH_MAX: Duration = Duration::from_secs(10);
 
 /// What every list takes.

@@ -15,7 +15,7 @@ use tokio::time::{sleep, timeout};
 const INTERVAL: Duration = Duration::from_millis(200);
 
 /// How long an answer may take before the status counts as outdated.
-const PATIENCE: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Shows the status until the user interrupts. Only the first question has to succeed.
 pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode> {
@@ -25,7 +25,7 @@ pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode
     screen.show(&status)?;
     loop {
         sleep(INTERVAL).await;
-        let why = match timeout(PATIENCE, Box::pin(fetch::status(&mut operator))).await {
+        let why = match timeout(TIMEOUT, Box::pin(fetch::status(&mut operator))).await {
             Ok(Ok(latest)) => {
                 status = latest;
                 screen.show(&status)?;
@@ -33,7 +33,7 @@ pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode
             }
             Ok(Err(error)) if error.downcast_ref().is_some_and(OperatorError::is_passing) => error.to_string(),
             Ok(Err(error)) => return Err(error),
-            Err(_) => format!("no leader has answered within {} s", PATIENCE.as_secs()),
+            Err(_) => format!("no leader has answered within {} s", TIMEOUT.as_secs()),
         };
         if screen.shown.take().is_some() {
             eprintln!("proffer: the status is outdated: {}; trying again", proffer_client::printable::lines(&why));

@@ -31,7 +31,7 @@ pub(super) async fn add(Described { change, id, fields }: Described) -> Result<E
     app.insert("id".to_owned(), id.to_string().into());
     check(&change.wait.marathon.client()?, app.clone().into()).await?;
     let request = Request::new(Method::POST, "apps").json(app.into());
-    change.carry_out(request, &[id.to_string()], &format!("app {id} runs")).await
+    change.submit(request, &[id.to_string()], &format!("app {id} runs")).await
 }
 
 pub(super) async fn update(Described { change, id, fields }: Described) -> Result<ExitCode> {
@@ -39,7 +39,7 @@ pub(super) async fn update(Described { change, id, fields }: Described) -> Resul
     let mut app = marathon.get(format!("apps/{id}")).await?["app"].take();
     let changed = changes(&app, &fields).map_err(usage)?;
     changed.iter().for_each(|(key, value)| app[key] = value.clone());
-    drive_out(&changed, &mut app);
+    replace_cmd_or_args(&changed, &mut app);
     check(&marathon, app.clone()).await?;
     // In a change of single fields null means that one stays as it is; it gets its default if the whole app is sent without.
     let request = if changed.values().any(Value::is_null) {
@@ -47,11 +47,11 @@ pub(super) async fn update(Described { change, id, fields }: Described) -> Resul
     } else {
         Request::new(Method::PATCH, format!("apps/{id}")).json(changed.into())
     };
-    change.carry_out(request, &[id.to_string()], &format!("app {id} is updated")).await
+    change.submit(request, &[id.to_string()], &format!("app {id} is updated")).await
 }
 
 /// An app runs `cmd` or `args`: whichever is given alone takes the place of the other, as it does on the server.
-fn drive_out(changed: &Map<String, Value>, app: &mut Value) {
+fn replace_cmd_or_args(changed: &Map<String, Value>, app: &mut Value) {
     let is_given = |key: &str| changed.get(key).is_some_and(|value| !value.is_null());
     for (given, other) in [("cmd", "args"), ("args", "cmd")] {
         if is_given(given)
@@ -66,12 +66,12 @@ fn drive_out(changed: &Map<String, Value>, app: &mut Value) {
 pub(super) async fn scale(Scale { change, id, instances }: Scale) -> Result<ExitCode> {
     let request = Request::new(Method::PATCH, format!("apps/{id}")).json(json!({"instances": instances}));
     let count = if instances == 1 { "1 instance".to_owned() } else { format!("{instances} instances") };
-    change.carry_out(request, &[id.to_string()], &format!("app {id} has {count}")).await
+    change.submit(request, &[id.to_string()], &format!("app {id} has {count}")).await
 }
 
 pub(super) async fn restart(Named { change, id }: Named) -> Result<ExitCode> {
     let request = Request::new(Method::POST, format!("apps/{id}/restart"));
-    change.carry_out(request, &[id.to_string()], &format!("app {id} is restarted")).await
+    change.submit(request, &[id.to_string()], &format!("app {id} is restarted")).await
 }
 
 pub(super) async fn remove(Several { wait, ids }: Several) -> Result<ExitCode> {
@@ -82,7 +82,7 @@ pub(super) async fn remove(Several { wait, ids }: Several) -> Result<ExitCode> {
     }
     for id in ids {
         let request = Request::new(Method::DELETE, format!("apps/{id}"));
-        let ended = wait.carry_out(request, &[], &format!("app {id} is removed")).await?;
+        let ended = wait.submit(request, &[], &format!("app {id} is removed")).await?;
         if ended != ExitCode::SUCCESS {
             return Ok(ended);
         }

@@ -62,7 +62,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     }
     changes.iter().for_each(|change| eprintln!("{change}"));
     let running: Vec<String> = changes.iter().filter_map(Change::runs).map(str::to_owned).collect();
-    options.change.carry_out(apply(), &running, &format!("everything matches {}", documents.sources())).await
+    options.change.submit(apply(), &running, &format!("everything matches {}", documents.sources())).await
 }
 
 /// What is wrong with a file.

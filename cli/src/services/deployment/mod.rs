@@ -127,7 +127,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         }
         Action::Rollback(Rollback { wait, id }) => {
             let request = Request::new(Method::DELETE, format!("deployments/{id}"));
-            wait.carry_out(request, &[], &format!("deployment {id} is rolled back")).await
+            wait.submit(request, &[], &format!("deployment {id} is rolled back")).await
         }
         Action::Stop(Named { marathon, id }) => {
             let request = Request::new(Method::DELETE, format!("deployments/{id}")).with("force", true);

@@ -10,11 +10,11 @@ use std::{
 /// After so long without any change the reasons are told.
 const STALLED: Duration = Duration::from_secs(5);
 /// How often they are told again.
-const AGAIN: Duration = Duration::from_secs(30);
+const REPEAT_INTERVAL: Duration = Duration::from_secs(30);
 /// So many reasons are told of each app.
 const REASONS_MAX: usize = 3;
 /// How often the sign of life on a terminal moves.
-const BLINK: Duration = Duration::from_millis(100);
+const SPINNER_INTERVAL: Duration = Duration::from_millis(100);
 
 /// How far an app or a pod is.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
@@ -34,7 +34,7 @@ pub(super) struct Part {
 
 /// What people see of a deployment: on a terminal in place, elsewhere a line whenever something changes.
 #[derive(Debug)]
-pub(super) struct Shown {
+pub(super) struct ProgressDisplay {
     bar: Option<ProgressBar>,
     parts: Vec<Part>,
     /// When something changed last, and when reasons were told last.
@@ -43,14 +43,14 @@ pub(super) struct Shown {
     said: String,
 }
 
-impl Shown {
+impl ProgressDisplay {
     pub(super) fn new() -> Self {
         let bar = io::stderr().is_terminal().then(|| {
             let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
             if let Ok(style) = ProgressStyle::with_template("{spinner} {msg}") {
                 bar.set_style(style);
             }
-            bar.enable_steady_tick(BLINK);
+            bar.enable_steady_tick(SPINNER_INTERVAL);
             bar
         });
         Self { bar, parts: Vec::new(), moved: Instant::now(), explained: None, said: String::new() }
@@ -65,7 +65,8 @@ impl Shown {
             bar.set_message(now.join("\n  "));
         }
         if now == before {
-            let waited = self.explained.map_or(self.moved.elapsed() >= STALLED, |told| told.elapsed() >= AGAIN);
+            let waited =
+                self.explained.map_or(self.moved.elapsed() >= STALLED, |printed| printed.elapsed() >= REPEAT_INTERVAL);
             if waited {
                 self.explain();
                 self.explained = Some(Instant::now());
@@ -116,7 +117,7 @@ impl Part {
     }
 }
 
-impl Drop for Shown {
+impl Drop for ProgressDisplay {
     fn drop(&mut self) {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();

@@ -2,11 +2,11 @@
 
 use super::{
     crash_loops::CrashLoops,
-    progress::{Part, Shown},
+    progress::{Part, ProgressDisplay},
 };
 use crate::{
     interrupts::Interrupts,
-    output::polling::Trouble,
+    output::polling::RetryableError,
     services::{
         client::{Marathon, MarathonOption, Request},
         refusal::Refusal,
@@ -21,13 +21,13 @@ use tokio::time::{Instant, sleep, timeout};
 
 /// The exit code of what was ended by Ctrl-C.
 const INTERRUPTED: u8 = 130;
-/// How often it is looked how far a deployment is.
-const LOOK: Duration = Duration::from_millis(300);
+/// How often to check how far a deployment is.
+const POLL: Duration = Duration::from_millis(300);
 /// After so long it is looked whether what was deployed still runs: without health checks an instance counts as soon as its
 /// process is there, and most that fail do so at once.
-const SETTLED: Duration = Duration::from_millis(500);
+const RECHECK_DELAY: Duration = Duration::from_millis(500);
 /// How long marathon-lite may be away while it is waited for: longer than it takes until another instance leads.
-const PATIENCE: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// What commands take that change something.
 #[derive(Debug, Clone, Args)]
@@ -65,7 +65,7 @@ pub(crate) struct Limits {
 /// A deployment as the server tells of it.
 #[derive(Debug, Default, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-struct Look {
+struct DeploymentStatus {
     state: State,
     progress: Vec<Part>,
     reason: String,
@@ -82,15 +82,15 @@ enum State {
 }
 
 impl ChangeOptions {
-    /// Changes something; see [`WaitOptions::carry_out`].
-    pub(crate) async fn carry_out(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
-        self.wait.carry_out(request.with("force", self.force), running, done).await
+    /// Changes something; see [`WaitOptions::submit`].
+    pub(crate) async fn submit(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
+        self.wait.submit(request.with("force", self.force), running, done).await
     }
 }
 
 impl WaitOptions {
     /// Changes something and waits until that is done, which `done` says then. These apps and pods are to run afterwards.
-    pub(crate) async fn carry_out(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
+    pub(crate) async fn submit(&self, request: Request, running: &[String], done: &str) -> Result<ExitCode> {
         let mut interrupts = Interrupts::listen()?;
         let marathon = self.marathon.client()?;
         let answer = tokio::select! {
@@ -145,7 +145,7 @@ fn continues(deployment: &str) -> String {
 /// An error if any of these does not run as it is to.
 async fn run_on(marathon: &Marathon, apps: &[String]) -> Result<()> {
     if !apps.is_empty() {
-        sleep(SETTLED).await;
+        sleep(RECHECK_DELAY).await;
     }
     for app in apps {
         let explanation = marathon.get(format!("explain/{app}")).await?;
@@ -159,7 +159,7 @@ async fn run_on(marathon: &Marathon, apps: &[String]) -> Result<()> {
 
 /// A deployment for people: how far each app is, or what became of all.
 pub(crate) fn describe(deployment: &Value) -> Result<String> {
-    let look = Look::deserialize(deployment)?;
+    let look = DeploymentStatus::deserialize(deployment)?;
     let id = deployment["id"].as_str().unwrap_or_default();
     Ok(match look.state {
         State::Succeeded => format!("deployment {id} is done"),
@@ -182,7 +182,7 @@ pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> 
 }
 
 async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits) -> Result<()> {
-    let (mut shown, mut id) = (Shown::new(), deployment.to_owned());
+    let (mut shown, mut id) = (ProgressDisplay::new(), deployment.to_owned());
     let following = Box::pin(poll(marathon, &mut id, &mut shown, limits));
     let Some(limit) = limits.timeout else { return following.await };
     if let Ok(followed) = timeout(limit, following).await {
@@ -193,26 +193,26 @@ async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits) ->
 }
 
 /// `id` becomes that of the rollback, if one follows.
-async fn poll(marathon: &Marathon, id: &mut String, shown: &mut Shown, limits: Limits) -> Result<()> {
+async fn poll(marathon: &Marathon, id: &mut String, shown: &mut ProgressDisplay, limits: Limits) -> Result<()> {
     let (mut failure, mut is_known) = (None, false);
-    let (mut heard, mut crash_loops) = (Instant::now(), CrashLoops::new());
+    let (mut last_seen, mut crash_loops) = (Instant::now(), CrashLoops::new());
     loop {
         let look = match marathon.get(format!("deployments/{id}")).await {
             Ok(body) => serde_json::from_value(body)?,
             // One that has nothing to do is over at once, and is not remembered.
-            Err(Refusal::NotFound(_)) if !is_known => Look::default(),
+            Err(Refusal::NotFound(_)) if !is_known => DeploymentStatus::default(),
             Err(Refusal::NotFound(_)) => bail!("the result of deployment {id} is no longer known"),
-            Err(error) if error.is_passing() && heard.elapsed() < PATIENCE => {
+            Err(error) if error.is_passing() && last_seen.elapsed() < TIMEOUT => {
                 match &error {
                     Refusal::Other { status: 429, message } => shown.say(message),
                     _ => shown.say("lost the connection to marathon-lite; reconnecting"),
                 }
-                sleep(LOOK).await;
+                sleep(POLL).await;
                 continue;
             }
             Err(error) => return Err(error.into()),
         };
-        (is_known, heard) = (true, Instant::now());
+        (is_known, last_seen) = (true, Instant::now());
         match (look.state, &failure) {
             (State::Running, _) => {
                 shown.show(&look.progress);
@@ -233,6 +233,6 @@ async fn poll(marathon: &Marathon, id: &mut String, shown: &mut Shown, limits: L
                 (*id, failure, is_known) = (rollback, Some(why), false);
             }
         }
-        sleep(LOOK).await;
+        sleep(POLL).await;
     }
 }

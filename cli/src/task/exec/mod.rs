@@ -44,17 +44,17 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let command = ExecCommand { arguments: options.command, terminal: size, terminal_type };
     let session = Session::open(&mut operator, &task, Action::Command(command)).await?;
     match size {
-        Some(size) => attend_in_terminal(session, size).await,
-        None => attend(session).await,
+        Some(size) => run_in_terminal(session, size).await,
+        None => run_session(session).await,
     }
 }
 
-async fn attend_in_terminal(session: Session, size: TerminalSize) -> Result<ExitCode> {
+async fn run_in_terminal(session: Session, size: TerminalSize) -> Result<ExitCode> {
     let signalled = terminal::catch_signals()?;
     terminal::follow_size(session.sender(), size)?;
-    let raw = terminal::Raw::begin();
+    let raw = terminal::RawMode::begin();
     tokio::select! {
-        ended = attend(session) => ended,
+        ended = run_session(session) => ended,
         signal = signalled => {
             drop(raw);
             // Returning would wait for a write that may be stuck.
@@ -64,7 +64,7 @@ async fn attend_in_terminal(session: Session, size: TerminalSize) -> Result<Exit
 }
 
 /// Connects the standard streams with those of the command until it ends.
-async fn attend(mut session: Session) -> Result<ExitCode> {
+async fn run_session(mut session: Session) -> Result<ExitCode> {
     let mut sender = session.sender();
     // The program ends without waiting for this thread.
     std::thread::Builder::new().spawn(move || {

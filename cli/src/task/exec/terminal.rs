@@ -11,9 +11,9 @@ use std::io;
 use tokio::signal::unix::{SignalKind, signal};
 
 /// While this exists, every key goes to the command unchanged, also Ctrl-C.
-pub(super) struct Raw(Termios);
+pub(super) struct RawMode(Termios);
 
-impl Raw {
+impl RawMode {
     /// None: standard input is no terminal.
     pub(super) fn begin() -> Option<Self> {
         let before = tcgetattr(io::stdin()).ok()?;
@@ -24,7 +24,7 @@ impl Raw {
     }
 }
 
-impl Drop for Raw {
+impl Drop for RawMode {
     fn drop(&mut self) {
         // It only fails if the terminal is gone.
         let _ = tcsetattr(io::stdin(), SetArg::TCSANOW, &self.0);

@@ -8,7 +8,7 @@ use crate::{
     job,
     lookup::{Owner, Tasks, history::Place, is_over, trust::is_trusted},
     master_option::MasterOption,
-    output::polling::Trouble,
+    output::polling::RetryableError,
     services::{client::Marathon, refusal::Refusal},
 };
 use anyhow::Result;

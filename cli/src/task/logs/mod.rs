@@ -15,7 +15,7 @@ use clap::Args;
 use membership::wire::STDOUT_LINES;
 use proffer_client::{datetime, printable};
 use proffer_framework::operator::{FileWanted, Operator, OperatorError};
-use reader::{KEEP_MORE, Lines, Reader, Screen, Trouble};
+use reader::{KEEP_MORE, Lines, ReadError, Reader, Screen};
 use std::{
     process::ExitCode,
     time::{Duration, Instant},
@@ -23,7 +23,7 @@ use std::{
 use tokio::time::sleep;
 
 /// How long a followed output is waited for while its agent or the master is away, and how often it is tried.
-const PATIENCE: Duration = Duration::from_secs(30);
+const TIMEOUT: Duration = Duration::from_secs(30);
 const RETRY: Duration = Duration::from_millis(200);
 
 /// What `logs` takes.
@@ -118,19 +118,19 @@ async fn read(operator: &mut Operator, place: &Place, output: Output, lines: &mu
         };
         match reader.read(operator, follow, show).await {
             Ok(()) => break,
-            Err(Trouble::Show(error)) => return Err(error.into()),
+            Err(ReadError::Show(error)) => return Err(error.into()),
             // An agent or a master that is started again comes back.
-            Err(Trouble::Read(error)) if follow && reader.has_begun() && error.is_passing() => {
-                if lost.get_or_insert_with(Instant::now).elapsed() > PATIENCE {
+            Err(ReadError::Read(error)) if follow && reader.has_begun() && error.is_passing() => {
+                if lost.get_or_insert_with(Instant::now).elapsed() > TIMEOUT {
                     return Err(error.into());
                 }
             }
-            Err(Trouble::Read(error)) if !reader.has_begun() => {
+            Err(ReadError::Read(error)) if !reader.has_begun() => {
                 let text = stored(operator, place, stderr, error).await?;
                 lines.write(text.as_bytes())?;
                 return Ok(text.len());
             }
-            Err(Trouble::Read(error)) => return Err(error.into()),
+            Err(ReadError::Read(error)) => return Err(error.into()),
         }
         sleep(RETRY).await;
     }

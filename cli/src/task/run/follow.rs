@@ -1,6 +1,6 @@
 //! Prints the output of a task of `proffer run` while it runs.
 
-use crate::task::logs::reader::{KEEP_MORE, Lines, Reader, Screen, Sink, Trouble};
+use crate::task::logs::reader::{KEEP_MORE, Lines, ReadError, Reader, Screen, Sink};
 use proffer_framework::operator::{FileWanted, Operator, OperatorError};
 use std::{
     io,
@@ -12,8 +12,8 @@ use tokio::{sync::watch, time::sleep};
 const RETRY: Duration = Duration::from_millis(50);
 /// How long it is tried after the task is over, while the agent or the master may come back, and while it may only be
 /// that the file is not there yet.
-const PATIENCE: Duration = Duration::from_secs(30);
-const PATIENCE_MISSING: Duration = Duration::from_millis(500);
+const TIMEOUT: Duration = Duration::from_secs(30);
+const MISSING_FILE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// How far a task is.
 #[derive(Debug, Clone, Copy, Default)]
@@ -72,15 +72,15 @@ impl Follower {
             match reader.read(&mut self.operator, !over, show).await {
                 Ok(()) if over => break,
                 Ok(()) => {}
-                Err(Trouble::Show(error)) => return Err(error),
-                Err(Trouble::Read(error)) if waited > patience(&error) => {
+                Err(ReadError::Show(error)) => return Err(error),
+                Err(ReadError::Read(error)) if waited > retry_limit(&error) => {
                     if ran {
                         eprintln!("proffer: {}: the rest of its {path} is missing: {error}", self.task);
                         complete = false;
                     }
                     break;
                 }
-                Err(Trouble::Read(_)) => {}
+                Err(ReadError::Read(_)) => {}
             }
             tokio::select! {
                 () = sleep(RETRY) => {}
@@ -93,6 +93,6 @@ impl Follower {
 }
 
 /// How long a file may be unreadable after its task is over.
-fn patience(error: &OperatorError) -> Duration {
-    if error.is_passing() { PATIENCE } else { PATIENCE_MISSING }
+fn retry_limit(error: &OperatorError) -> Duration {
+    if error.is_passing() { TIMEOUT } else { MISSING_FILE_TIMEOUT }
 }

@@ -17,7 +17,7 @@ use tokio::sync::mpsc;
 /// How long the tasks outlive a lost scheduler: long enough to come back after the master's restart.
 const FAILOVER: Duration = Duration::from_secs(15);
 /// How long a master may take to answer at first.
-const CONNECT_PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// What `run` takes.
 #[derive(Debug, Args)]
@@ -84,7 +84,7 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     let tasks = tasks::describe(&options)?;
     let name = options.name.clone().unwrap_or_else(|| tasks::title(&options));
     let mut builder =
-        Framework::builder(format!("run {name}")).failover_timeout(FAILOVER).connect_timeout(CONNECT_PATIENCE);
+        Framework::builder(format!("run {name}")).failover_timeout(FAILOVER).connect_timeout(CONNECT_TIMEOUT);
     for master in options.master.masters.iter() {
         builder = builder.master(master.as_str());
     }

@@ -26,7 +26,7 @@ const NEXT_QUESTIONS: Duration = Duration::from_secs(10);
 const ASK: u64 = 1;
 const LEAVE: u64 = 2;
 /// How long the teardown may take after the second Ctrl-C; without one the tasks end with the failover timeout.
-const LEAVE_PATIENCE: Duration = Duration::from_secs(1);
+const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Exit codes of shells: a signal is this much and its number.
 const SIGNALLED: i32 = 128;
 /// The exit code of what was ended by Ctrl-C.
@@ -159,7 +159,7 @@ impl RunScheduler {
         self.interrupted += 1;
         if self.interrupted > 1 {
             context.teardown();
-            return context.after(LEAVE_PATIENCE, LEAVE);
+            return context.after(LEAVE_TIMEOUT, LEAVE);
         }
         let running = self.running().count();
         if running > 0 {
@@ -223,7 +223,7 @@ impl RunScheduler {
         });
     }
 
-    fn tell_why(&mut self) {
+    fn print_reason(&mut self) {
         while let Ok(explanation) = self.explanations.1.try_recv() {
             if self.waiting.is_empty() {
                 continue;
@@ -307,7 +307,7 @@ impl Scheduler for RunScheduler {
         while self.interrupts.try_recv().is_ok() {
             self.on_interrupt(context);
         }
-        self.tell_why();
+        self.print_reason();
         self.end_if_done(context);
     }
 }

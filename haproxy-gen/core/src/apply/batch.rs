@@ -11,30 +11,30 @@ pub const LONGEST: usize = 8 * 1024;
 
 /// One line to HAProxy, and its answer: one connection, one turn. The commands are done in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Exchange {
+pub struct Batch {
     /// The commands.
     pub commands: Vec<Command>,
 }
 
-impl Exchange {
+impl Batch {
     /// Puts commands together, as few lines as they fit into. What belongs together stays together.
     pub(super) fn pack(groups: Vec<Vec<Command>>) -> Vec<Self> {
-        let mut exchanges: Vec<Self> = Vec::new();
+        let mut batches: Vec<Self> = Vec::new();
         let mut length = LONGEST;
         for group in groups {
             let size: usize = group.iter().map(|command| command.to_string().len() + MARK.len() + 2).sum();
-            match exchanges.last_mut() {
+            match batches.last_mut() {
                 Some(last) if length + size <= LONGEST => {
                     last.commands.extend(group);
                     length += size;
                 }
                 _ => {
-                    exchanges.push(Self { commands: group });
+                    batches.push(Self { commands: group });
                     length = size;
                 }
             }
         }
-        exchanges
+        batches
     }
 
     /// The line that is sent. [`super::answers`] reads the answer.
@@ -44,7 +44,7 @@ impl Exchange {
     }
 }
 
-impl fmt::Display for Exchange {
+impl fmt::Display for Batch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for (number, command) in self.commands.iter().enumerate() {
             if number > 0 {

@@ -23,7 +23,7 @@ fn is_as_good(state: ServerState, wanted: ServerState) -> bool {
 }
 
 /// What brings a new server in and gives it traffic.
-pub(super) fn introduce(service: &Service, server: &Server, options: &str) -> Vec<Command> {
+pub(super) fn add_commands(service: &Service, server: &Server, options: &str) -> Vec<Command> {
     let backend = &service.name;
     let key = ServerKey { backend: backend.clone(), server: server.name.clone() };
     let add =

@@ -23,15 +23,15 @@ impl Drains {
 
     /// What is to be done about a server that is not wanted any more, and that may keep its sessions for so long. Sticky
     /// clients get no say in it.
-    pub(super) fn dismiss(
+    pub(super) fn drain_and_remove(
         &mut self,
         key: &ServerKey,
         server: &RunningServer,
         sticky: bool,
         now: Monotonic,
-        patience: Duration,
+        drain_timeout: Duration,
     ) -> Vec<Command> {
-        let deadline = *self.deadlines.entry(key.clone()).or_insert(now + patience);
+        let deadline = *self.deadlines.entry(key.clone()).or_insert(now + drain_timeout);
         let rest = if sticky { ServerState::Maintenance } else { ServerState::Drain };
         let mut commands = Vec::new();
         if server.sessions > 0 && (now < deadline || self.spared.contains(&key.server)) {

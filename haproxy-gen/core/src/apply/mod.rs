@@ -14,7 +14,7 @@ mod servers;
 mod state;
 mod stopping_tasks;
 
-pub use batch::{Exchange, LONGEST as EXCHANGE_LONGEST};
+pub use batch::{Batch, LONGEST as BATCH_LONGEST};
 pub use command::{Command, ServerKey};
 pub use drain::Drains;
 pub use old_workers::{OldWorker, PILED_UP, Redirect, reload_pause};
@@ -24,7 +24,7 @@ pub use response::{Failed, answers};
 pub use state::{
     Responses, Running, RunningServer, Stats, Unreadable, parse_map_dump, parse_servers, parse_stats, state_question,
 };
-pub use stopping_tasks::{Departures, busy_servers};
+pub use stopping_tasks::{StoppingTasks, busy_servers};
 
 #[cfg(test)]
 mod tests;

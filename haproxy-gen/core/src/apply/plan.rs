@@ -1,6 +1,6 @@
 //! The plan.
 
-use super::{Drains, Exchange, Running, maps::maps, servers::servers};
+use super::{Batch, Drains, Running, maps::maps, servers::servers};
 use crate::{
     model::Model,
     render::{Change, Rendered, Topology},
@@ -13,7 +13,7 @@ use std::{fmt, time::Duration};
 pub struct Plan {
     /// These exchanges bring the servers there, in order, and the maps too if no reload is needed. The file is to be written
     /// as well, so that a restart agrees.
-    pub exchanges: Vec<Exchange>,
+    pub batches: Vec<Batch>,
     /// Why the file is to be written and read anew; none if commands suffice. Servers of services that HAProxy has already
     /// do not wait for it.
     pub reload: Vec<Reason>,
@@ -23,7 +23,7 @@ impl Plan {
     /// Whether nothing is to be done.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.exchanges.is_empty() && self.reload.is_empty()
+        self.batches.is_empty() && self.reload.is_empty()
     }
 }
 
@@ -62,7 +62,7 @@ pub struct Applied<'a> {
 
 /// Plans the way from what runs to what is wanted. What an operator's hand or a lost command changed is set right too:
 /// the plan follows from HAProxy's own word, not from what was once sent. A server that is not wanted any more may keep its
-/// sessions for as long as `patience`.
+/// sessions for as long as `drain_timeout`.
 #[must_use]
 pub fn plan(
     running: &Running,
@@ -71,21 +71,21 @@ pub fn plan(
     applied: Applied<'_>,
     drains: &mut Drains,
     now: Monotonic,
-    patience: Duration,
+    drain_timeout: Duration,
 ) -> Plan {
     let reload = reasons(running, model, rendered, applied);
     drains.keep_only(running);
     let mut groups = Vec::new();
     for service in model.services.values().filter(|service| running.backends.contains(&service.name)) {
         let options = rendered.server_options.get(&service.name).map_or("", String::as_str);
-        groups.extend(servers(service, options, running, drains, now, patience));
+        groups.extend(servers(service, options, running, drains, now, drain_timeout));
     }
     // Before a reload they might lead to backends that are not there yet.
     if reload.is_empty() {
         groups.extend(maps(&rendered.maps, running, applied.directory));
     }
     groups.retain(|group| !group.is_empty());
-    Plan { exchanges: Exchange::pack(groups), reload }
+    Plan { batches: Batch::pack(groups), reload }
 }
 
 fn reasons(running: &Running, model: &Model, rendered: &Rendered, applied: Applied<'_>) -> Vec<Reason> {

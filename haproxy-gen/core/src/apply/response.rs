@@ -1,6 +1,6 @@
 //! Parses HAProxy's responses to commands: nothing if a command succeeded, or a sentence.
 
-use super::{Command, Exchange};
+use super::{Batch, Command};
 
 /// A command that HAProxy did not do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -52,12 +52,12 @@ pub(super) fn divide(text: &str) -> impl Iterator<Item = &str> {
 
 /// Reads the answers to an exchange and says which commands failed.
 #[must_use]
-pub fn answers(exchange: &Exchange, text: &str) -> Vec<Failed> {
+pub fn answers(batch: &Batch, text: &str) -> Vec<Failed> {
     let mut answers = divide(text);
     let mut failed = Vec::new();
-    for command in &exchange.commands {
+    for command in &batch.commands {
         let answer = answers.next().map_or_else(|| "no answer".to_owned(), one_line);
-        if !is_well(command, &answer) {
+        if !is_success(command, &answer) {
             let early = answer.starts_with(STILL_CONNECTED);
             failed.push(Failed { command: command.to_string(), answer, early });
         }
@@ -69,7 +69,7 @@ fn one_line(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
-fn is_well(command: &Command, answer: &str) -> bool {
+fn is_success(command: &Command, answer: &str) -> bool {
     match command {
         // Warnings may come before it.
         Command::AddServer { .. } => answer.contains("New server registered."),

@@ -2,7 +2,7 @@
 
 use super::{
     Command, Drains, Running, ServerKey,
-    change::{adjust, introduce},
+    change::{add_commands, adjust},
 };
 use crate::model::Service;
 use proto_types::time::Monotonic;
@@ -15,7 +15,7 @@ pub(super) fn servers(
     running: &Running,
     drains: &mut Drains,
     now: Monotonic,
-    patience: Duration,
+    drain_timeout: Duration,
 ) -> Vec<Vec<Command>> {
     let mut groups = Vec::new();
     let key = |name: &str| ServerKey { backend: service.name.clone(), server: name.to_owned() };
@@ -27,7 +27,7 @@ pub(super) fn servers(
             while !taken.insert(server.id) {
                 server.id = server.id % 0x7fff_ffff + 1;
             }
-            groups.push(introduce(service, &server, options));
+            groups.push(add_commands(service, &server, options));
         }
     }
     for (key, server) in running.servers_of(&service.name) {
@@ -36,7 +36,7 @@ pub(super) fn servers(
                 drains.forget(key);
                 groups.push(adjust(key, server, wanted));
             }
-            None => groups.push(drains.dismiss(key, server, service.sticky, now, patience)),
+            None => groups.push(drains.drain_and_remove(key, server, service.sticky, now, drain_timeout)),
         }
     }
     groups

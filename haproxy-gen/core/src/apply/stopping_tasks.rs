@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The tasks that get traffic here, until they have ended. Of others nothing can be said: another load balancer may serve
 /// them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Departures {
+pub struct StoppingTasks {
     served: BTreeMap<TaskId, Served>,
     /// The apps that have services here. Their tasks are ours even before they get traffic.
     apps: BTreeSet<AppId>,
@@ -24,7 +24,7 @@ struct Served {
     servers: BTreeSet<String>,
 }
 
-impl Departures {
+impl StoppingTasks {
     /// Notes who gets traffic, and forgets who has ended.
     pub fn note(&mut self, apps: &Apps, model: &Model) {
         let has_ended =
@@ -49,7 +49,7 @@ impl Departures {
 
     /// Those that are being killed, as the source says, or whose app is gone, so that it says nothing of them.
     #[must_use]
-    pub fn departing(&self, apps: &Apps) -> BTreeSet<TaskId> {
+    pub fn stopping(&self, apps: &Apps) -> BTreeSet<TaskId> {
         let own = apps.iter().filter(|(id, _)| self.apps.contains(*id)).flat_map(|(_, app)| app.tasks.values());
         let killed = own.filter(|task| task.state == TaskState::Killing).map(|task| &task.id);
         killed.chain(self.abandoned(apps).map(|(task, ..)| task)).cloned().collect()
@@ -65,7 +65,7 @@ impl Departures {
             .collect()
     }
 
-    /// Those whose app is gone: nothing else tells of them any more. To be given back with [`Departures::restore`].
+    /// Those whose app is gone: nothing else tells of them any more. To be given back with [`StoppingTasks::restore`].
     pub fn abandoned(&self, apps: &Apps) -> impl Iterator<Item = (&TaskId, &AppId, &BTreeSet<String>)> {
         let abandoned = self.served.iter().filter(|(_, served)| !apps.contains_key(&served.app));
         abandoned.map(|(task, served)| (task, &served.app, &served.servers))

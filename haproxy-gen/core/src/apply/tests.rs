@@ -1,13 +1,13 @@
 //! Plans against a HAProxy that does what its manual says.
 
 use super::{
-    Applied, Command, Departures, Drains, Exchange, OldWorker, Plan, Process, Reason, Running, RunningServer,
-    ServerKey, answers, busy_servers, parse_map_dump, parse_processes, parse_servers, plan, reload_pause,
+    Applied, Batch, Command, Drains, OldWorker, Plan, Process, Reason, Running, RunningServer, ServerKey,
+    StoppingTasks, answers, busy_servers, parse_map_dump, parse_processes, parse_servers, plan, reload_pause,
 };
 use crate::{
     model::{Built, Model, Options, ServerState, build},
     render::{Map, Params, Rendered, Renderer},
-    source::{Apps, Known, TaskId, read_apps},
+    source::{AppCache, Apps, TaskId, read_apps},
 };
 use proptest::prelude::*;
 use proto_types::time::Monotonic;
@@ -19,7 +19,7 @@ use std::{
 
 const DIRECTORY: &str = "/maps";
 
-const PATIENCE: Duration = Duration::from_secs(60);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 fn at(seconds: u64) -> Monotonic {
     Monotonic(Duration::from_secs(seconds))
@@ -39,7 +39,7 @@ fn apps(tasks: &[(u8, bool)], labels: Value) -> Apps {
         })
         .collect();
     let app = json!({"id": "/web", "labels": labels, "portDefinitions": [{"port": 10000}], "tasks": tasks});
-    let mut known = Known::default();
+    let mut known = AppCache::default();
     known.merge(read_apps(json!({"apps": [app]}).to_string().as_bytes()).expect("apps"));
     known.apps().clone()
 }
@@ -120,15 +120,15 @@ impl Fake {
     fn plan(&self, wanted: &(Built, Rendered), drains: &mut Drains, now: Monotonic) -> Plan {
         let (built, rendered) = wanted;
         let applied = Applied { topology: Some(&rendered.topology), directory: DIRECTORY };
-        plan(&self.0, &built.model, rendered, applied, drains, now, PATIENCE)
+        plan(&self.0, &built.model, rendered, applied, drains, now, DRAIN_TIMEOUT)
     }
 
     /// Plans and carries out; the lines that were sent.
     fn step(&mut self, wanted: &(Built, Rendered), drains: &mut Drains, now: Monotonic) -> Vec<String> {
-        let Plan { exchanges, reload } = self.plan(wanted, drains, now);
+        let Plan { batches, reload } = self.plan(wanted, drains, now);
         assert_eq!(reload, []);
-        exchanges.iter().flat_map(|exchange| &exchange.commands).for_each(|command| self.run(command));
-        exchanges.iter().map(ToString::to_string).collect()
+        batches.iter().flat_map(|batch| &batch.commands).for_each(|command| self.run(command));
+        batches.iter().map(ToString::to_string).collect()
     }
 }
 
@@ -175,17 +175,17 @@ fn a_task_that_is_being_killed_is_in_use_while_any_worker_has_sessions_with_it()
     let killing = |killing| wanted(&[(1, killing), (2, false)], json!({}));
     let mut haproxy = Fake::of(&killing(false).0);
     haproxy.step(&killing(false), &mut drains, at(0));
-    let mut departures = Departures::default();
-    let mut departing = |killed| {
+    let mut stopping_tasks = StoppingTasks::default();
+    let mut stopping = |killed| {
         let (apps, model) = (apps(&[(1, killed), (2, false)], json!({})), killing(killed).0.model);
-        departures.note(&apps, &model);
-        (departures.departing(&apps), departures.clone())
+        stopping_tasks.note(&apps, &model);
+        (stopping_tasks.stopping(&apps), stopping_tasks.clone())
     };
-    assert!(departing(false).0.is_empty());
+    assert!(stopping(false).0.is_empty());
     let (task, no_others) = (TaskId("web.1".to_owned()), BTreeMap::new());
-    let (leaving, departures) = departing(true);
+    let (leaving, stopping_tasks) = stopping(true);
     assert_eq!(leaving, BTreeSet::from([task.clone()]));
-    let is_used = |haproxy: &Fake, others| departures.is_used(&task, &busy_servers(&haproxy.0, others));
+    let is_used = |haproxy: &Fake, others| stopping_tasks.is_used(&task, &busy_servers(&haproxy.0, others));
     assert!(is_used(&haproxy, &no_others), "it may get new ones");
     haproxy.step(&killing(true), &mut drains, at(1));
     haproxy.server(&key(1)).sessions = 1;
@@ -199,21 +199,21 @@ fn a_task_that_is_being_killed_is_in_use_while_any_worker_has_sessions_with_it()
 
 #[test]
 fn who_has_the_place_of_another_does_not_keep_it() {
-    let mut departures = Departures::default();
+    let mut stopping_tasks = StoppingTasks::default();
     let app = |id: &str| {
         let task = json!({"id": format!("{id}.1"), "host": "10.0.0.1", "ports": [31000], "state": "TASK_RUNNING"});
         let app = json!({"id": format!("/{id}"), "portDefinitions": [{"port": 10000}], "tasks": [task]});
-        let mut known = Known::default();
+        let mut known = AppCache::default();
         known.merge(read_apps(json!({"apps": [app]}).to_string().as_bytes()).expect("apps"));
         let model = build(known.apps(), &Options::default()).model;
         (known.apps().clone(), model)
     };
     let ((old, old_model), (new, new_model)) = (app("old"), app("new"));
-    departures.note(&old, &old_model);
-    departures.note(&new, &new_model);
+    stopping_tasks.note(&old, &old_model);
+    stopping_tasks.note(&new, &new_model);
     let gone = TaskId("old.1".to_owned());
-    assert_eq!(departures.departing(&new), BTreeSet::from([gone.clone()]));
-    assert!(!departures.is_used(&gone, &BTreeSet::from(["10_0_0_1_31000"])));
+    assert_eq!(stopping_tasks.stopping(&new), BTreeSet::from([gone.clone()]));
+    assert!(!stopping_tasks.is_used(&gone, &BTreeSet::from(["10_0_0_1_31000"])));
 }
 
 #[test]
@@ -232,32 +232,32 @@ fn sessions_that_the_source_waits_for_are_not_ended() {
 
 #[test]
 fn tasks_of_an_app_that_is_gone_depart_until_the_source_knows_them_no_more() {
-    let mut departures = Departures::default();
+    let mut stopping_tasks = StoppingTasks::default();
     let running = apps(&[(1, false), (2, false)], json!({}));
-    departures.note(&running, &wanted(&[(1, false), (2, false)], json!({})).0.model);
+    stopping_tasks.note(&running, &wanted(&[(1, false), (2, false)], json!({})).0.model);
     let one = apps(&[(2, false)], json!({}));
-    departures.note(&one, &wanted(&[(2, false)], json!({})).0.model);
+    stopping_tasks.note(&one, &wanted(&[(2, false)], json!({})).0.model);
     let none = Apps::new();
-    departures.note(&none, &Model::default());
+    stopping_tasks.note(&none, &Model::default());
     let two = TaskId("web.2".to_owned());
-    assert_eq!(departures.departing(&none), BTreeSet::from([two.clone()]), "the other has ended before");
-    departures.forget(&two);
-    assert!(departures.departing(&none).is_empty());
+    assert_eq!(stopping_tasks.stopping(&none), BTreeSet::from([two.clone()]), "the other has ended before");
+    stopping_tasks.forget(&two);
+    assert!(stopping_tasks.stopping(&none).is_empty());
 }
 
 #[test]
 fn a_task_that_never_got_traffic_departs_unused() {
     let checked = json!({"id": "/web", "portDefinitions": [{"port": 10000}], "healthChecks": [{"protocol": "TCP"}],
         "tasks": [{"id": "web.1", "host": "10.0.0.1", "ports": [31000], "state": "TASK_KILLING"}]});
-    let mut known = Known::default();
+    let mut known = AppCache::default();
     known.merge(read_apps(json!({"apps": [checked]}).to_string().as_bytes()).expect("apps"));
     let model = build(known.apps(), &Options::default()).model;
     assert!(model.services["web_10000"].servers.is_empty());
-    let mut departures = Departures::default();
-    departures.note(known.apps(), &model);
+    let mut stopping_tasks = StoppingTasks::default();
+    stopping_tasks.note(known.apps(), &model);
     let task = TaskId("web.1".to_owned());
-    assert_eq!(departures.departing(known.apps()), BTreeSet::from([task.clone()]));
-    assert!(!departures.is_used(&task, &BTreeSet::new()));
+    assert_eq!(stopping_tasks.stopping(known.apps()), BTreeSet::from([task.clone()]));
+    assert!(!stopping_tasks.is_used(&task, &BTreeSet::new()));
 }
 
 #[test]
@@ -306,15 +306,15 @@ fn what_cannot_be_done_by_commands_is_a_reload_with_its_reason() {
     let haproxy = Fake::of(&before.0);
     let plan_from = |running: &Running, topology| {
         let applied = Applied { topology, directory: DIRECTORY };
-        plan(running, &after.0.model, &after.1, applied, &mut Drains::default(), at(0), PATIENCE)
+        plan(running, &after.0.model, &after.1, applied, &mut Drains::default(), at(0), DRAIN_TIMEOUT)
     };
     let texts = |plan: Plan| plan.reload.iter().map(Reason::to_string).collect::<Vec<_>>();
     assert_eq!(texts(plan_from(&haproxy.0, Some(&before.1.topology))), ["backend web_10000 changed"]);
     assert_eq!(texts(plan_from(&haproxy.0, None)), ["HAProxy's current configuration is unknown"]);
     assert_eq!(texts(plan_from(&Running::default(), Some(&after.1.topology))), ["HAProxy has no backend web_10000"]);
     // The new server is there without it, and nothing else changes.
-    let before = plan_from(&haproxy.0, Some(&before.1.topology)).exchanges;
-    let commands = before.iter().flat_map(|exchange| &exchange.commands);
+    let before = plan_from(&haproxy.0, Some(&before.1.topology)).batches;
+    let commands = before.iter().flat_map(|batch| &batch.commands);
     assert!(commands.clone().count() == 2 && commands.clone().any(|one| matches!(one, Command::AddServer { .. })));
 }
 
@@ -334,21 +334,19 @@ fn a_long_plan_is_cut_between_servers() {
     let tasks: Vec<(u8, bool)> = (1..=200).map(|number| (number, false)).collect();
     let many = wanted(&tasks, json!({}));
     let haproxy = Fake::of(&many.0);
-    let exchanges = haproxy.plan(&many, &mut Drains::default(), at(0)).exchanges;
-    assert!(
-        exchanges.len() > 1 && exchanges.iter().all(|exchange| exchange.to_string().len() <= super::EXCHANGE_LONGEST)
-    );
-    assert!(exchanges.iter().all(|exchange| exchange.commands.len() % 2 == 0));
+    let batches = haproxy.plan(&many, &mut Drains::default(), at(0)).batches;
+    assert!(batches.len() > 1 && batches.iter().all(|batch| batch.to_string().len() <= super::BATCH_LONGEST));
+    assert!(batches.iter().all(|batch| batch.commands.len() % 2 == 0));
 }
 
 #[test]
 fn answers_are_told_apart() {
     let state = |server| Command::SetState(key(server), ServerState::Maintenance);
     let commands = vec![state(1), Command::DeleteServer(key(1)), state(2), Command::DeleteServer(key(2)), state(3)];
-    let exchange = Exchange { commands };
-    assert!(exchange.line().starts_with("set server web_10000/10_0_0_1_31000 state maint;show cli level;del server "));
+    let batch = Batch { commands };
+    assert!(batch.line().starts_with("set server web_10000/10_0_0_1_31000 state maint;show cli level;del server "));
     let failed = |text: &str| -> Vec<(String, String, bool)> {
-        let failed = answers(&exchange, text).into_iter();
+        let failed = answers(&batch, text).into_iter();
         failed.map(|failed| (failed.command, failed.answer, failed.early)).collect()
     };
     // As HAProxy 2.6 and 3.0 write them, and with more or fewer empty lines.
@@ -370,7 +368,7 @@ fn answers_are_told_apart() {
 
 #[test]
 fn a_new_address_is_confirmed_in_several_ways() {
-    let exchange = Exchange { commands: vec![Command::SetAddress(key(1), [10, 0, 0, 1].into(), 1)] };
+    let batch = Batch { commands: vec![Command::SetAddress(key(1), [10, 0, 0, 1].into(), 1)] };
     let good = [
         "IP changed from '10.0.0.2' to '10.0.0.1', no need to change the port by 'stats socket command'",
         "no need to change the addr, port changed from '2' to '1' by 'stats socket command'",
@@ -378,9 +376,9 @@ fn a_new_address_is_confirmed_in_several_ways() {
         "nothing changed",
     ];
     for answer in good {
-        assert_eq!(answers(&exchange, &format!("{answer}\n\nadmin\n")), []);
+        assert_eq!(answers(&batch, &format!("{answer}\n\nadmin\n")), []);
     }
-    assert_eq!(answers(&exchange, "Invalid addr '10'\n\nadmin\n").len(), 1);
+    assert_eq!(answers(&batch, "Invalid addr '10'\n\nadmin\n").len(), 1);
 }
 
 const STATE: &str = "1
@@ -498,8 +496,8 @@ proptest! {
         for text in [&text, &words, &format!("1\n{words}"), &format!("# {words}")] {
             let _ = (parse_servers(text), super::parse_stats(text), parse_processes(text), parse_map_dump(text));
             let _ = Running::read(&format!("admin\n{STATE}admin\n# pxname,svname,qcur,qmax,scur,\n{text}"));
-            let exchange = Exchange { commands: vec![Command::DeleteServer(key(1)), Command::EnableHealth(key(1))] };
-            let _ = answers(&exchange, text);
+            let batch = Batch { commands: vec![Command::DeleteServer(key(1)), Command::EnableHealth(key(1))] };
+            let _ = answers(&batch, text);
         }
     }
 }

@@ -16,13 +16,13 @@ use std::{
     net::SocketAddr,
     time::Duration,
 };
-use unresponsive::Silence;
+use unresponsive::Unresponsive;
 
 /// How long servers may fail before that counts. A reload or the end of a task takes less.
-const PATIENCE: Duration = Duration::from_secs(6);
+const GRACE_PERIOD: Duration = Duration::from_secs(6);
 
 /// The same for an app without a healthy instance, which may be starting.
-const START_PATIENCE: Duration = Duration::from_secs(10);
+const START_GRACE_PERIOD: Duration = Duration::from_secs(10);
 
 /// How long a failed request makes its service suspect.
 const RECENT: Duration = Duration::from_secs(30);
@@ -52,7 +52,7 @@ pub struct Availability {
     counted: Option<(u32, BTreeMap<String, u64>)>,
     /// When a connection last failed, by backend. Only recent failures are kept.
     failed_at: BTreeMap<String, Monotonic>,
-    silence: Silence,
+    unresponsive: Unresponsive,
     servers_since: BTreeMap<ServerKey, Monotonic>,
     services_since: BTreeMap<String, Monotonic>,
 }
@@ -68,7 +68,7 @@ impl Availability {
         now: Monotonic,
     ) -> Vec<Outage> {
         self.count_failures(running, now);
-        self.silence.update(running, now);
+        self.unresponsive.update(running, now);
         let servers_before = std::mem::take(&mut self.servers_since);
         let services_before = std::mem::take(&mut self.services_since);
         let unplaced = built.reports.iter().filter(|report| report.effect == Effect::TaskLeftOut);
@@ -79,25 +79,26 @@ impl Availability {
             let mut why = None;
             for server in ready(service) {
                 let key = ServerKey { backend: service.name.clone(), server: server.name.clone() };
-                let silent = || self.silence.is_silent(&key).then(|| format!("{} answers no request", address(server)));
+                let silent =
+                    || self.unresponsive.is_silent(&key).then(|| format!("{} answers no request", address(server)));
                 let Some(fault) = fault(&key, server, running, unreachable).or_else(silent) else {
                     working += 1;
                     continue;
                 };
                 let since = servers_before.get(&key).copied().unwrap_or(now);
                 self.servers_since.insert(key, since);
-                lasting = lasting.or_else(|| (now.since(since) >= PATIENCE).then(|| fault.clone()));
+                lasting = lasting.or_else(|| (now.since(since) >= GRACE_PERIOD).then(|| fault.clone()));
                 why = why.or(Some(fault));
             }
             if working == 0 {
                 let left_out = unplaced.get(&(&service.app, Some(service.index)));
                 let known = why.or_else(|| left_out.map(|report| format!("{}: {}", report.label, report.why)));
-                let patience = if known.is_some() { PATIENCE } else { START_PATIENCE };
+                let grace_period = if known.is_some() { GRACE_PERIOD } else { START_GRACE_PERIOD };
                 let Some(why) = known.or_else(|| self.unanswered(service, apps)) else { continue };
                 // Counted for the service, because instances that keep crashing never fail for long.
                 let since = services_before.get(&service.name).copied().unwrap_or(now);
                 self.services_since.insert(service.name.clone(), since);
-                lasting = lasting.or((now.since(since) >= patience).then_some(why));
+                lasting = lasting.or((now.since(since) >= grace_period).then_some(why));
             }
             let outage = |why| Outage { app: service.app.clone(), port: service.port, wanted, working, why };
             outages.extend(lasting.map(outage));

@@ -4,7 +4,7 @@ use super::*;
 use crate::{
     apply::{RunningServer, parse_stats},
     model::{Options, build},
-    source::{Known, read_apps},
+    source::{AppCache, read_apps},
 };
 use serde_json::{Value, json};
 
@@ -32,7 +32,7 @@ impl World {
         let task = |host| json!({"id": format!("web.{host}"), "host": host, "ports": [31000], "state": "TASK_RUNNING"});
         let app = json!({"id": "/web", "instances": instances, "labels": labels, "portDefinitions": [{"port": 10000}],
                          "tasks": hosts.iter().map(task).collect::<Value>()});
-        let mut known = Known::default();
+        let mut known = AppCache::default();
         known.merge(read_apps(json!({"apps": [app]}).to_string().as_bytes()).expect("apps"));
         let built = build(known.apps(), &Options::default());
         let mut running = Running::default();

@@ -12,14 +12,14 @@ const REMEMBERED_FOR: Duration = Duration::from_secs(60);
 
 /// The requests that each server has failed since its last response.
 #[derive(Debug, Clone, Default)]
-pub(super) struct Silence {
+pub(super) struct Unresponsive {
     /// The last seen worker, with its counters.
     counted: Option<(u32, BTreeMap<ServerKey, Responses>)>,
     /// The number of these requests, and the time of the last one.
     failures: BTreeMap<ServerKey, (u64, Monotonic)>,
 }
 
-impl Silence {
+impl Unresponsive {
     pub(super) fn update(&mut self, running: &Running, now: Monotonic) {
         self.failures.retain(|key, (_, last)| now.since(*last) < REMEMBERED_FOR && running.responses.contains_key(key));
         let Some((pid, counted)) = self.counted.replace((running.pid, running.responses.clone())) else { return };

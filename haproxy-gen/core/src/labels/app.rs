@@ -1,7 +1,7 @@
 //! Parses the labels that apply to a whole app.
 
 use super::{
-    fault::Bad,
+    fault::InvalidValue,
     value::{group, items, name, number, port, shown},
 };
 
@@ -35,7 +35,7 @@ pub struct Deployment {
 
 impl AppLabels {
     /// Takes one label; false if there is none of that name.
-    pub(super) fn take(&mut self, label: &str, text: &str) -> Result<bool, Bad> {
+    pub(super) fn take(&mut self, label: &str, text: &str) -> Result<bool, InvalidValue> {
         let count = |text| Ok(u32::try_from(number(text, 0, 1_000_000)?).ok());
         let deployment = &mut self.deployment;
         match label {
@@ -54,11 +54,11 @@ impl AppLabels {
 }
 
 /// A name that becomes a backend's: slashes as in an app's id become underscores.
-fn backend_name(text: &str) -> Result<String, Bad> {
+fn backend_name(text: &str) -> Result<String, InvalidValue> {
     let name = name(text)?;
     let stem = name.trim_matches('/').replace('/', "_");
     if stem.is_empty() {
-        return Err(Bad::new(
+        return Err(InvalidValue::new(
             format!("\"{}\" contains no name", shown(text)),
             "write a name of letters, digits and - _ .",
         ));
@@ -66,13 +66,13 @@ fn backend_name(text: &str) -> Result<String, Bad> {
     Ok(stem)
 }
 
-fn time(text: &str) -> Result<String, Bad> {
+fn time(text: &str) -> Result<String, InvalidValue> {
     let allowed = |byte: u8| byte.is_ascii_digit() || b"-:.TZ+".contains(&byte);
     // A space may divide date and time.
     let time = text.replacen(' ', "T", 1).to_ascii_uppercase();
     if time.len() > 40 || time.len() < 10 || !time.bytes().all(allowed) {
         let why = format!("\"{}\" is not a time", shown(text));
-        return Err(Bad::new(why, "write it as 2026-01-31T12:00:00.000000"));
+        return Err(InvalidValue::new(why, "write it as 2026-01-31T12:00:00.000000"));
     }
     Ok(time)
 }

@@ -1,6 +1,6 @@
 //! Basic authentication: `realm:user:hash`.
 
-use super::{fault::Bad, value::shown};
+use super::{fault::InvalidValue, value::shown};
 
 /// Who may come in.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -14,11 +14,11 @@ pub struct Auth {
 }
 
 impl Auth {
-    pub(super) fn parse(text: &str) -> Result<Self, Bad> {
+    pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
         let remedy = "write realm:user:hash, with a hash made by \"mkpasswd -m sha-512\"";
         let mut parts = text.splitn(3, ':');
         let (Some(realm), Some(user), Some(hash)) = (parts.next(), parts.next(), parts.next()) else {
-            return Err(Bad::new("is not of the form realm:user:hash", remedy));
+            return Err(InvalidValue::new("is not of the form realm:user:hash", remedy));
         };
         let word = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.@".contains(&byte);
         let phrase = |byte: u8| word(byte) || b" ()!,/&+".contains(&byte);
@@ -27,15 +27,15 @@ impl Auth {
                 "the realm \"{}\" may only contain letters, digits, spaces and - _ . @ ( ) ! , / & +",
                 shown(realm)
             );
-            return Err(Bad::new(why, remedy));
+            return Err(InvalidValue::new(why, remedy));
         }
         if user.is_empty() || user.len() > 128 || !user.bytes().all(word) {
             let why = format!("the user \"{}\" may only contain letters, digits and - _ . @", shown(user));
-            return Err(Bad::new(why, remedy));
+            return Err(InvalidValue::new(why, remedy));
         }
         if !is_hash(hash) {
             // The value may be a password: it is not shown.
-            return Err(Bad::new("the last part is not a crypt(3) hash", remedy));
+            return Err(InvalidValue::new("the last part is not a crypt(3) hash", remedy));
         }
         Ok(Self { realm: realm.to_owned(), user: user.to_owned(), hash: hash.to_owned() })
     }

@@ -1,7 +1,7 @@
 //! How connections are spread over servers.
 
 use super::{
-    fault::Bad,
+    fault::InvalidValue,
     value::{shown, spaced},
 };
 use std::fmt;
@@ -57,11 +57,11 @@ impl Balance {
     /// One server after the other.
     pub const ROUND_ROBIN: Self = Self { method: "roundrobin", arguments: String::new() };
 
-    pub(super) fn parse(text: &str) -> Result<Self, Bad> {
+    pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
         Self::read(text).ok_or_else(|| {
             let names: Vec<&str> = METHODS.iter().map(|method| method.name).collect();
             let why = format!("\"{}\" is not a balancing method", shown(text));
-            Bad::new(why, format!("write one of {}", names.join(", ")))
+            InvalidValue::new(why, format!("write one of {}", names.join(", ")))
         })
     }
 

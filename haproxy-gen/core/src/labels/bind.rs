@@ -1,7 +1,7 @@
 //! Where a service listens, and how.
 
 use super::{
-    fault::Bad,
+    fault::InvalidValue,
     value::{CertificatePath, shown, spaced},
 };
 use std::{
@@ -20,9 +20,12 @@ pub enum BindAddress {
 }
 
 impl BindAddress {
-    pub(super) fn parse(text: &str) -> Result<Self, Bad> {
+    pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
         let bad = |_| {
-            Bad::new(format!("\"{}\" is not an address", shown(text)), "write an IP address of the load balancer, or *")
+            InvalidValue::new(
+                format!("\"{}\" is not an address", shown(text)),
+                "write an IP address of the load balancer, or *",
+            )
         };
         // HAProxy also reads these forms.
         let address = ["ipv4@", "ipv6@"].iter().find_map(|family| text.strip_prefix(family)).unwrap_or(text);
@@ -157,13 +160,16 @@ const WORDS: [(&str, Value); 41] = [
 ];
 
 /// Reads the words of a label, and the files that they name.
-pub(super) fn parse_options(text: &str, roots: &[String]) -> Result<(Vec<BindOption>, Vec<CertificatePath>), Bad> {
+pub(super) fn parse_options(
+    text: &str,
+    roots: &[String],
+) -> Result<(Vec<BindOption>, Vec<CertificatePath>), InvalidValue> {
     let mut words = spaced(text);
     let mut options = Vec::new();
     let mut files = Vec::new();
     while let Some(word) = words.next() {
         let Some((word, value)) = WORDS.into_iter().find(|(name, _)| *name == word) else {
-            return Err(Bad::new(
+            return Err(InvalidValue::new(
                 format!("\"{}\" is not a bind option that labels may use", shown(word)),
                 "remove it, or ask the operator to add it to the frontend template",
             ));
@@ -173,7 +179,7 @@ pub(super) fn parse_options(text: &str, roots: &[String]) -> Result<(Vec<BindOpt
             _ => {
                 let argument = words.next().unwrap_or_default();
                 let missing = || {
-                    Bad::new(
+                    InvalidValue::new(
                         format!("\"{word}\" has a missing or invalid value"),
                         format!("see {word} in HAProxy's manual"),
                     )
@@ -187,7 +193,12 @@ pub(super) fn parse_options(text: &str, roots: &[String]) -> Result<(Vec<BindOpt
     Ok((options, files))
 }
 
-fn check(value: Value, text: &str, roots: &[String], files: &mut Vec<CertificatePath>) -> Result<(), Option<Bad>> {
+fn check(
+    value: Value,
+    text: &str,
+    roots: &[String],
+    files: &mut Vec<CertificatePath>,
+) -> Result<(), Option<InvalidValue>> {
     let every = |allowed: &[u8], most: usize| {
         let letters = |byte: u8| byte.is_ascii_alphanumeric() || allowed.contains(&byte);
         (1..=most).contains(&text.len()) && text.bytes().all(letters)

@@ -49,12 +49,12 @@ pub struct Fault {
 
 /// Why a value is not taken, and what to write instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct Bad {
+pub(super) struct InvalidValue {
     pub(super) why: String,
     pub(super) remedy: String,
 }
 
-impl Bad {
+impl InvalidValue {
     pub(super) fn new(why: impl Into<String>, remedy: impl Into<String>) -> Self {
         Self { why: why.into(), remedy: remedy.into() }
     }

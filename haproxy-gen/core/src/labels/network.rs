@@ -1,7 +1,7 @@
 //! Networks from which a backend may be reached.
 
 use super::{
-    fault::Bad,
+    fault::InvalidValue,
     value::{shown, words},
 };
 use std::{
@@ -41,11 +41,11 @@ impl Prefix {
     }
 
     /// A list, divided by spaces or commas.
-    pub(super) fn parse_list(text: &str) -> Result<Vec<Self>, Bad> {
+    pub(super) fn parse_list(text: &str) -> Result<Vec<Self>, InvalidValue> {
         words(text)
             .map(|item| {
                 Self::parse(item).ok_or_else(|| {
-                    Bad::new(
+                    InvalidValue::new(
                         format!("\"{}\" is neither an address nor a range of addresses", shown(item)),
                         "write addresses and ranges separated by spaces, such as 10.1.40.0/24 10.1.55.43",
                     )

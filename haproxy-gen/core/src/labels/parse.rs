@@ -2,7 +2,7 @@
 
 use super::{
     AppLabels, Effect, Fault, PortLabels,
-    fault::Bad,
+    fault::InvalidValue,
     value::{LONGEST, shown},
 };
 use std::collections::BTreeMap;
@@ -91,7 +91,8 @@ fn indexed(rest: &str) -> Option<(&str, &str)> {
 }
 
 fn parse_whole(key: &str, label: &str, value: &str, parsed: &mut Parsed) {
-    let fault = |bad: Bad, effect| Fault { label: shown(key), port: None, why: bad.why, remedy: bad.remedy, effect };
+    let fault =
+        |bad: InvalidValue, effect| Fault { label: shown(key), port: None, why: bad.why, remedy: bad.remedy, effect };
     if value.is_empty() {
         return;
     }
@@ -111,9 +112,10 @@ fn parse_indexed(
     parsed: &mut Parsed,
 ) {
     let number = index.parse::<u32>().ok().filter(|number| usize::try_from(*number).is_ok_and(|at| at < ports));
-    let fault = |bad: Bad, effect| Fault { label: shown(key), port: number, why: bad.why, remedy: bad.remedy, effect };
+    let fault =
+        |bad: InvalidValue, effect| Fault { label: shown(key), port: number, why: bad.why, remedy: bad.remedy, effect };
     let Some(index) = number else {
-        let bad = Bad::new(
+        let bad = InvalidValue::new(
             format!("the app has no port with index {}; its number of ports is {ports}", shown(index)),
             "port indices start at 0",
         );
@@ -127,7 +129,7 @@ fn parse_indexed(
     match known {
         Ok(true) => {}
         Ok(false) if OVERRIDES.iter().any(|ending| label.ends_with(ending)) => {
-            let bad = Bad::new(
+            let bad = InvalidValue::new(
                 "labels must not contain HAProxy configuration",
                 "remove the label, or ask the operator to run haproxy-gen with --ignore-template-labels and put the \
                  configuration in --templates",
@@ -143,14 +145,14 @@ fn parse_indexed(
     }
 }
 
-fn sized(value: &str) -> Result<(), Bad> {
+fn sized(value: &str) -> Result<(), InvalidValue> {
     if value.len() > LONGEST {
         let why = format!("is {} bytes long, and the limit is {LONGEST}", value.len());
-        return Err(Bad::new(why, "shorten it"));
+        return Err(InvalidValue::new(why, "shorten it"));
     }
     Ok(())
 }
 
-fn unknown() -> Bad {
-    Bad::new("there is no such label", "see the list at the end of `proffer haproxy-gen --help`")
+fn unknown() -> InvalidValue {
+    InvalidValue::new("there is no such label", "see the list at the end of `proffer haproxy-gen --help`")
 }

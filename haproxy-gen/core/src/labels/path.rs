@@ -1,7 +1,7 @@
 //! PATH: the beginnings of paths under which a port is reached, written as for HAProxy's `path_beg`.
 
 use super::{
-    fault::Bad,
+    fault::InvalidValue,
     value::{UrlPath, shown, spaced},
 };
 
@@ -19,7 +19,7 @@ pub struct Paths {
 
 impl Paths {
     /// Reads flags and paths, divided by spaces: `/a`, `/a /b`, `-i /a /b`.
-    pub(super) fn parse(text: &str) -> Result<Self, Bad> {
+    pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
         let remedy = "write paths such as /books, separated by spaces; put -i first to ignore case";
         let mut paths = Self::default();
         let mut words = spaced(text).peekable();
@@ -29,18 +29,23 @@ impl Paths {
                 // Nothing but beginnings of paths can be looked for.
                 "-m" if words.next_if_eq(&"beg").is_some() => {}
                 "--" => break,
-                _ => return Err(Bad::new(format!("\"{}\" is not a flag that labels may use", shown(flag)), remedy)),
+                _ => {
+                    return Err(InvalidValue::new(
+                        format!("\"{}\" is not a flag that labels may use", shown(flag)),
+                        remedy,
+                    ));
+                }
             }
         }
         for word in words {
-            let path = UrlPath::parse(word).map_err(|why| Bad::new(why, remedy))?;
+            let path = UrlPath::parse(word).map_err(|why| InvalidValue::new(why, remedy))?;
             if !paths.beginnings.contains(&path) {
                 paths.beginnings.push(path);
             }
         }
         if paths.beginnings.len() > MOST_PATHS {
             let why = format!("has {} paths, and the limit is {MOST_PATHS}", paths.beginnings.len());
-            return Err(Bad::new(why, "use their common prefix"));
+            return Err(InvalidValue::new(why, "use their common prefix"));
         }
         // The path "/" matches every request.
         if paths.beginnings.iter().any(|path| path.as_str() == "/") {

@@ -3,7 +3,7 @@
 use super::{
     Auth, Balance, BindAddress, BindOption, CertificatePath, Host, Paths, Policy, Prefix, RedirectTarget, UrlPath,
     bind::parse_options,
-    fault::Bad,
+    fault::InvalidValue,
     value::{flag, group, items, number, port, spaced, words},
 };
 
@@ -73,12 +73,12 @@ pub struct PortLabels {
 
 impl PortLabels {
     /// Takes one label; false if there is none of that name.
-    pub(super) fn take(&mut self, label: &str, text: &str, policy: &Policy) -> Result<bool, Bad> {
+    pub(super) fn take(&mut self, label: &str, text: &str, policy: &Policy) -> Result<bool, InvalidValue> {
         Ok(self.take_route(label, text)? || self.take_bind(label, text, policy)? || self.take_backend(label, text)?)
     }
 
     /// Labels that say which requests come here.
-    fn take_route(&mut self, label: &str, text: &str) -> Result<bool, Bad> {
+    fn take_route(&mut self, label: &str, text: &str) -> Result<bool, InvalidValue> {
         match label {
             "VHOST" => {
                 for item in words(text) {
@@ -101,7 +101,7 @@ impl PortLabels {
     }
 
     /// Labels about the port it listens on.
-    fn take_bind(&mut self, label: &str, text: &str, policy: &Policy) -> Result<bool, Bad> {
+    fn take_bind(&mut self, label: &str, text: &str, policy: &Policy) -> Result<bool, InvalidValue> {
         match label {
             "PORT" => self.port = Some(port(text)?),
             "MODE" => {
@@ -109,7 +109,7 @@ impl PortLabels {
                     "http" => Some(Mode::Http),
                     "tcp" => Some(Mode::Tcp),
                     _ => {
-                        return Err(Bad::new(
+                        return Err(InvalidValue::new(
                             format!("\"{}\" is not a valid mode", super::shown(text)),
                             "write http or tcp",
                         ));
@@ -126,7 +126,7 @@ impl PortLabels {
                 if self.certificates.len() > MOST_CERTIFICATES {
                     let why =
                         format!("has {} certificates, and the limit is {MOST_CERTIFICATES}", self.certificates.len());
-                    return Err(Bad::new(why, "put them into one directory and use its path"));
+                    return Err(InvalidValue::new(why, "put them into one directory and use its path"));
                 }
             }
             _ => return Ok(false),
@@ -134,19 +134,19 @@ impl PortLabels {
         Ok(true)
     }
 
-    fn add_options(&mut self, text: &str, policy: &Policy) -> Result<(), Bad> {
+    fn add_options(&mut self, text: &str, policy: &Policy) -> Result<(), InvalidValue> {
         let (options, files) = parse_options(text, &policy.certificate_roots)?;
         self.bind_options.extend(options);
         self.bind_files.extend(files);
         if self.bind_options.len() > MOST_OPTIONS {
             let why = format!("results in {} options, and the limit is {MOST_OPTIONS}", self.bind_options.len());
-            return Err(Bad::new(why, "ask the operator to add them to the frontend template"));
+            return Err(InvalidValue::new(why, "ask the operator to add them to the frontend template"));
         }
         Ok(())
     }
 
     /// Labels about what is done with a request.
-    fn take_backend(&mut self, label: &str, text: &str) -> Result<bool, Bad> {
+    fn take_backend(&mut self, label: &str, text: &str) -> Result<bool, InvalidValue> {
         match label {
             "AUTH" => self.auth = Some(Auth::parse(text)?),
             "STICKY" => self.sticky = flag(text)?,

@@ -1,6 +1,6 @@
 //! Values of labels, each with the letters it may consist of.
 
-use super::fault::Bad;
+use super::fault::InvalidValue;
 use std::fmt;
 
 /// The longest value of any label. marathon-lb has no limit, but nothing that is not a template comes near it.
@@ -17,29 +17,29 @@ pub fn shown(text: &str) -> String {
     line
 }
 
-pub(super) fn flag(text: &str) -> Result<bool, Bad> {
+pub(super) fn flag(text: &str) -> Result<bool, InvalidValue> {
     match text.to_ascii_lowercase().as_str() {
         "true" | "t" | "yes" | "y" | "1" | "on" | "enable" | "enabled" => Ok(true),
         "false" | "f" | "no" | "n" | "0" | "off" | "disable" | "disabled" => Ok(false),
-        _ => Err(Bad::new(format!("\"{}\" is neither true nor false", shown(text)), "write true or false")),
+        _ => Err(InvalidValue::new(format!("\"{}\" is neither true nor false", shown(text)), "write true or false")),
     }
 }
 
-pub(super) fn number(text: &str, least: i64, most: i64) -> Result<i64, Bad> {
+pub(super) fn number(text: &str, least: i64, most: i64) -> Result<i64, InvalidValue> {
     let digits = text.strip_prefix('-').unwrap_or(text);
     let plain = !digits.is_empty() && digits.len() <= 18 && digits.bytes().all(|byte| byte.is_ascii_digit());
     match text.parse::<i64>() {
         Ok(number) if plain && (least..=most).contains(&number) => Ok(number),
-        _ => Err(Bad::new(
+        _ => Err(InvalidValue::new(
             format!("\"{}\" is not a whole number from {least} to {most}", shown(text)),
             format!("write a whole number from {least} to {most}"),
         )),
     }
 }
 
-pub(super) fn port(text: &str) -> Result<u16, Bad> {
+pub(super) fn port(text: &str) -> Result<u16, InvalidValue> {
     let number = number(text, 1, i64::from(u16::MAX))?;
-    u16::try_from(number).map_err(|_| Bad::new("is not a port", "write a number from 1 to 65535"))
+    u16::try_from(number).map_err(|_| InvalidValue::new("is not a port", "write a number from 1 to 65535"))
 }
 
 /// The parts of a list divided by commas; empty ones do not count.
@@ -58,20 +58,20 @@ pub(super) fn spaced(text: &str) -> impl Iterator<Item = &str> {
 }
 
 /// A name as deployment groups have them. It may be part of a backend's name.
-pub(super) fn name(text: &str) -> Result<String, Bad> {
+pub(super) fn name(text: &str) -> Result<String, InvalidValue> {
     made_of(text, "-_./:")
 }
 
 /// The name of a group of load balancers. It is only compared.
-pub(super) fn group(text: &str) -> Result<String, Bad> {
+pub(super) fn group(text: &str) -> Result<String, InvalidValue> {
     made_of(text, "-_./:*+@=~")
 }
 
-fn made_of(text: &str, signs: &str) -> Result<String, Bad> {
+fn made_of(text: &str, signs: &str) -> Result<String, InvalidValue> {
     let allowed = |byte: u8| byte.is_ascii_alphanumeric() || signs.as_bytes().contains(&byte);
     if text.is_empty() || text.len() > 255 || !text.bytes().all(allowed) {
         let signs: Vec<String> = signs.chars().map(String::from).collect();
-        return Err(Bad::new(
+        return Err(InvalidValue::new(
             format!("\"{}\" is not a name", shown(text)),
             format!("use at most 255 letters, digits and {}", signs.join(" ")),
         ));
@@ -86,7 +86,7 @@ pub struct Host(String);
 impl Host {
     /// Takes a name as clients write it: also with a port, which says nothing about where the name leads, and with a dot at
     /// its end.
-    pub(super) fn parse(text: &str) -> Result<Self, Bad> {
+    pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
         let port = |port: &str| !port.is_empty() && port.len() <= 5 && port.bytes().all(|byte| byte.is_ascii_digit());
         let name = text.rsplit_once(':').filter(|(_, after)| port(after)).map_or(text, |(name, _)| name);
         let host = name.strip_suffix('.').unwrap_or(name).to_ascii_lowercase();
@@ -94,7 +94,7 @@ impl Host {
         let letters = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'_';
         let label = |label: &str| !label.is_empty() && label.len() <= 63 && label.bytes().all(letters);
         if host.len() > 253 || !labels.split('.').all(label) {
-            return Err(Bad::new(
+            return Err(InvalidValue::new(
                 format!("\"{}\" is not a host name", shown(text)),
                 "write names such as www.example.com or *.example.com, without scheme, port or path",
             ));
@@ -145,8 +145,9 @@ impl UrlPath {
         Ok(Self(text.to_owned()))
     }
 
-    pub(super) fn of_label(text: &str) -> Result<Self, Bad> {
-        Self::parse(text).map_err(|why| Bad::new(why, "write a path such as /books, without a query or escapes"))
+    pub(super) fn of_label(text: &str) -> Result<Self, InvalidValue> {
+        Self::parse(text)
+            .map_err(|why| InvalidValue::new(why, "write a path such as /books, without a query or escapes"))
     }
 
     /// The path.
@@ -192,8 +193,9 @@ impl fmt::Display for UrlPath {
 pub struct RedirectTarget(String);
 
 impl RedirectTarget {
-    pub(super) fn parse(text: &str) -> Result<Self, Bad> {
-        let bad = |why| Bad::new(why, "write a path such as /start, or a URL such as https://www.example.com/start");
+    pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {
+        let bad =
+            |why| InvalidValue::new(why, "write a path such as /start, or a URL such as https://www.example.com/start");
         let url = ["https://", "http://"].iter().find_map(|scheme| text.strip_prefix(scheme));
         let path = match url {
             None => text,
@@ -222,12 +224,12 @@ pub struct CertificatePath(String);
 
 impl CertificatePath {
     /// Takes a path below one of the directories from which labels may name certificates.
-    pub(super) fn parse(text: &str, roots: &[String]) -> Result<Self, Bad> {
+    pub(super) fn parse(text: &str, roots: &[String]) -> Result<Self, InvalidValue> {
         let remedy = format!("put the certificate below {} and write its absolute path", roots.join(" or "));
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._/@+".contains(&byte);
         let plain = text.starts_with('/') && text.len() <= 255 && text.bytes().all(allowed);
         if !plain || text.split('/').any(|part| part == "..") {
-            return Err(Bad::new(
+            return Err(InvalidValue::new(
                 format!("\"{}\" is not an absolute path of letters, digits and - . _ @ +", shown(text)),
                 remedy,
             ));
@@ -235,7 +237,10 @@ impl CertificatePath {
         let below =
             |root: &String| text.strip_prefix(root.trim_end_matches('/')).is_some_and(|rest| rest.starts_with('/'));
         if !roots.iter().any(below) {
-            return Err(Bad::new(format!("\"{text}\" is outside the directories allowed for certificates"), remedy));
+            return Err(InvalidValue::new(
+                format!("\"{text}\" is outside the directories allowed for certificates"),
+                remedy,
+            ));
         }
         Ok(Self(text.to_owned()))
     }

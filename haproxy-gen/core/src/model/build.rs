@@ -5,11 +5,11 @@ use super::{
     assign::assign,
     certificates::{certificates_of, copies_of, first_fault, with_copies},
     deployment::{Candidate, Labelled, join},
-    health::{Asked, check_of, mode_of},
+    health::{CheckPort, check_of, mode_of},
     owners::Claimant,
     routes::route,
     selection::is_selected,
-    servers::{Common, servers_of},
+    servers::{ServerSettings, servers_of},
 };
 use crate::{
     labels::{Balance, BindAddress, Effect, Mode, PortLabels, parse, shown},
@@ -254,12 +254,12 @@ fn serve(choice: &Choice<'_>, port: u16, options: &Options, owners: &mut Owners,
     let mode = choice.mode();
     let (check, asked) = match check_of(app, choice.index, &choice.candidate.current.labels.ports, reports) {
         Some((check, asked)) => (Some(check), asked),
-        None => (None, Asked::Same),
+        None => (None, CheckPort::Same),
     };
     let weight = labels.server_weight.unwrap_or(options.server_weight);
     // A cookie needs HTTP.
     let sticky = labels.sticky && mode == Mode::Http;
-    let common = Common { index: choice.index, asked, weight, sticky, options };
+    let common = ServerSettings { index: choice.index, asked, weight, sticky, options };
     Service {
         name: choice.name(port),
         asked_as: asked_as(choice),

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 
 /// Whom a check asks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Asked {
+pub(super) enum CheckPort {
     /// The port that gets the traffic.
     Same,
     /// Another port of the task, by index.
@@ -58,7 +58,7 @@ pub(super) fn check_of(
     index: u32,
     ports: &BTreeMap<u32, Box<PortLabels>>,
     reports: &mut Vec<Report>,
-) -> Option<(Check, Asked)> {
+) -> Option<(Check, CheckPort)> {
     let asked_port = ports.get(&index).and_then(|labels| labels.check_port_index);
     let (number, check) = find(app, index).or_else(|| find(app, asked_port?))?;
     let path = match check.protocol {
@@ -82,9 +82,9 @@ pub(super) fn check_of(
     };
     let is_there = |at: &u32| usize::try_from(*at).is_ok_and(|at| at < app.ports.len());
     let asked = match (asked_port.filter(is_there), check.port) {
-        (Some(at), _) if at != index => Asked::Index(at),
-        (None, Some(port)) => Asked::Fixed(port),
-        _ => Asked::Same,
+        (Some(at), _) if at != index => CheckPort::Index(at),
+        (None, Some(port)) => CheckPort::Fixed(port),
+        _ => CheckPort::Same,
     };
     let tls = check.protocol == CheckProtocol::Https;
     let (interval_ms, timeout_ms) = (check.interval_ms, check.timeout_ms);

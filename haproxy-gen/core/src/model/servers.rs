@@ -1,16 +1,16 @@
 //! The servers of a service.
 
-use super::{Options, Report, Server, ServerState, deployment::Candidate, health::Asked};
+use super::{Options, Report, Server, ServerState, deployment::Candidate, health::CheckPort};
 use crate::{
     labels::{Effect, shown},
-    source::{App, Digest, Network, Task, TaskState, Verdict},
+    source::{App, Digest, HealthState, Network, Task, TaskState},
 };
 use std::{collections::BTreeMap, collections::BTreeSet, net::IpAddr};
 
 /// What the servers of one service have in common.
-pub(super) struct Common<'a> {
+pub(super) struct ServerSettings<'a> {
     pub(super) index: u32,
-    pub(super) asked: Asked,
+    pub(super) asked: CheckPort,
     pub(super) weight: u16,
     pub(super) sticky: bool,
     pub(super) options: &'a Options,
@@ -19,7 +19,7 @@ pub(super) struct Common<'a> {
 /// The servers for one port of an app and of those that it replaces.
 pub(super) fn servers_of(
     candidate: &Candidate,
-    common: &Common<'_>,
+    common: &ServerSettings<'_>,
     reports: &mut Vec<Report>,
 ) -> BTreeMap<String, Server> {
     let mut servers: BTreeMap<String, Server> = BTreeMap::new();
@@ -49,7 +49,7 @@ pub(super) fn servers_of(
 }
 
 /// Where a task is reached.
-struct Place {
+struct Endpoint {
     address: IpAddr,
     port: u16,
     check_port: Option<u16>,
@@ -58,14 +58,14 @@ struct Place {
 /// The tasks that get traffic. Those that are not ready only do if no other one runs.
 fn served<'a>(app: &'a App, options: &'a Options) -> impl Iterator<Item = &'a Task> {
     let is_healthy =
-        move |task: &&Task| !options.healthy_only || app.checks.is_empty() || task.verdict == Verdict::Alive;
+        move |task: &&Task| !options.healthy_only || app.checks.is_empty() || task.verdict == HealthState::Alive;
     let is_ready = move |task: &Task| app.unready.as_ref().is_none_or(|unready| !unready.contains(&task.id));
     let healthy = move || app.tasks.values().map(|task| &**task).filter(is_healthy);
     let has_ready = healthy().any(|task| task.state == TaskState::Running && is_ready(task));
     healthy().filter(move |task| !has_ready || is_ready(task))
 }
 
-fn server_at(task: &Task, place: Place, common: &Common<'_>) -> Server {
+fn server_at(task: &Task, place: Endpoint, common: &ServerSettings<'_>) -> Server {
     let state = match task.state {
         TaskState::Running => ServerState::Ready,
         // While it drains a server still gets the clients whose cookie names it, for as long as they come.
@@ -92,7 +92,7 @@ fn name_of(task: &Task, address: IpAddr, port: u16) -> String {
 }
 
 /// Where a port of a task is; nothing if the task has no such port.
-fn place_of(app: &App, task: &Task, common: &Common<'_>) -> Result<Option<Place>, String> {
+fn place_of(app: &App, task: &Task, common: &ServerSettings<'_>) -> Result<Option<Endpoint>, String> {
     let own = (app.network == Network::Container).then(|| task.addresses.first().copied()).flatten();
     let address = match own {
         Some(address) => address,
@@ -115,11 +115,11 @@ fn place_of(app: &App, task: &Task, common: &Common<'_>) -> Result<Option<Place>
         return Ok(None);
     };
     let check_port = match common.asked {
-        Asked::Same => None,
-        Asked::Index(index) => port_at(index),
-        Asked::Fixed(port) => Some(port),
+        CheckPort::Same => None,
+        CheckPort::Index(index) => port_at(index),
+        CheckPort::Fixed(port) => Some(port),
     };
-    Ok(Some(Place { address, port, check_port: check_port.filter(|check| *check != port) }))
+    Ok(Some(Endpoint { address, port, check_port: check_port.filter(|check| *check != port) }))
 }
 
 fn unreachable(app: &App, task: &Task, index: u32, why: String) -> Report {

@@ -3,14 +3,14 @@
 use super::{Built, Options, Owners, ServerState, build, certificates_named, hosts_named};
 use crate::{
     labels::{BindAddress, Effect, Mode},
-    source::{Known, read_apps},
+    source::{AppCache, read_apps},
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-fn known(apps: &[Value]) -> Known {
-    let mut known = Known::default();
+fn known(apps: &[Value]) -> AppCache {
+    let mut known = AppCache::default();
     known.merge(read_apps(json!({"apps": apps}).to_string().as_bytes()).expect("apps"));
     known
 }

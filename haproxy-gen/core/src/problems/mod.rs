@@ -12,7 +12,7 @@ use crate::{
     certificates::Certificate,
     labels::Effect,
     model::Report,
-    source::{AppId, Refused},
+    source::{AppId, SkippedPart},
 };
 use proto_types::{
     problem::{Problem, ProblemKind, Severity},
@@ -23,10 +23,10 @@ use proto_types::{
 use std::{collections::BTreeMap, time::Duration};
 
 /// How long the source may be unreachable before that is a problem. A restart or an election takes less.
-pub const SOURCE_PATIENCE: Duration = Duration::from_secs(15);
+pub const SOURCE_GRACE_PERIOD: Duration = Duration::from_secs(15);
 
 /// How long a certificate file may be broken before that is a problem. It may just be being written.
-const FILE_PATIENCE: Duration = Duration::from_secs(3);
+const FILE_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
 /// The server that has the problems.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,13 +45,13 @@ pub struct Reporter {
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Findings<'a> {
     /// Why HAProxy does not have the wanted configuration.
-    pub trouble: Option<&'a str>,
+    pub error: Option<&'a str>,
     /// Why the source is unreachable.
     pub away: Option<&'a str>,
     /// The number of known apps. None: the source has never answered.
     pub apps: Option<usize>,
     /// The parts of the source's answers that cannot be read.
-    pub unread: &'a [Refused],
+    pub unread: &'a [SkippedPart],
     /// The labels, ports and tasks that HAProxy does not serve as requested.
     pub reports: &'a [Report],
     /// The apps and agents without a DNS name.
@@ -86,10 +86,10 @@ enum Cause {
 
 impl Cause {
     /// How long it must last to be a problem.
-    fn patience(&self) -> Duration {
+    fn grace_period(&self) -> Duration {
         match self {
-            Self::Source | Self::SilentUpstreams => SOURCE_PATIENCE,
-            Self::CertificateFile(_) => FILE_PATIENCE,
+            Self::Source | Self::SilentUpstreams => SOURCE_GRACE_PERIOD,
+            Self::CertificateFile(_) => FILE_GRACE_PERIOD,
             _ => Duration::ZERO,
         }
     }
@@ -119,7 +119,7 @@ impl Problems {
     }
 
     /// The current problems, the worst first. Some findings only count after a while, such as an unreachable source
-    /// after [`SOURCE_PATIENCE`].
+    /// after [`SOURCE_GRACE_PERIOD`].
     pub fn update(&mut self, findings: Findings<'_>, now: Wall) -> Vec<Problem> {
         let drafts = self.reporter.drafts(findings, now);
         let began = |draft: &Draft| (draft.cause.clone(), self.since.get(&draft.cause).copied().unwrap_or(now));
@@ -128,7 +128,7 @@ impl Problems {
         let mut problems: Vec<Problem> = drafts
             .into_iter()
             .map(|draft| (self.since[&draft.cause], draft))
-            .filter(|(since, draft)| age(*since) >= draft.cause.patience())
+            .filter(|(since, draft)| age(*since) >= draft.cause.grace_period())
             .map(|(since, draft)| self.reporter.problem(draft, since))
             .collect();
         problems.sort_by_key(|problem| problem.severity);
@@ -150,7 +150,7 @@ impl Reporter {
             by_app.entry(&report.app).or_default().push(report);
         }
         let mut drafts = Vec::new();
-        drafts.extend(findings.trouble.map(|trouble| self.configuration(trouble)));
+        drafts.extend(findings.error.map(|error| self.configuration(error)));
         drafts.extend(findings.away.map(|why| self.unreachable(why, findings.apps)));
         drafts.extend(self.unread(findings.unread));
         drafts.extend(self.outages(findings.outages));
@@ -179,7 +179,7 @@ impl Reporter {
         format!("{} {}", self.role, self.address)
     }
 
-    fn configuration(&self, trouble: &str) -> Draft {
+    fn configuration(&self, error: &str) -> Draft {
         Draft {
             cause: Cause::Configuration,
             severity: Severity::Critical,
@@ -187,7 +187,7 @@ impl Reporter {
             reason: format!(
                 "{}. App changes may not reach HAProxy. To check the configuration, do a dry run with the same flags \
                  as the running haproxy-gen.",
-                sentence(trouble)
+                sentence(error)
             ),
             remedy: format!(
                 "proffer haproxy-gen --dry-run{} --dir {}",
@@ -211,7 +211,7 @@ impl Reporter {
         }
     }
 
-    fn unread(&self, unread: &[Refused]) -> Option<Draft> {
+    fn unread(&self, unread: &[SkippedPart]) -> Option<Draft> {
         let first = &unread.first()?.malformed;
         Some(Draft {
             cause: Cause::Unread,
@@ -369,8 +369,8 @@ mod tests {
     #[test]
     fn a_problem_keeps_its_start_while_its_reason_changes() {
         let mut problems = problems();
-        let mut since = |trouble, now| {
-            problems.update(Findings { trouble, ..Findings::default() }, Wall(now)).first().map(|found| found.since.0)
+        let mut since = |error, now| {
+            problems.update(Findings { error, ..Findings::default() }, Wall(now)).first().map(|found| found.since.0)
         };
         let starts = [since(Some("a"), 1), since(Some("b"), 2), since(None, 3), since(Some("a"), 4)];
         assert_eq!(starts, [Some(1), Some(1), None, Some(4)]);

@@ -3,7 +3,7 @@
 use super::{Map, Params, Part, Renderer, TemplateError, is_general};
 use crate::{
     model::{Model, Options, build},
-    source::{Known, read_apps},
+    source::{AppCache, read_apps},
 };
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ fn model() -> Model {
     let text = br#"{"apps": [{"id": "/web", "portDefinitions": [{"port": 10000}],
         "labels": {"HAPROXY_0_VHOST": "www.example.com", "HAPROXY_0_PATH": "/a"},
         "tasks": [{"id": "web.1", "host": "10.0.0.1", "ports": [31000], "state": "TASK_RUNNING"}]}]}"#;
-    let mut known = Known::default();
+    let mut known = AppCache::default();
     known.merge(read_apps(text).expect("apps"));
     build(known.apps(), &Options::default()).model
 }

@@ -1,6 +1,6 @@
 //! Keeps the last good state of each app and task that the source reported.
 
-use super::{App, AppId, Apps, Digest, Event, Reading, Refused, Task, TaskId, Verdict, read::AppReading};
+use super::{App, AppId, Apps, Digest, Event, HealthState, ParsedApps, SkippedPart, Task, TaskId, read::ParsedApp};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -8,7 +8,7 @@ use std::{
 
 /// Everything that is believed to run. It never shrinks because a source is away, answers garbage or does not say.
 #[derive(Debug, Clone, Default)]
-pub struct Known {
+pub struct AppCache {
     apps: Apps,
     /// Verdicts of an earlier run, until the source gives its own.
     restored: BTreeMap<TaskId, bool>,
@@ -27,7 +27,7 @@ pub struct Merge {
     /// Apps that the answer did not properly tell of and that are kept as they were.
     pub kept: BTreeSet<AppId>,
     /// What could not be read.
-    pub refused: Vec<Refused>,
+    pub refused: Vec<SkippedPart>,
     /// Whether the answer was valid but empty, and is believed only when the next one says so too.
     pub doubted: bool,
 }
@@ -43,7 +43,7 @@ pub enum Next {
     All,
 }
 
-impl Known {
+impl AppCache {
     /// Begins with the verdicts of an earlier run, so that a restart does not forget who was healthy.
     #[must_use]
     pub fn with_verdicts(verdicts: BTreeMap<TaskId, bool>) -> Self {
@@ -86,7 +86,7 @@ impl Known {
     }
 
     /// Takes a full answer over: what it does not list is gone, unless the answer is doubtful.
-    pub fn merge(&mut self, reading: Reading) -> Merge {
+    pub fn merge(&mut self, reading: ParsedApps) -> Merge {
         self.away = None;
         let mut merge = Merge { refused: reading.refused, ..Merge::default() };
         let news = !self.apps.is_empty() || !self.answered;
@@ -117,7 +117,7 @@ impl Known {
     }
 
     /// Takes an answer about single apps over; it says nothing about the others.
-    pub fn merge_app(&mut self, reading: Reading) -> Merge {
+    pub fn merge_app(&mut self, reading: ParsedApps) -> Merge {
         self.away = None;
         let mut merge = Merge { refused: reading.refused, ..Merge::default() };
         merge.kept = merge.refused.iter().filter_map(|refused| refused.app.clone()).collect();
@@ -181,7 +181,7 @@ impl Known {
         let Some(app) = self.apps.get(id).filter(|app| app.checks.len() <= 1) else {
             return (Merge::default(), Next::Apps([id.clone()].into()));
         };
-        let verdict = if alive { Verdict::Alive } else { Verdict::Dead };
+        let verdict = if alive { HealthState::Alive } else { HealthState::Dead };
         match task_of_instance(app, instance) {
             Some(task) if task.verdict == verdict => (Merge::default(), Next::Nothing),
             Some(task) => {
@@ -204,7 +204,7 @@ impl Known {
     }
 
     /// Takes the apps of an answer over. Tasks that could not be read stay as they were.
-    fn take_all(&mut self, mut apps: BTreeMap<AppId, AppReading>, merge: &mut Merge) {
+    fn take_all(&mut self, mut apps: BTreeMap<AppId, ParsedApp>, merge: &mut Merge) {
         for refused in &merge.refused {
             if let (Some(id), Some(task)) = (&refused.app, &refused.task)
                 && let (Some(old), Some(new)) = (self.apps.get(id), apps.get_mut(id))
@@ -219,8 +219,8 @@ impl Known {
     }
 
     /// Takes one app over, and keeps of the old one what the answer does not say.
-    fn take(&mut self, id: AppId, reading: AppReading, merge: &mut Merge) {
-        let AppReading { mut app, with_tasks } = reading;
+    fn take(&mut self, id: AppId, reading: ParsedApp, merge: &mut Merge) {
+        let ParsedApp { mut app, with_tasks } = reading;
         let old = self.apps.get(&id);
         if let Some(old) = old
             && !with_tasks
@@ -229,11 +229,11 @@ impl Known {
             merge.kept.insert(id.clone());
         }
         let tasks = app.tasks.clone();
-        for task in tasks.values().filter(|task| task.verdict == Verdict::Unknown) {
+        for task in tasks.values().filter(|task| task.verdict == HealthState::Unknown) {
             let before = old.and_then(|old| old.tasks.get(&task.id)).map(|task| task.verdict);
             let verdict = match (before, self.restored.get(&task.id)) {
-                (Some(Verdict::Alive), _) | (None, Some(true)) => Verdict::Alive,
-                (Some(Verdict::Dead), _) | (None, Some(false)) => Verdict::Dead,
+                (Some(HealthState::Alive), _) | (None, Some(true)) => HealthState::Alive,
+                (Some(HealthState::Dead), _) | (None, Some(false)) => HealthState::Dead,
                 _ => continue,
             };
             Arc::make_mut(&mut app).tasks.insert(task.id.clone(), Arc::new(Task { verdict, ..Task::clone(task) }));
@@ -248,8 +248,8 @@ impl Known {
 /// What is known of the tasks' health, to be kept for the next run.
 #[must_use]
 pub fn verdicts(apps: &Apps) -> BTreeMap<TaskId, bool> {
-    let tasks = apps.values().flat_map(|app| app.tasks.values()).filter(|task| task.verdict != Verdict::Unknown);
-    tasks.map(|task| (task.id.clone(), task.verdict == Verdict::Alive)).collect()
+    let tasks = apps.values().flat_map(|app| app.tasks.values()).filter(|task| task.verdict != HealthState::Unknown);
+    tasks.map(|task| (task.id.clone(), task.verdict == HealthState::Alive)).collect()
 }
 
 /// The task of an instance: `a_b.<uuid>` is its own, `a_b.instance-<uuid>._app.1` belongs to

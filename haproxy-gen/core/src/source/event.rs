@@ -1,8 +1,8 @@
 //! Events of Marathon's stream, as far as they say something about traffic.
 
 use super::{
-    AppId, Garbage, Task, TaskId, TaskState, Verdict,
-    json::{At, Malformed},
+    AppId, HealthState, InvalidResponse, Task, TaskId, TaskState,
+    json::{JsonNode, Malformed},
     read_task::{addresses_at, host_ports_at, short_text},
 };
 use serde_json::Value;
@@ -56,9 +56,9 @@ pub enum Event {
 ///
 /// # Errors
 /// If it is not JSON, or lacks what every event of its kind has: then all apps must be asked for.
-pub fn read_event(text: &[u8]) -> Result<Event, Garbage> {
-    let value: Value = serde_json::from_slice(text).map_err(|error| Garbage::NotJson(error.to_string()))?;
-    let root = At::root(&value);
+pub fn read_event(text: &[u8]) -> Result<Event, InvalidResponse> {
+    let value: Value = serde_json::from_slice(text).map_err(|error| InvalidResponse::NotJson(error.to_string()))?;
+    let root = JsonNode::root(&value);
     let kind = root.need("eventType")?;
     match kind.as_text()? {
         "status_update_event" => Ok(task_event(&root)?),
@@ -85,7 +85,7 @@ pub fn read_event(text: &[u8]) -> Result<Event, Garbage> {
 }
 
 /// The apps that a deployment is about; none if its plan cannot be read.
-fn deployed(root: &At<'_>) -> Option<BTreeSet<AppId>> {
+fn deployed(root: &JsonNode<'_>) -> Option<BTreeSet<AppId>> {
     let plan = root.get("plan")?;
     let steps = plan.get("steps")?;
     let mut apps = BTreeSet::new();
@@ -102,12 +102,12 @@ fn deployed(root: &At<'_>) -> Option<BTreeSet<AppId>> {
     Some(apps)
 }
 
-fn app_at(root: &At<'_>) -> Result<AppId, Malformed> {
+fn app_at(root: &JsonNode<'_>) -> Result<AppId, Malformed> {
     let id = root.need("appId")?;
     AppId::new(id.as_text()?).map_err(|why| id.wrong(why))
 }
 
-fn task_event(root: &At<'_>) -> Result<Event, Malformed> {
+fn task_event(root: &JsonNode<'_>) -> Result<Event, Malformed> {
     let app = app_at(root)?;
     let id = TaskId(short_text(&root.need("taskId")?)?);
     let status = root.need("taskStatus")?;
@@ -122,7 +122,7 @@ fn task_event(root: &At<'_>) -> Result<Event, Malformed> {
         addresses: addresses_at(root)?,
         state,
         started: root.text("timestamp")?,
-        verdict: Verdict::Unknown,
+        verdict: HealthState::Unknown,
     };
     Ok(Event::Task { app, id, task: Some(task) })
 }

@@ -15,9 +15,9 @@ pub struct Malformed {
 
 /// A value and the way to it. The path is only written out when something is wrong.
 #[derive(Clone, Copy)]
-pub(super) struct At<'a> {
+pub(super) struct JsonNode<'a> {
     value: &'a Value,
-    parent: Option<&'a At<'a>>,
+    parent: Option<&'a JsonNode<'a>>,
     step: Step<'a>,
 }
 
@@ -28,18 +28,18 @@ enum Step<'a> {
     Index(usize),
 }
 
-impl<'a> At<'a> {
+impl<'a> JsonNode<'a> {
     pub(super) fn root(value: &'a Value) -> Self {
         Self { value, parent: None, step: Step::Root }
     }
 
     /// What is under a key; nothing if it is absent or `null`, which Marathon means to be the same.
-    pub(super) fn get<'s>(&'s self, key: &'s str) -> Option<At<'s>> {
+    pub(super) fn get<'s>(&'s self, key: &'s str) -> Option<JsonNode<'s>> {
         let value = self.value.get(key).filter(|value| !value.is_null())?;
-        Some(At { value, parent: Some(self), step: Step::Key(key) })
+        Some(JsonNode { value, parent: Some(self), step: Step::Key(key) })
     }
 
-    pub(super) fn need<'s>(&'s self, key: &'s str) -> Result<At<'s>, Malformed> {
+    pub(super) fn need<'s>(&'s self, key: &'s str) -> Result<JsonNode<'s>, Malformed> {
         self.get(key).ok_or_else(|| self.wrong(format!("has no \"{key}\"")))
     }
 
@@ -54,8 +54,8 @@ impl<'a> At<'a> {
         }
     }
 
-    pub(super) fn element<'s>(&'s self, index: usize, value: &'s Value) -> At<'s> {
-        At { value, parent: Some(self), step: Step::Index(index) }
+    pub(super) fn element<'s>(&'s self, index: usize, value: &'s Value) -> JsonNode<'s> {
+        JsonNode { value, parent: Some(self), step: Step::Index(index) }
     }
 
     pub(super) fn has_key(&self, key: &str) -> bool {
@@ -73,8 +73,8 @@ impl<'a> At<'a> {
         }
     }
 
-    pub(super) fn child<'s>(&'s self, key: &'s str, value: &'s Value) -> At<'s> {
-        At { value, parent: Some(self), step: Step::Key(key) }
+    pub(super) fn child<'s>(&'s self, key: &'s str, value: &'s Value) -> JsonNode<'s> {
+        JsonNode { value, parent: Some(self), step: Step::Key(key) }
     }
 
     pub(super) fn as_text(&self) -> Result<&'a str, Malformed> {
@@ -123,7 +123,7 @@ impl<'a> At<'a> {
     }
 }
 
-impl fmt::Display for At<'_> {
+impl fmt::Display for JsonNode<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         if let Some(parent) = self.parent {
             parent.fmt(f)?;

@@ -13,12 +13,12 @@ mod read_task;
 mod task;
 
 pub use app::{App, AppId, AppPort, Apps, CheckProtocol, HealthCheck, Network, Protocol};
-pub use cache::{Known, Merge, Next, verdicts};
+pub use cache::{AppCache, Merge, Next, verdicts};
 pub use digest::Digest;
 pub use event::{EVENT_TYPES, Event, read_event};
 pub use json::Malformed;
-pub use read::{Garbage, Reading, Refused, read_app, read_apps};
-pub use task::{Task, TaskId, TaskState, Verdict};
+pub use read::{InvalidResponse, ParsedApps, SkippedPart, read_app, read_apps};
+pub use task::{HealthState, Task, TaskId, TaskState};
 
 #[cfg(test)]
 mod tests;

@@ -1,9 +1,9 @@
 //! One app of an answer.
 
 use super::{
-    App, AppId, CheckProtocol, HealthCheck, Refused, TaskId,
-    json::{At, Malformed},
-    read::AppReading,
+    App, AppId, CheckProtocol, HealthCheck, SkippedPart, TaskId,
+    json::{JsonNode, Malformed},
+    read::ParsedApp,
     read_ports::{network_at, ports_at},
     read_task::task_at,
 };
@@ -16,7 +16,7 @@ const MOST_PARTS: usize = 1_000;
 /// A day: no health check is rarer.
 const LONGEST_SECONDS: u64 = 86_400;
 
-pub(super) fn app_at(place: &At<'_>, id: AppId, refused: &mut Vec<Refused>) -> Result<AppReading, Malformed> {
+pub(super) fn app_at(place: &JsonNode<'_>, id: AppId, refused: &mut Vec<SkippedPart>) -> Result<ParsedApp, Malformed> {
     let network = network_at(place)?;
     let mut app = App {
         instances: u32::try_from(place.count("instances", u64::from(u32::MAX))?.unwrap_or(1)).unwrap_or(u32::MAX),
@@ -44,15 +44,15 @@ pub(super) fn app_at(place: &At<'_>, id: AppId, refused: &mut Vec<Refused>) -> R
                 Ok(None) => {}
                 Err(malformed) => {
                     let task = place.text("id").ok().flatten().unwrap_or_default();
-                    refused.push(Refused { app: Some(app.id.clone()), task: Some(task), malformed });
+                    refused.push(SkippedPart { app: Some(app.id.clone()), task: Some(task), malformed });
                 }
             }
         }
     }
-    Ok(AppReading { app: Arc::new(app), with_tasks })
+    Ok(ParsedApp { app: Arc::new(app), with_tasks })
 }
 
-fn unready_at(place: &At<'_>) -> Result<Option<OrdSet<TaskId>>, Malformed> {
+fn unready_at(place: &JsonNode<'_>) -> Result<Option<OrdSet<TaskId>>, Malformed> {
     if place.list("readinessChecks")?.is_empty() {
         return Ok(None);
     }
@@ -68,7 +68,7 @@ fn unready_at(place: &At<'_>) -> Result<Option<OrdSet<TaskId>>, Malformed> {
     Ok(Some(unready))
 }
 
-fn labels_at(place: &At<'_>) -> Result<BTreeMap<String, String>, Malformed> {
+fn labels_at(place: &JsonNode<'_>) -> Result<BTreeMap<String, String>, Malformed> {
     let mut labels = BTreeMap::new();
     if let Some(place) = place.get("labels") {
         for (key, value) in place.entries()? {
@@ -78,14 +78,14 @@ fn labels_at(place: &At<'_>) -> Result<BTreeMap<String, String>, Malformed> {
     Ok(labels)
 }
 
-fn checks_at(place: &At<'_>) -> Result<Vec<HealthCheck>, Malformed> {
+fn checks_at(place: &JsonNode<'_>) -> Result<Vec<HealthCheck>, Malformed> {
     let Some(list) = place.get("healthChecks") else {
         return Ok(Vec::new());
     };
     place.list("healthChecks")?.into_iter().map(|(index, value)| check_at(&list.element(index, value))).collect()
 }
 
-fn check_at(place: &At<'_>) -> Result<HealthCheck, Malformed> {
+fn check_at(place: &JsonNode<'_>) -> Result<HealthCheck, Malformed> {
     let protocol = match place.text("protocol")?.as_deref() {
         None | Some("HTTP" | "MESOS_HTTP") => CheckProtocol::Http,
         Some("HTTPS" | "MESOS_HTTPS") => CheckProtocol::Https,

@@ -2,11 +2,11 @@
 
 use super::{
     AppPort, Network, Protocol,
-    json::{At, Malformed},
+    json::{JsonNode, Malformed},
 };
 
 /// How an app's tasks are reached: `networks` (1.5 and later), else `ipAddress` or `container.docker.network` (before).
-pub(super) fn network_at(place: &At<'_>) -> Result<Network, Malformed> {
+pub(super) fn network_at(place: &JsonNode<'_>) -> Result<Network, Malformed> {
     if let Some(networks) = place.get("networks")
         && let Some((index, value)) = place.list("networks")?.into_iter().next()
     {
@@ -37,7 +37,7 @@ pub(super) fn network_at(place: &At<'_>) -> Result<Network, Malformed> {
 }
 
 /// The ports of an app in their order.
-pub(super) fn ports_at(place: &At<'_>, network: Network) -> Result<Vec<AppPort>, Malformed> {
+pub(super) fn ports_at(place: &JsonNode<'_>, network: Network) -> Result<Vec<AppPort>, Malformed> {
     if network != Network::Host {
         if let Some(container) = place.get("container") {
             let mapped = mappings_at(&container)?;
@@ -70,7 +70,7 @@ pub(super) fn ports_at(place: &At<'_>, network: Network) -> Result<Vec<AppPort>,
     place.list("ports")?.into_iter().map(bare).collect()
 }
 
-fn mappings_at(holder: &At<'_>) -> Result<Vec<AppPort>, Malformed> {
+fn mappings_at(holder: &JsonNode<'_>) -> Result<Vec<AppPort>, Malformed> {
     let Some(mappings) = holder.get("portMappings") else {
         return Ok(Vec::new());
     };
@@ -86,7 +86,7 @@ fn mappings_at(holder: &At<'_>) -> Result<Vec<AppPort>, Malformed> {
     holder.list("portMappings")?.into_iter().map(mapping).collect()
 }
 
-fn definition_at(place: &At<'_>) -> Result<AppPort, Malformed> {
+fn definition_at(place: &JsonNode<'_>) -> Result<AppPort, Malformed> {
     Ok(AppPort {
         service: place.port("port")?,
         container: None,
@@ -96,7 +96,7 @@ fn definition_at(place: &At<'_>) -> Result<AppPort, Malformed> {
 }
 
 /// Ports that tasks with addresses of their own announced before there were port mappings for them.
-fn discovered_at(place: &At<'_>) -> Result<Vec<AppPort>, Malformed> {
+fn discovered_at(place: &JsonNode<'_>) -> Result<Vec<AppPort>, Malformed> {
     let Some(address) = place.get("ipAddress") else {
         return Ok(Vec::new());
     };
@@ -118,7 +118,7 @@ fn discovered_at(place: &At<'_>) -> Result<Vec<AppPort>, Malformed> {
     discovery.list("ports")?.into_iter().map(port).collect()
 }
 
-fn protocol_at(place: &At<'_>) -> Result<Protocol, Malformed> {
+fn protocol_at(place: &JsonNode<'_>) -> Result<Protocol, Malformed> {
     match place.text("protocol")?.as_deref() {
         None | Some("tcp") => Ok(Protocol::Tcp),
         Some("udp") => Ok(Protocol::Udp),

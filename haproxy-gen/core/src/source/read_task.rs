@@ -1,15 +1,15 @@
 //! One task of an answer or of an event.
 
 use super::{
-    Task, TaskId, TaskState, Verdict,
-    json::{At, Malformed},
+    HealthState, Task, TaskId, TaskState,
+    json::{JsonNode, Malformed},
 };
 
 /// The longest task id or host that is taken.
 const LONGEST: usize = 512;
 
 /// A task, unless it gets no traffic in the state it is in.
-pub(super) fn task_at(place: &At<'_>) -> Result<Option<Task>, Malformed> {
+pub(super) fn task_at(place: &JsonNode<'_>) -> Result<Option<Task>, Malformed> {
     let id = short_text(&place.need("id")?)?;
     let started = place.text("startedAt")?;
     let state = match place.text("state")? {
@@ -32,7 +32,7 @@ pub(super) fn task_at(place: &At<'_>) -> Result<Option<Task>, Malformed> {
     }))
 }
 
-pub(super) fn short_text(place: &At<'_>) -> Result<String, Malformed> {
+pub(super) fn short_text(place: &JsonNode<'_>) -> Result<String, Malformed> {
     let text = place.as_text()?;
     if text.is_empty() || text.len() > LONGEST || text.chars().any(|letter| letter.is_control() || letter == ' ') {
         return Err(
@@ -42,14 +42,14 @@ pub(super) fn short_text(place: &At<'_>) -> Result<String, Malformed> {
     Ok(text.to_owned())
 }
 
-pub(super) fn host_ports_at(place: &At<'_>) -> Result<Vec<u16>, Malformed> {
+pub(super) fn host_ports_at(place: &JsonNode<'_>) -> Result<Vec<u16>, Malformed> {
     let Some(ports) = place.get("ports") else {
         return Ok(Vec::new());
     };
     place.list("ports")?.into_iter().map(|(index, value)| ports.element(index, value).as_port()).collect()
 }
 
-pub(super) fn addresses_at(place: &At<'_>) -> Result<Vec<std::net::IpAddr>, Malformed> {
+pub(super) fn addresses_at(place: &JsonNode<'_>) -> Result<Vec<std::net::IpAddr>, Malformed> {
     let Some(addresses) = place.get("ipAddresses") else {
         return Ok(Vec::new());
     };
@@ -66,11 +66,11 @@ pub(super) fn addresses_at(place: &At<'_>) -> Result<Vec<std::net::IpAddr>, Malf
 }
 
 /// Before 1.5 the key is absent while nothing is known, since then the list is empty.
-fn verdict_at(place: &At<'_>) -> Result<Verdict, Malformed> {
+fn verdict_at(place: &JsonNode<'_>) -> Result<HealthState, Malformed> {
     let Some(results) = place.get("healthCheckResults") else {
-        return Ok(Verdict::Unknown);
+        return Ok(HealthState::Unknown);
     };
-    let mut verdict = Verdict::Unknown;
+    let mut verdict = HealthState::Unknown;
     for (index, value) in place.list("healthCheckResults")? {
         // A check that has not run yet has an empty place in the list.
         if value.is_null() {
@@ -78,8 +78,8 @@ fn verdict_at(place: &At<'_>) -> Result<Verdict, Malformed> {
         }
         let result = results.element(index, value);
         match result.get("alive").map(|alive| alive.as_bool()).transpose()? {
-            Some(true) => return Ok(Verdict::Alive),
-            Some(false) => verdict = Verdict::Dead,
+            Some(true) => return Ok(HealthState::Alive),
+            Some(false) => verdict = HealthState::Dead,
             None => {}
         }
     }

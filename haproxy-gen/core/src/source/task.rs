@@ -35,7 +35,7 @@ impl TaskState {
 
 /// What the health checks say.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub enum Verdict {
+pub enum HealthState {
     /// Nothing (yet).
     Unknown,
     /// At least one is passed.
@@ -62,7 +62,7 @@ pub struct Task {
     /// When it started, as Marathon writes it: texts of one length that sort by time.
     pub started: Option<String>,
     /// What its health checks say.
-    pub verdict: Verdict,
+    pub verdict: HealthState,
 }
 
 impl Task {

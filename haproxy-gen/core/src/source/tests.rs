@@ -1,7 +1,8 @@
 //! What is believed of answers, good and bad.
 
 use super::{
-    App, AppId, Event, Garbage, Known, Network, Next, TaskState, Verdict, read_app, read_apps, read_event, verdicts,
+    App, AppCache, AppId, Event, HealthState, InvalidResponse, Network, Next, TaskState, read_app, read_apps,
+    read_event, verdicts,
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -22,17 +23,17 @@ fn app(name: &str, tasks: &[Value]) -> Value {
     json!({"id": name, "labels": {}, "portDefinitions": [{"port": 10000}], "tasks": tasks})
 }
 
-fn answer(apps: &[Value]) -> super::Reading {
+fn answer(apps: &[Value]) -> super::ParsedApps {
     read_apps(json!({"apps": apps}).to_string().as_bytes()).expect("a list")
 }
 
-fn known(apps: &[Value]) -> Known {
-    let mut known = Known::default();
+fn known(apps: &[Value]) -> AppCache {
+    let mut known = AppCache::default();
     known.merge(answer(apps));
     known
 }
 
-fn tasks(known: &Known, app: &str) -> Vec<(String, Verdict)> {
+fn tasks(known: &AppCache, app: &str) -> Vec<(String, HealthState)> {
     let Some(app) = known.apps().get(&id(app)) else {
         return Vec::new();
     };
@@ -46,7 +47,7 @@ fn garbage_is_refused_and_its_place_named() {
     assert!(refused(r#"{"apps": [{"id": "/a""#).starts_with("the answer is not JSON"));
     assert_eq!(refused("[]"), "the answer is not a list of apps: the top level: has no \"apps\"");
     assert_eq!(refused(r#"{"apps": 3}"#), "the answer is not a list of apps: apps: is not a list");
-    assert!(matches!(read_app(b"{}"), Err(Garbage::NotApps(_))));
+    assert!(matches!(read_app(b"{}"), Err(InvalidResponse::NotApps(_))));
 }
 
 #[test]
@@ -86,7 +87,7 @@ fn an_empty_answer_is_believed_the_second_time() {
 
 #[test]
 fn a_first_answer_that_is_empty_is_doubted_too() {
-    let mut known = Known::default();
+    let mut known = AppCache::default();
     assert!(known.merge(answer(&[])).doubted && !known.is_answered());
     assert!(!known.merge(answer(&[])).doubted && known.is_answered());
 }
@@ -122,7 +123,7 @@ fn a_task_that_cannot_be_read_stays_as_it_was() {
     let mut odd = task("a.1", None);
     odd["ports"] = json!("31000");
     known.merge(answer(&[app("/a", &[odd])]));
-    assert_eq!(tasks(&known, "/a"), [("a.1".to_owned(), Verdict::Unknown)]);
+    assert_eq!(tasks(&known, "/a"), [("a.1".to_owned(), HealthState::Unknown)]);
     assert_eq!(known.apps()[&id("/a")].tasks.values().next().expect("a task").ports, [31000]);
 }
 
@@ -140,15 +141,15 @@ fn health_that_is_not_known_stays_as_it_was() {
     let mut known = known(&[app("/a", &[task("a.1", Some(&[true])), task("a.2", Some(&[false, false]))])]);
     for silent in [None, Some(&[][..])] {
         known.merge(answer(&[app("/a", &[task("a.1", silent), task("a.2", silent), task("a.3", silent)])]));
-        let verdicts: Vec<Verdict> = tasks(&known, "/a").into_iter().map(|(_, verdict)| verdict).collect();
-        assert_eq!(verdicts, [Verdict::Alive, Verdict::Dead, Verdict::Unknown]);
+        let verdicts: Vec<HealthState> = tasks(&known, "/a").into_iter().map(|(_, verdict)| verdict).collect();
+        assert_eq!(verdicts, [HealthState::Alive, HealthState::Dead, HealthState::Unknown]);
     }
     // A restart of ours takes them along.
-    let mut next = Known::with_verdicts(verdicts(known.apps()));
+    let mut next = AppCache::with_verdicts(verdicts(known.apps()));
     next.merge(answer(&[app("/a", &[task("a.1", None), task("a.3", None)])]));
-    assert_eq!(tasks(&next, "/a")[0].1, Verdict::Alive);
+    assert_eq!(tasks(&next, "/a")[0].1, HealthState::Alive);
     known.merge(answer(&[app("/a", &[task("a.1", Some(&[false]))])]));
-    assert_eq!(tasks(&known, "/a")[0].1, Verdict::Dead);
+    assert_eq!(tasks(&known, "/a")[0].1, HealthState::Dead);
 }
 
 #[test]
@@ -211,7 +212,7 @@ fn a_task_loses_the_address_of_an_agent_that_has_moved() {
         known.apply(read_event(event.to_string().as_bytes()).expect("an event"));
     }
     let moved = known.apps()[&id("/a")].tasks.values().next().expect("a task");
-    assert_eq!((&*moved.host, moved.addresses.len(), moved.verdict), ("node6", 0, Verdict::Alive));
+    assert_eq!((&*moved.host, moved.addresses.len(), moved.verdict), ("node6", 0, HealthState::Alive));
 }
 
 #[test]
@@ -225,18 +226,18 @@ fn events_are_taken_over_or_say_what_to_ask() {
     let (merge, next) = known.apply(status("TASK_KILLING", json!([])));
     assert_eq!((merge.changed, next), ([id("/a")].into(), Next::Nothing));
     let killing = known.apps()[&id("/a")].tasks.values().next().expect("a task").as_ref().clone();
-    assert_eq!((killing.state, killing.ports, killing.verdict), (TaskState::Killing, vec![31000], Verdict::Alive));
+    assert_eq!((killing.state, killing.ports, killing.verdict), (TaskState::Killing, vec![31000], HealthState::Alive));
     let (merge, _) = known.apply(status("TASK_KILLING", json!([31000])));
     assert!(merge.changed.is_empty(), "nothing is different");
     known.apply(status("TASK_KILLED", json!([])));
     assert_eq!(tasks(&known, "/a").len(), 0);
     known.apply(status("TASK_RUNNING", json!([31001])));
-    assert_eq!(tasks(&known, "/a"), [("a.1".to_owned(), Verdict::Unknown)]);
+    assert_eq!(tasks(&known, "/a"), [("a.1".to_owned(), HealthState::Unknown)]);
     let health = |instance: &str| {
         event(json!({"eventType": "health_status_changed_event", "appId": "/a", "instanceId": instance, "alive": true}))
     };
     let (merge, _) = known.apply(health("a.1"));
-    assert_eq!((merge.changed.len(), tasks(&known, "/a")[0].1), (1, Verdict::Alive));
+    assert_eq!((merge.changed.len(), tasks(&known, "/a")[0].1), (1, HealthState::Alive));
     assert_eq!(known.apply(health("a.marathon-1")).1, Next::Nothing);
     assert_eq!(known.apply(health("b.2")).1, Next::Apps([id("/a")].into()));
     assert_eq!(known.apply(event(json!({"eventType": "deployment_success"}))).1, Next::All);
@@ -247,8 +248,8 @@ fn events_are_taken_over_or_say_what_to_ask() {
     assert_eq!(known.apply(gone).1, Next::Apps([id("/a")].into()), "it may have been made anew");
     known.remove(&id("/a"));
     assert!(known.apps().is_empty());
-    assert!(matches!(read_event(b"{\"eventType\": \"app_terminated_event\"}"), Err(Garbage::NotApps(_))));
-    assert!(matches!(read_event(b"{\"eventTy"), Err(Garbage::NotJson(_))));
+    assert!(matches!(read_event(b"{\"eventType\": \"app_terminated_event\"}"), Err(InvalidResponse::NotApps(_))));
+    assert!(matches!(read_event(b"{\"eventTy"), Err(InvalidResponse::NotJson(_))));
     assert_eq!(event(json!({"eventType": "pod_created_event"})), Event::Other);
 }
 
@@ -260,7 +261,7 @@ fn one_of_several_checks_does_not_speak_for_the_others() {
     let failed = Event::Health { app: id("/a"), instance: "a.1".to_owned(), alive: false };
     let (merge, next) = known.apply(failed);
     assert_eq!((merge.changed.len(), next), (0, Next::Apps([id("/a")].into())));
-    assert_eq!(tasks(&known, "/a")[0].1, Verdict::Alive);
+    assert_eq!(tasks(&known, "/a")[0].1, HealthState::Alive);
 }
 
 /// JSON of the right words with all kinds of values under them.
@@ -317,7 +318,7 @@ proptest! {
 
     #[test]
     fn no_json_makes_the_reader_panic(value in odd_json()) {
-        let mut known = Known::default();
+        let mut known = AppCache::default();
         for text in [value.to_string(), json!({"apps": [value]}).to_string()] {
             if let Ok(reading) = read_apps(text.as_bytes()) {
                 known.merge(reading);
@@ -354,7 +355,7 @@ fn an_instance_gets_traffic_when_it_is_ready_or_the_only_one() {
                            "host": "10.0.0.1", "ports": [port]});
         read_event(event.to_string().as_bytes()).unwrap()
     };
-    let served = |known: &Known| -> Vec<u16> {
+    let served = |known: &AppCache| -> Vec<u16> {
         let model = crate::model::build(known.apps(), &crate::model::Options::default()).model;
         model.services["web_10000"].servers.values().map(|server| server.port).collect()
     };

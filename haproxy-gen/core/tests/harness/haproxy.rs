@@ -2,7 +2,7 @@
 
 use super::wait::until;
 use haproxy_gen_core::{
-    apply::{Applied, Drains, Exchange, Plan, Running, answers, plan, state_question},
+    apply::{Applied, Batch, Drains, Plan, Running, answers, plan, state_question},
     model::Built,
     render::{Map, Params, Rendered, Renderer},
 };
@@ -93,31 +93,31 @@ impl Haproxy {
         plan(&running, &built.model, &wanted, applied, &mut self.drains, now, Duration::from_secs(60))
     }
 
-    pub(crate) fn carry_out(&self, exchanges: &[Exchange]) {
-        for exchange in exchanges {
-            let answer = self.ask(&exchange.line());
-            assert_eq!(answers(exchange, &answer), [], "{exchange}\n{answer:?}");
+    pub(crate) fn carry_out(&self, batches: &[Batch]) {
+        for batch in batches {
+            let answer = self.ask(&batch.line());
+            assert_eq!(answers(batch, &answer), [], "{batch}\n{answer:?}");
         }
     }
 
     /// Plans and carries out; true if nothing is left to do. What comes too early is left to the next time.
     pub(crate) fn advance(&mut self, built: &Built, port: u16) -> bool {
-        let Plan { exchanges, reload } = self.plan(built, port, 0);
+        let Plan { batches, reload } = self.plan(built, port, 0);
         assert_eq!(reload, []);
-        for exchange in &exchanges {
-            let failed = answers(exchange, &self.ask(&exchange.line()));
+        for batch in &batches {
+            let failed = answers(batch, &self.ask(&batch.line()));
             assert!(failed.iter().all(|failed| failed.early), "{failed:?}");
         }
-        exchanges.is_empty()
+        batches.is_empty()
     }
 
     /// Plans, carries out, and expects that nothing is left to do.
     pub(crate) fn reach(&mut self, built: &Built, port: u16) -> usize {
-        let Plan { exchanges, reload } = self.plan(built, port, 0);
-        assert!(reload.is_empty() && !exchanges.is_empty(), "commands suffice and are needed: {reload:?}");
-        self.carry_out(&exchanges);
+        let Plan { batches, reload } = self.plan(built, port, 0);
+        assert!(reload.is_empty() && !batches.is_empty(), "commands suffice and are needed: {reload:?}");
+        self.carry_out(&batches);
         assert_eq!(self.plan(built, port, 0), Plan::default());
-        exchanges.len()
+        batches.len()
     }
 }
 

@@ -3,7 +3,7 @@
 use std::{thread, time::Duration};
 
 /// How long anything may take: a loaded machine is no failure.
-pub(crate) const PATIENCE: Duration = Duration::from_secs(90);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(90);
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(10);
@@ -13,7 +13,7 @@ const PAUSE: Duration = Duration::from_millis(10);
 pub(crate) fn until(what: &str, mut is_so: impl FnMut() -> bool) {
     let start = std::time::Instant::now();
     while !is_so() {
-        assert!(start.elapsed() < PATIENCE, "still not so: {what}");
+        assert!(start.elapsed() < TIMEOUT, "still not so: {what}");
         thread::park_timeout(PAUSE);
     }
 }

@@ -5,7 +5,7 @@ use super::{
     name::{LABEL_MAX, fit},
     table::Owner,
 };
-use haproxy_gen_core::source::{App, Network, Task, TaskState, Verdict};
+use haproxy_gen_core::source::{App, HealthState, Network, Task, TaskState};
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
@@ -92,7 +92,7 @@ impl Layout {
 
     /// The records of one task, or none if it is not to be found now.
     pub(crate) fn records(&self, app: &App, task: &Task, hosts: &Hosts, options: &DnsOptions) -> Option<TaskRecords> {
-        let healthy = !options.healthy_only || app.checks.is_empty() || task.verdict == Verdict::Alive;
+        let healthy = !options.healthy_only || app.checks.is_empty() || task.verdict == HealthState::Alive;
         // Names are kept for a while by those who asked: a task that is about to end must not be given out any more.
         if !healthy || task.state != TaskState::Running {
             return None;

@@ -1,7 +1,10 @@
 //! Tests of the zone.
 
 use super::{Agent, Answer, DnsOptions, Kind, Master, Name, Record, Scheduler, Zone};
-use haproxy_gen_core::source::{AppId, Known, read_apps};
+use haproxy_gen_core::{
+    model::{Options, build},
+    source::{AppCache, AppId, read_apps, read_event},
+};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -24,8 +27,8 @@ fn zone() -> Zone {
     zone
 }
 
-fn known(apps: &[Value]) -> Known {
-    let mut known = Known::default();
+fn known(apps: &[Value]) -> AppCache {
+    let mut known = AppCache::default();
     known.merge(read_apps(json!({"apps": apps}).to_string().as_bytes()).expect("apps"));
     known
 }
@@ -367,4 +370,30 @@ proptest! {
             let _ = zone().lookup(&name, Kind::Any);
         }
     }
+}
+
+#[test]
+fn servers_follow_the_address_of_their_task() {
+    let task = |host: &str| json!({"id": "web.1", "host": host, "ports": [31000], "state": "TASK_RUNNING"});
+    let answer = |host| {
+        let apps = json!({"apps": [{"id": "/web", "portDefinitions": [{"port": 10000}], "tasks": [task(host)]}]});
+        read_apps(apps.to_string().as_bytes()).expect("apps")
+    };
+    let mut zone = Zone::new(DnsOptions::new("proffer", "marathon").expect("names"));
+    let mut addresses = |known: &AppCache| {
+        known.apps().values().for_each(|app| assert_eq!(zone.update_app(app), None));
+        let name = Name::new("web.marathon.proffer").expect("a name");
+        let model = build(known.apps(), &Options::default()).model;
+        let servers: Vec<_> = model.services["web_10000"].servers.values().map(|server| server.address).collect();
+        format!("{servers:?} {:?}", zone.lookup(&name, Kind::A))
+    };
+    let mut known = AppCache::default();
+    known.merge(answer("10.0.0.1"));
+    assert_eq!(addresses(&known), "[10.0.0.1] Records([A(10.0.0.1)])");
+    known.merge(answer("10.0.0.2"));
+    assert_eq!(addresses(&known), "[10.0.0.2] Records([A(10.0.0.2)])");
+    let event = json!({"eventType": "status_update_event", "appId": "/web", "taskId": "web.1", "host": "10.0.0.3",
+                       "taskStatus": "TASK_RUNNING"});
+    known.apply(read_event(event.to_string().as_bytes()).expect("an event"));
+    assert_eq!(addresses(&known), "[10.0.0.3] Records([A(10.0.0.3)])");
 }

@@ -32,22 +32,22 @@ fn update(app: &str, task: &str, state: &str) -> Value {
 #[tokio::test]
 async fn names_follow_events_and_stay_when_the_source_is_away() {
     let api = FakeApi::start().await;
-    api.babbles("<html>");
+    api.always_answers("<html>");
     let server = NameServer::start(&api.address, &["--forward", "none"]).await;
     server.says("web.marathon.proffer.", ResponseCode::ServFail).await;
     api.has(&[app("/web", &[task("web.1", "10.0.0.1")])]);
-    server.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+    server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
     server.says("nobody.marathon.proffer.", ResponseCode::NXDomain).await;
     let stream = api.stream().await;
-    stream.tell(Some("1-1"), &update("/web", "web.2", "TASK_RUNNING"));
-    server.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1", "10.0.0.2"]).await;
-    stream.tell(Some("1-2"), &update("/web", "web.2", "TASK_KILLED"));
-    server.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+    stream.send_event(Some("1-1"), &update("/web", "web.2", "TASK_RUNNING"));
+    server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1", "10.0.0.2"]).await;
+    stream.send_event(Some("1-2"), &update("/web", "web.2", "TASK_KILLED"));
+    server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
     let address = api.address.clone();
     drop((stream, api));
     let away = || async { reqwest::get(&address).await.is_err().then_some(()) };
     e2e::wait::until("nobody answers there", away).await.expect("it comes true");
-    server.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+    server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
 }
 
 #[tokio::test]
@@ -55,7 +55,7 @@ async fn answers_say_all_there_is_to_say() {
     let api = FakeApi::start().await;
     api.has(&[app("/shop/web", &[task("web.1", "10.0.0.1"), task("web.2", "10.0.0.2")])]);
     let server = NameServer::start(&api.address, &["--forward", "none", "--ttl", "7s"]).await;
-    server.tells("WEB.shop.marathon.Proffer.", RecordType::A, &["10.0.0.1", "10.0.0.2"]).await;
+    server.resolves("WEB.shop.marathon.Proffer.", RecordType::A, &["10.0.0.1", "10.0.0.2"]).await;
 
     let services = server.ask("_http._web.shop._tcp.marathon.proffer.", RecordType::SRV).await;
     assert!(services.metadata.authoritative && !services.metadata.recursion_available);
@@ -110,10 +110,10 @@ async fn names_elsewhere_are_asked_of_others() {
     let api = FakeApi::start().await;
     api.has(&[app("/web", &[task("web.1", "10.0.0.1")])]);
     let other = NameServer::start(&api.address, &["--domain", "other", "--forward", "none"]).await;
-    other.tells("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
+    other.resolves("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
     let server = NameServer::start(&api.address, &["--forward", &other.bound.dns.to_string()]).await;
-    server.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
-    server.tells("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
+    server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+    server.resolves("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
     let nobody = server.ask("nobody.other.", RecordType::A).await;
     assert_eq!((nobody.metadata.response_code, nobody.authorities.len()), (ResponseCode::NXDomain, 1));
     assert!(nobody.metadata.recursion_available && !nobody.metadata.authoritative);
@@ -122,7 +122,7 @@ async fn names_elsewhere_are_asked_of_others() {
     assert_eq!(server.ask("example.com.", RecordType::A).await.metadata.response_code, ResponseCode::Refused);
     drop(other);
     server.says("web.marathon.other.", ResponseCode::ServFail).await;
-    server.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+    server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
 }
 
 #[tokio::test]
@@ -135,13 +135,13 @@ async fn servers_that_forward_to_each_other_find_the_loop() {
         async |listen: &str, forward: &str| NameServer::start_at(listen, &api.address, &["--forward", forward]).await;
     let (first, _second) = (start(&a, &b).await, start(&b, &a).await);
     let third = start(&c, &format!("{c},{}", outside.bound.dns)).await;
-    third.tells("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
+    third.resolves("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
     let page = format!("http://{}/", first.bound.http);
     let reported =
         || async { reqwest::get(&page).await.ok()?.text().await.ok()?.contains("forwarding loop").then_some(()) };
     e2e::wait::until("the loop is reported", reported).await.expect("it comes true");
     first.says("web.marathon.other.", ResponseCode::Refused).await;
-    first.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+    first.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
 }
 
 #[tokio::test]
@@ -149,7 +149,7 @@ async fn odd_questions_are_refused_and_hurt_nobody() {
     let api = FakeApi::start().await;
     api.has(&[app("/web", &[task("web.1", "10.0.0.1")])]);
     let server = NameServer::start(&api.address, &["--forward", "none"]).await;
-    server.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+    server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
     let good = with_edns(question("web.marathon.proffer.", RecordType::A), 1232);
     let code = async |change: fn(&mut Message)| {
         let mut odd = good.clone();
@@ -176,7 +176,7 @@ async fn odd_questions_are_refused_and_hurt_nobody() {
     }
     let garbage: Vec<u8> = (0..65_000_u32).map(|number| ((number * number) >> 7).to_le_bytes()[0]).collect();
     socket.send_to(&garbage, server.bound.dns).await.expect("it is sent");
-    server.tells("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
+    server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
 }
 
 #[tokio::test]
@@ -184,7 +184,7 @@ async fn tools_of_mesos_dns_are_answered() {
     let api = FakeApi::start().await;
     api.has(&[app("/web", &[task("web.1", "10.0.0.1")])]);
     let server = NameServer::start(&api.address, &["--domain", "mesos"]).await;
-    server.tells("web.marathon.mesos.", RecordType::A, &["10.0.0.1"]).await;
+    server.resolves("web.marathon.mesos.", RecordType::A, &["10.0.0.1"]).await;
     let get = async |path: &str| -> Value {
         let answer = reqwest::get(format!("http://{}{path}", server.bound.http)).await.expect("an answer");
         serde_json::from_str(&answer.text().await.expect("a text")).expect("JSON")

@@ -69,7 +69,7 @@ impl NameServer {
     }
 
     /// Waits until a name has these.
-    pub(crate) async fn tells(&self, name: &str, kind: RecordType, expected: &[&str]) {
+    pub(crate) async fn resolves(&self, name: &str, kind: RecordType, expected: &[&str]) {
         let what = format!("{name} has {expected:?}");
         let found = until(&what, || async { (self.look_up(name, kind).await == expected).then_some(()) });
         found.await.expect("it comes true");

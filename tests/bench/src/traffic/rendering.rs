@@ -6,7 +6,7 @@ use haproxy_gen_core::{
     apply::{Applied, Drains, Plan, Running, RunningServer, ServerKey, plan},
     model::{Model, Options, build},
     render::{Params, Rendered, Renderer},
-    source::{Known, read_apps},
+    source::{AppCache, read_apps},
 };
 use proto_types::time::Monotonic;
 use serde_json::{Value, json};
@@ -39,8 +39,8 @@ pub(super) fn measure(figures: &Figures) -> Result<()> {
     figures.print("render_ms_of_5000_tasks", median(&mut times), "ms");
     let (before, _) = compose(&renderer, &one_less)?;
     let (model, rendered) = compose(&renderer, &all)?;
-    let Plan { exchanges, reload } = planned(&running(&before), &model, &rendered);
-    figures.print("exchanges_for_one_task", exchanges.len() as f64, "1");
+    let Plan { batches, reload } = planned(&running(&before), &model, &rendered);
+    figures.print("exchanges_for_one_task", batches.len() as f64, "1");
     figures.print("reloads_for_one_task", reload.len() as f64, "1");
     Ok(())
 }
@@ -68,7 +68,7 @@ fn app(number: usize, tasks: usize) -> Value {
 }
 
 fn compose(renderer: &Renderer, answer: &str) -> Result<(Model, Rendered)> {
-    let mut known = Known::default();
+    let mut known = AppCache::default();
     known.merge(read_apps(answer.as_bytes()).context("apps")?);
     let model = build(known.apps(), &Options::default()).model;
     let rendered = renderer.render(&model, &Params::default())?;

@@ -7,7 +7,7 @@ pub use haproxy::Haproxy;
 
 use crate::{kernel::Event, sabotage::Switch, time::Time, violation::Invariant, world::World};
 use haproxy_gen_core::{
-    apply::{Applied, Command, Departures, Drains, Running, busy_servers, plan},
+    apply::{Applied, Command, Drains, Running, StoppingTasks, busy_servers, plan},
     model::{Model, Options, build, hosts_named},
     render::{Params, Rendered, Renderer, Topology},
     source::{Apps, TaskId, verdicts},
@@ -41,7 +41,7 @@ pub struct Balancer {
 #[derive(Debug, Default)]
 struct Memory {
     verdicts: BTreeMap<TaskId, bool>,
-    departures: Departures,
+    departures: StoppingTasks,
     options: Options,
     loaded: Option<Topology>,
 }
@@ -51,7 +51,7 @@ struct Memory {
 struct Process {
     source: Source,
     drains: Drains,
-    departures: Departures,
+    departures: StoppingTasks,
     composed: Option<Composed>,
 }
 
@@ -125,19 +125,19 @@ impl World {
         let next = compose(apps, &mut memory.options, composed.take())?;
         let Composed { apps, model, rendered } = &*composed.insert(next);
         departures.note(apps, model);
-        let departing = departures.departing(apps);
-        drains.spare(departures.servers_of(&departing));
+        let stopping = departures.stopping(apps);
+        drains.spare(departures.servers_of(&stopping));
 
         let (running, directory) = (haproxy.running.clone(), Params::default().directory);
         let applied = Applied { topology: memory.loaded.as_ref(), directory: &directory };
         let plan = plan(&running, model, rendered, applied, drains, self.kernel.now.now(0).monotonic, DRAIN_TIMEOUT);
-        let commands = plan.exchanges.iter().flat_map(|exchange| &exchange.commands);
+        let commands = plan.batches.iter().flat_map(|exchange| &exchange.commands);
         let keeps_servers = self.sabotages(Switch::ServerNotRemoved);
         for command in commands.filter(|command| !(keeps_servers && matches!(command, Command::DeleteServer(_)))) {
             self.kernel.note(format_args!("haproxy <- {command}"));
             haproxy.run(command, &directory).map_err(|why| format!("HAProxy rejects \"{command}\": {why}"))?;
         }
-        let unused = self.unused(departures, departing, &running, haproxy);
+        let unused = self.unused(departures, stopping, &running, haproxy);
         haproxy.write_configuration(model, rendered);
         if let Some(reason) = plan.reload.first() {
             self.kernel.note(format_args!("haproxy reloads: {reason}"));
@@ -152,20 +152,20 @@ impl World {
 
     fn unused(
         &self,
-        departures: &Departures,
-        mut departing: BTreeSet<TaskId>,
+        departures: &StoppingTasks,
+        mut stopping: BTreeSet<TaskId>,
         running: &Running,
         haproxy: &Haproxy,
     ) -> BTreeSet<TaskId> {
         if !self.sabotages(Switch::InstanceReleasedInUse) {
             let busy = busy_servers(running, &haproxy.finishing);
-            departing.retain(|task| !departures.is_used(task, &busy));
+            stopping.retain(|task| !departures.is_used(task, &busy));
         }
-        departing
+        stopping
     }
 
     /// marathon-lite answers the release of a task that has ended with 404, and haproxy-gen then forgets the task.
-    fn forget_unknown(&self, departures: &mut Departures, unused: BTreeSet<TaskId>) -> BTreeSet<TaskId> {
+    fn forget_unknown(&self, departures: &mut StoppingTasks, unused: BTreeSet<TaskId>) -> BTreeSet<TaskId> {
         let Some((_, view)) = self.marathon() else { return BTreeSet::new() };
         let is_known = |task: &TaskId| view.instances.values().any(|all| all.keys().any(|id| id.as_str() == task.0));
         let (known, unknown): (BTreeSet<TaskId>, _) = unused.into_iter().partition(is_known);
@@ -175,9 +175,9 @@ impl World {
 }
 
 impl Memory {
-    fn note(&mut self, apps: &Apps, departures: &Departures) {
+    fn note(&mut self, apps: &Apps, departures: &StoppingTasks) {
         self.verdicts = verdicts(apps);
-        self.departures = Departures::default();
+        self.departures = StoppingTasks::default();
         for (task, app, servers) in departures.abandoned(apps) {
             self.departures.restore(task.clone(), app.clone(), servers.clone());
         }

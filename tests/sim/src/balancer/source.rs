@@ -4,7 +4,7 @@
 //! by the checker, and not hidden by polling.
 
 use crate::{hosts::SchedulerIndex, world::World};
-use haproxy_gen_core::source::{Apps, EVENT_TYPES, Known, Next, TaskId, read_app, read_apps, read_event};
+use haproxy_gen_core::source::{AppCache, Apps, EVENT_TYPES, Next, TaskId, read_app, read_apps, read_event};
 use marathon_lite_core::{
     app::{AppDefinition, PathId},
     events::Event,
@@ -17,7 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// What haproxy-gen knows about marathon-lite.
 #[derive(Debug, Default)]
 pub(super) struct Source {
-    known: Known,
+    known: AppCache,
     /// The leader whose event stream is open.
     leader: Option<SchedulerIndex>,
     unread: Vec<Event>,
@@ -26,7 +26,7 @@ pub(super) struct Source {
 
 impl Source {
     pub(super) fn new(verdicts: BTreeMap<TaskId, bool>) -> Self {
-        Self { known: Known::with_verdicts(verdicts), ..Self::default() }
+        Self { known: AppCache::with_verdicts(verdicts), ..Self::default() }
     }
 
     /// The apps, once marathon-lite has answered.

@@ -9,7 +9,7 @@ use crate::{
 use haproxy_gen_core::{
     model::ServerState,
     render::Map,
-    source::{AppId, Apps, TaskId, Verdict},
+    source::{AppId, Apps, HealthState, TaskId},
 };
 use marathon_lite_core::app::PathId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -69,8 +69,9 @@ impl Checker {
     /// haproxy-gen tells marathon-lite that nobody uses these tasks any more. After a restart, it does not wait for the
     /// sessions of unhealthy ones.
     pub fn balancer_releases(&mut self, haproxy: &Haproxy, apps: &Apps, tasks: &BTreeSet<TaskId>) {
-        let is_unhealthy =
-            |id: &TaskId| apps.values().filter_map(|app| app.tasks.get(id)).any(|task| task.verdict != Verdict::Alive);
+        let is_unhealthy = |id: &TaskId| {
+            apps.values().filter_map(|app| app.tasks.get(id)).any(|task| task.verdict != HealthState::Alive)
+        };
         for (key, task) in haproxy.tasks.iter().filter(|(_, task)| tasks.contains(task) && !is_unhealthy(task)) {
             let server = haproxy.running.servers.get(key);
             if server.is_some_and(|server| server.state == ServerState::Ready || server.sessions > 0) {

@@ -15,7 +15,7 @@ pub(crate) const KEEP_MORE: &str =
 
 /// Why an output cannot be read on.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Trouble {
+pub(crate) enum ReadError {
     /// It cannot be read, now.
     #[error(transparent)]
     Read(#[from] OperatorError),
@@ -47,7 +47,7 @@ impl Reader {
         operator: &mut Operator,
         follow: bool,
         mut show: impl FnMut(&[u8], u64) -> io::Result<()>,
-    ) -> Result<(), Trouble> {
+    ) -> Result<(), ReadError> {
         let mut output = match follow {
             true => operator.follow_output(&self.wanted).await?,
             false => operator.read_output(&self.wanted).await?,

@@ -4,7 +4,7 @@ use crate::{Cost, Operation};
 use anyhow::{Error, Result, ensure};
 use haproxy_gen_core::{
     model::{Built, Options, build},
-    source::{Event, Known, read_apps, read_event, verdicts},
+    source::{AppCache, Event, read_apps, read_event, verdicts},
 };
 use haproxy_gen_dns_core::{Agent, Answer, DnsOptions, Kind, Name, Zone};
 use serde_json::{Value, json};
@@ -85,8 +85,8 @@ fn model(services: usize) -> Result<Cost> {
     Ok(cost)
 }
 
-fn known(apps: &[Value]) -> Result<Known> {
-    let mut known = Known::default();
+fn known(apps: &[Value]) -> Result<AppCache> {
+    let mut known = AppCache::default();
     known.merge(read_apps(json!({"apps": apps}).to_string().as_bytes())?);
     Ok(known)
 }
