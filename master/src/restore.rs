@@ -144,10 +144,10 @@ fn without_deadlines(registry: Vec<RegistryChange>, now: Wall) -> (Vec<RegistryC
 
 /// Opens the credentials and the history in a master's directory.
 fn open(directory: &Path) -> Result<Member, membership::Error> {
-    let (history_keep, events_keep, events_size) = (Some(KEEP), Some(KEEP), Some(1 << 50));
+    let (audit_keep, events_keep, events_size) = (Some(KEEP), Some(KEEP), Some(1 << 50));
     Member::open(&Setup {
         kind: access::Kind::Master,
-        options: &membership::Options { history_keep, events_keep, events_size, ..membership::Options::default() },
+        options: &membership::Options { audit_keep, events_keep, events_size, ..membership::Options::default() },
         directory,
         masters: None,
         listen: SocketAddr::from((Ipv4Addr::LOCALHOST, 0)),

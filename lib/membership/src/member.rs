@@ -148,7 +148,7 @@ impl Member {
         let given = OperatorCertificate::read(&options, setup.kind)?;
         let (file, postgres) = (setup.directory.join("history/history.sqlite"), options.history.clone());
         let audit_log =
-            AuditLog::start(history::Settings { file, postgres, keep: options.keep(), size_max: ENTRIES_MAX })?;
+            AuditLog::start(history::Settings { file, postgres, keep: options.audit_keep(), size_max: ENTRIES_MAX })?;
         let events = crate::reporting::events::start(setup.kind, &options, setup.directory)?;
         if setup.is_insecure {
             tracing::warn!(

@@ -5,7 +5,7 @@ use clap::Args;
 use std::{fmt, path::PathBuf, time::Duration};
 
 /// How long entries of the audit log are kept if nobody says otherwise.
-const KEEP: Duration = Duration::from_secs(400 * 24 * 3600);
+const AUDIT_KEEP: Duration = Duration::from_secs(400 * 24 * 3600);
 
 /// How long events are kept if nobody says otherwise.
 const EVENTS_KEEP: Duration = Duration::from_secs(30 * 24 * 3600);
@@ -36,8 +36,8 @@ pub struct Options {
     #[arg(long, value_name = "URL", hide_env_values = true)]
     pub history: Option<String>,
     /// Time to keep entries of the audit log. Default: 400days.
-    #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
-    pub history_keep: Option<Duration>,
+    #[arg(long, alias = "history-keep", value_name = "DURATION", value_parser = humantime::parse_duration)]
+    pub audit_keep: Option<Duration>,
     /// Time to keep the events that `proffer history` shows. Set it on the masters. Default: 30days.
     #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
     pub events_keep: Option<Duration>,
@@ -48,8 +48,8 @@ pub struct Options {
 }
 
 impl Options {
-    pub(crate) fn keep(&self) -> Duration {
-        self.history_keep.unwrap_or(KEEP)
+    pub(crate) fn audit_keep(&self) -> Duration {
+        self.audit_keep.unwrap_or(AUDIT_KEEP)
     }
 
     pub(crate) fn events_keep(&self) -> Duration {

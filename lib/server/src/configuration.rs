@@ -54,7 +54,7 @@ const ACTIONS: [&str; 2] = ["once", "dry-run"];
 
 /// Gives every option of a role's subcommand a variable, unless it has one: `PREFIX_GC_DELAY` for `--gc-delay`. A variable
 /// for a flag without a value may be `true`, `1`, `false`, `0` and the like. An empty variable counts as not set: files of
-/// variables often list settings that nobody has chosen.
+/// variables often list settings that nobody has chosen. The variable of a flag's alias counts if its own is not set.
 #[must_use]
 pub fn with_variables(command: clap::Command, role: &'static str, prefix: &str) -> clap::Command {
     let is_empty = |name: &OsStr| std::env::var_os(name).is_some_and(|value| value.is_empty());
@@ -64,8 +64,11 @@ pub fn with_variables(command: clap::Command, role: &'static str, prefix: &str) 
         }
         let name = argument.get_long().filter(|name| !ACTIONS.contains(name) && !argument.is_hide_set());
         let Some(name) = name.filter(|_| argument.get_env().is_none()) else { return argument };
+        let variable_of = |flag: &str| format!("{prefix}_{}", flag.to_uppercase().replace('-', "_"));
+        let is_set = |name: &String| std::env::var_os(name).is_some_and(|value| !value.is_empty());
+        let name = names(&argument).map(variable_of).find(is_set).unwrap_or_else(|| variable_of(name));
         // The command line lives as long as the process, and is made a few times at most.
-        let name: &'static str = format!("{prefix}_{}", name.to_uppercase().replace('-', "_")).leak();
+        let name: &'static str = name.leak();
         if is_empty(OsStr::new(name)) {
             return argument;
         }
@@ -91,7 +94,8 @@ pub fn layer(command: &clap::Command, arguments: Vec<OsString>) -> Result<Vec<Os
     let table: Table = text.parse().map_err(|source| Error::Parse { path: path.clone(), source })?;
     let mut flags = Vec::new();
     for (key, value) in table {
-        let known = subcommand.get_arguments().find(|argument| argument.get_long() == Some(&key.replace('_', "-")));
+        let known =
+            subcommand.get_arguments().find(|argument| names(argument).any(|name| name == key.replace('_', "-")));
         let Some(argument) = known else { return Err(Error::Unknown { path, key }) };
         if is_given(argument, &arguments) {
             continue;
@@ -125,13 +129,17 @@ fn find_subcommand<'a>(command: &'a clap::Command, arguments: &[OsString]) -> Op
         .find_map(|(position, argument)| Some((position, command.find_subcommand(argument)?)))
 }
 
+/// A flag's name, and then its aliases. A renamed flag keeps its old name as an alias.
+fn names(argument: &clap::Arg) -> impl Iterator<Item = &str> {
+    argument.get_long().into_iter().chain(argument.get_all_aliases().unwrap_or_default())
+}
+
 fn is_given(argument: &clap::Arg, arguments: &[OsString]) -> bool {
-    let long = format!("--{}", argument.get_long().unwrap_or_default());
     let short = argument.get_short().map(|letter| format!("-{letter}"));
     let named = |given: &OsString| {
         let given = given.to_string_lossy();
-        given == long
-            || given.strip_prefix(&long).is_some_and(|rest| rest.starts_with('='))
+        let long = given.strip_prefix("--").and_then(|flag| flag.split('=').next());
+        names(argument).any(|name| long == Some(name))
             || short.as_ref().is_some_and(|short| given.starts_with(short.as_str()))
     };
     own(arguments).any(named) || argument.get_env().is_some_and(|name| std::env::var_os(name).is_some())
@@ -163,7 +171,7 @@ mod tests {
     fn command() -> clap::Command {
         let agent = clap::Command::new("agent")
             .arg(Arg::new("master").long("master").short('m').action(ArgAction::Append))
-            .arg(Arg::new("misses").long("ping-misses"))
+            .arg(Arg::new("misses").long("ping-misses").alias("old-misses"))
             .arg(Arg::new("home").long("home").env("HOME"))
             .arg(Arg::new("insecure").long("insecure").action(ArgAction::SetTrue))
             .arg(Arg::new("config").long("config"));
@@ -214,6 +222,12 @@ mod tests {
     #[test]
     fn a_name_may_be_written_with_underscores() {
         assert_eq!(layered("ping_misses = 3\n", &[]).unwrap(), ["--ping-misses=3"]);
+    }
+
+    #[test]
+    fn the_old_name_of_a_flag_works_in_the_file_and_wins_over_it() {
+        assert_eq!(layered("old-misses = 3\n", &[]).unwrap(), ["--ping-misses=3"]);
+        assert_eq!(layered("ping-misses = 3\n", &["--old-misses=4"]).unwrap(), ["--old-misses=4"]);
     }
 
     #[test]
