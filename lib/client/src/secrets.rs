@@ -1,9 +1,8 @@
 //! Making, hashing and storing secrets.
 
-use ring::{
-    digest, hmac,
-    rand::{SecureRandom, SystemRandom},
-};
+use hmac::{Hmac, KeyInit, Mac};
+use ring::rand::{SecureRandom, SystemRandom};
+use sha2::{Digest, Sha256};
 use std::{
     fs::{self, DirBuilder, File},
     io::{self, Write},
@@ -25,15 +24,14 @@ pub fn random<const BYTES: usize>() -> [u8; BYTES] {
 /// The SHA-256 of some bytes, in hexadecimal.
 #[must_use]
 pub fn hash(bytes: impl AsRef<[u8]>) -> String {
-    hex::encode(digest::digest(&digest::SHA256, bytes.as_ref()))
+    hex::encode(Sha256::digest(bytes))
 }
 
 /// A key for one purpose, which says nothing about the key that it is derived from (HMAC-SHA256).
 #[must_use]
 pub fn derive(key: &[u8], purpose: impl AsRef<[u8]>) -> [u8; 32] {
-    let mut derived = [0; 32];
-    derived.copy_from_slice(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), purpose.as_ref()).as_ref());
-    derived
+    let mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes keys of any length");
+    mac.chain_update(purpose).finalize().into_bytes().into()
 }
 
 /// Replaces a file that only this user may read, in one step and durably. Missing directories are created likewise.
@@ -53,4 +51,17 @@ pub fn write(path: &Path, content: &[u8]) -> io::Result<()> {
         let _ = fs::remove_file(&draft);
     }
     written.and_then(|()| File::open(directory)?.sync_all())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Stored tokens and keys depend on these results. The values are from FIPS 180-2 and RFC 4231.
+    #[test]
+    fn hashes_and_derived_keys_match_the_standards() {
+        assert_eq!(hash("abc"), "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad");
+        let derived = hex::encode(derive(b"Jefe", "what do ya want for nothing?"));
+        assert_eq!(derived, "5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843");
+    }
 }

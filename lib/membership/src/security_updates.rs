@@ -4,6 +4,7 @@ use crate::Member;
 use access::Kind;
 use proffer_client::datetime;
 use proffer_proto::v1::{FollowRequest, Standing};
+use proto_types::retry::Backoff;
 use std::time::Duration;
 use tokio::time::sleep;
 use tonic::{Code, Status};
@@ -24,7 +25,7 @@ impl Member {
         // It can only fail if the keyring is gone, which is held here.
         let _ = self.0.keyring.trusted().wait_for(|trusted| !trusted.is_empty()).await;
         let is_agent = self.0.kind == Kind::Agent;
-        let (mut linked, mut pause) = (self.0.linked.subscribe(), PAUSE_MIN);
+        let (mut linked, mut backoff) = (self.0.linked.subscribe(), Backoff::new(PAUSE_MIN, PAUSE_MAX));
         if is_agent {
             let _ = linked.changed().await;
         }
@@ -32,7 +33,7 @@ impl Member {
             let delay = *linked.borrow_and_update();
             sleep(delay).await;
             let status = tokio::select! {
-                status = self.listen(&mut pause) => status,
+                status = self.listen(&mut backoff) => status,
                 // The previous leader may be cut off, and silent for a long time.
                 _ = linked.changed() => continue,
                 () = self.0.reloaded.notified() => continue,
@@ -43,8 +44,7 @@ impl Member {
                 self.refused();
             }
             if !is_agent {
-                sleep(pause).await;
-                pause = (pause * 2).min(PAUSE_MAX);
+                sleep(backoff.next_pause()).await;
             } else if tokio::time::timeout(AGENT_PAUSE, linked.changed()).await.is_err() {
                 debug!("no new link to a master yet; requesting security updates again");
             }
@@ -52,7 +52,7 @@ impl Member {
     }
 
     /// Takes in what the leader says until the stream ends, and returns why it did.
-    async fn listen(&self, pause: &mut Duration) -> Status {
+    async fn listen(&self, backoff: &mut Backoff) -> Status {
         let certificate_expires_ms = self.operator_certificate().map(|certificate| certificate.expires_ms);
         let request =
             FollowRequest { is_insecure: self.0.is_insecure, certificate_expires_ms, address: self.0.address.clone() };
@@ -76,7 +76,7 @@ impl Member {
                 Ok(None) => return Status::unavailable("the master ended the stream"),
                 Err(status) => return status,
             }
-            *pause = PAUSE_MIN;
+            backoff.reset();
         }
     }
 

@@ -11,6 +11,7 @@ use super::{
 use crate::credentials::{Credential, is_loopback};
 use futures::future::BoxFuture;
 use proffer_proto::v1::ClusterAddresses;
+use proto_types::retry::Backoff;
 use std::{
     fmt,
     sync::{Arc, Mutex},
@@ -129,17 +130,18 @@ impl Discovery {
     /// Keeps the stored addresses current until another term has begun, and returns its leader. A leader that is only
     /// slow or cut off is not given up while no other one leads.
     pub async fn replaced(&self, leader: &Leader) -> Leader {
-        let (mut watched, mut backoff) = (leader.clone(), Duration::ZERO);
+        let (mut watched, mut times_late) = (leader.clone(), 0_u32);
         loop {
             let begun = Instant::now();
             Box::pin(self.listen(&watched)).await;
             // New connections would only add to the load of a leader that is late again and again.
             if begun.elapsed() > (heartbeat(&watched.reported) + LATENESS_MAX) * 3 {
-                backoff = Duration::ZERO;
+                times_late = 0;
             }
-            sleep(backoff).await;
-            let pause = self.pause();
-            backoff = (backoff * 2).clamp(pause, pause * 8);
+            if let Some(failures) = times_late.checked_sub(1) {
+                sleep(Backoff::new(self.pause(), self.pause() * 8).pause_after(failures)).await;
+            }
+            times_late = times_late.saturating_add(1);
             watched = loop {
                 sleep(self.pause().mul_f64(f64::from(crate::secrets::random::<1>()[0]) / 128.0)).await;
                 if let Ok(found) = self.connect().await {

@@ -15,7 +15,7 @@ use crate::{
     replay::Read,
 };
 use coordination_core::{Effect, End, Input};
-use proto_types::registry::RegistryChange;
+use proto_types::{registry::RegistryChange, retry::Backoff};
 use std::{convert::Infallible, marker::PhantomData, path::PathBuf, time::Duration};
 use tokio::sync::watch;
 
@@ -96,7 +96,7 @@ impl<R: Record> Store<R> for ZooKeeper<R> {
 
 impl<R: Record> ZooKeeper<R> {
     async fn campaign_until_elected(&self, candidate: &Candidate) -> Result<Term<R>, Error> {
-        let (mut wait, mut logged) = (RETRY.0, String::new());
+        let (mut backoff, mut logged) = (Backoff::new(RETRY.0, RETRY.1), String::new());
         loop {
             match Box::pin(self.campaign(candidate)).await {
                 Ok(term) => return Ok(term),
@@ -106,11 +106,10 @@ impl<R: Record> ZooKeeper<R> {
                     self.leader_state.report(why.clone());
                     tracing::warn!("{why}; trying again until it succeeds");
                     logged = why;
-                    wait = RETRY.0;
+                    backoff.reset();
                 }
             }
-            tokio::time::sleep(wait.mul_f64(rand::random_range(0.5..1.0))).await;
-            wait = (wait * 2).min(RETRY.1);
+            tokio::time::sleep(backoff.next_pause().mul_f64(rand::random_range(0.5..1.0))).await;
         }
     }
 

@@ -9,6 +9,7 @@ use proffer_client::{
     tls::{Keyring, certificate},
 };
 use proffer_proto::v1::{EnrolRequest, Enrolment};
+use proto_types::retry::Backoff;
 use rcgen::{CertificateParams, KeyPair};
 use std::{sync::Arc, time::Duration};
 use tokio::time::{sleep, timeout};
@@ -40,20 +41,22 @@ enum Failure {
 }
 
 /// Pauses that grow, and a warning whenever their reason is another.
-#[derive(Default)]
-pub(crate) struct Retry {
-    pause: Duration,
+struct Retry {
+    backoff: Backoff,
     logged: String,
 }
 
 impl Retry {
-    pub(crate) async fn pause(&mut self, what: &str, why: String) {
+    fn new() -> Self {
+        Self { backoff: Backoff::new(PAUSE_MIN, PAUSE_MAX), logged: String::new() }
+    }
+
+    async fn pause(&mut self, what: &str, why: String) {
         if why != self.logged {
             warn!("{what}: {why}");
             self.logged = why;
         }
-        self.pause = (self.pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
-        sleep(self.pause.mul_f64(rand::random_range(0.5..1.0))).await;
+        sleep(self.backoff.next_pause().mul_f64(rand::random_range(0.5..1.0))).await;
     }
 }
 
@@ -63,7 +66,7 @@ impl Member {
     /// # Errors
     /// The role has not joined yet, and the cluster refuses.
     pub async fn join(&self) -> Result<(), Error> {
-        let mut retry = Retry::default();
+        let mut retry = Retry::new();
         while self.is_due() {
             if !self.0.leader.is_named() {
                 return Err(Error::Refused("no master address was given; add --master".to_owned()));
@@ -85,7 +88,7 @@ impl Member {
         if self.0.kind == Kind::Master && !self.0.leader.is_named() {
             return;
         }
-        let (mut retry, mut is_token_refused) = (Retry::default(), false);
+        let (mut retry, mut is_token_refused) = (Retry::new(), false);
         loop {
             if !self.is_certificate_due() && (is_token_refused || self.new_token().is_none()) {
                 let left = Duration::from_millis(self.current().state.renew_ms.saturating_sub(datetime::now()));
@@ -95,7 +98,7 @@ impl Member {
             }
             match self.renew().await {
                 Ok(()) => {
-                    (retry, is_token_refused) = (Retry::default(), self.new_token().is_some());
+                    (retry, is_token_refused) = (Retry::new(), self.new_token().is_some());
                     // Also if the master keeps refusing what it has just issued.
                     sleep(PAUSE_MIN).await;
                 }

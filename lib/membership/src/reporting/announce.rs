@@ -5,6 +5,7 @@ use futures::{StreamExt, stream::FuturesUnordered};
 use proffer_client::datetime;
 use proffer_proto::v1::{Announcement, status_service_client::StatusServiceClient};
 use proffer_server::shutdown::CancellationToken;
+use proto_types::retry::Backoff;
 use std::time::Duration;
 use tokio::{
     sync::watch,
@@ -51,17 +52,19 @@ impl Member {
     }
 
     async fn keep_announcing(self, mut announcements: watch::Receiver<Announcement>) {
-        let mut retry_pause = RETRY_PAUSE_MIN;
+        let mut refusals = Backoff::new(RETRY_PAUSE_MIN * 2, RETRY_PAUSE_MAX);
         loop {
             let announcement = announcements.borrow_and_update().clone();
             if let Err(status) = Box::pin(self.send_announcement(&announcement)).await {
                 tracing::debug!(why = status.message(), "the leading master did not accept the announcement");
                 let is_away = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Unknown);
-                retry_pause = if is_away { RETRY_PAUSE_MIN } else { (retry_pause * 2).min(RETRY_PAUSE_MAX) };
-                sleep(retry_pause).await;
+                if is_away {
+                    refusals.reset();
+                }
+                sleep(if is_away { RETRY_PAUSE_MIN } else { refusals.next_pause() }).await;
                 continue;
             }
-            retry_pause = RETRY_PAUSE_MIN;
+            refusals.reset();
             sleep(PAUSE).await;
             if let Ok(Err(_)) = timeout(INTERVAL, announcements.changed()).await {
                 return;
