@@ -362,7 +362,7 @@ async fn report_completed_tasks(completed_tasks: CompletedTasks, max: u32, sende
 async fn wait_for_leader(detector: &Detector) -> String {
     let mut logged = String::new();
     loop {
-        match detector.leader(DETECTION_REPORT).await {
+        match detector.leader(DETECTION_REPORT).await.map_err(|error| error.to_string()) {
             Ok(leader) => return leader.address,
             Err(why) if why == logged => debug!("no master to register with: {why}"),
             Err(why) => {

@@ -84,7 +84,7 @@ impl Cluster {
     async fn wait_until_complete(&mut self, deadline: Instant) -> Result<()> {
         let (agents, credential) = (self.layout.agents().len(), credential(&self.layout));
         let address: ApiAddress = self.layout.marathon.parse().map_err(usage)?;
-        let info = address.at("/v2/info").map_err(usage)?;
+        let info = address.at("/v2/info")?;
         let marathon = Servers::at(vec![address])?.with(credential.clone());
         let mut operator = Operator::new(self.layout.address.clone()).with_credential(credential);
         loop {

@@ -193,7 +193,7 @@ impl Api {
     ) -> Result<Response, Error> {
         let address = &self.instances.find().await.map_err(Error::Missing)?;
         let elsewhere = |why| Error::Redirect { address: address.clone(), why };
-        let mut url = address.at(path).map_err(elsewhere)?;
+        let mut url = address.at(path).map_err(|error| elsewhere(error.to_string()))?;
         let complete = |request: RequestBuilder| {
             let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
             limit.into_iter().fold(request, RequestBuilder::timeout)

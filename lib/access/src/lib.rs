@@ -13,5 +13,5 @@ pub mod token;
 
 pub use identity::{Forbidden, Identity, Kind, NOBODY};
 pub use limits::Limits;
-pub use permission::{InvalidPermission, Permission};
+pub use permission::{InvalidPermission, InvalidScope, Permission};
 pub use permissions::Permissions;

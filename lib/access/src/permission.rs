@@ -1,6 +1,6 @@
 //! One permission, its text, and what it includes.
 
-use proto_types::Role;
+use proto_types::{Role, ids::InvalidRole};
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
 
@@ -47,8 +47,21 @@ pub enum InvalidPermission {
         /// The text.
         permission: String,
         /// What is wrong with it.
-        why: String,
+        why: InvalidScope,
     },
+}
+
+/// What is wrong with the part of a permission behind its colon.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidScope {
+    #[error("name a role, as in framework:research, or framework:* for all")]
+    NoRole,
+    #[error("the role {0}")]
+    Role(InvalidRole),
+    #[error("name a group, as in deploy:/shop, or deploy:/ for all")]
+    Group,
+    #[error("name a Unix user, as in run-as:www-data, or run-as:* for all")]
+    UnixUser,
 }
 
 impl Permission {
@@ -103,27 +116,27 @@ fn shortened(text: &str) -> String {
     text.chars().take(80).collect()
 }
 
-fn framework(role: &str) -> Result<Permission, String> {
+fn framework(role: &str) -> Result<Permission, InvalidScope> {
     if role.is_empty() {
-        return Err("name a role, as in framework:research, or framework:* for all".to_owned());
+        return Err(InvalidScope::NoRole);
     }
-    Role::new(role).map(|_| Permission::Framework(role.to_owned())).map_err(|error| format!("the role {error}"))
+    Role::new(role).map(|_| Permission::Framework(role.to_owned())).map_err(InvalidScope::Role)
 }
 
-fn deploy(path: &str) -> Result<Permission, String> {
+fn deploy(path: &str) -> Result<Permission, InvalidScope> {
     let names: Vec<&str> = path.split('/').filter(|name| !name.is_empty()).collect();
     let is_name = |name: &&str| {
         !name.starts_with('.') && name.bytes().all(|letter| letter.is_ascii_alphanumeric() || b"-.".contains(&letter))
     };
     if path.is_empty() || path.len() > SCOPE_BYTES_MAX || !names.iter().all(is_name) {
-        return Err("name a group, as in deploy:/shop, or deploy:/ for all".to_owned());
+        return Err(InvalidScope::Group);
     }
     Ok(Permission::Deploy(format!("/{}", names.join("/").to_ascii_lowercase())))
 }
 
-fn run_as(user: &str) -> Result<Permission, String> {
+fn run_as(user: &str) -> Result<Permission, InvalidScope> {
     if user.is_empty() || user.len() > SCOPE_BYTES_MAX || user.contains(|one: char| one.is_control() || one == ' ') {
-        return Err("name a Unix user, as in run-as:www-data, or run-as:* for all".to_owned());
+        return Err(InvalidScope::UnixUser);
     }
     Ok(Permission::RunAs(user.to_owned()))
 }

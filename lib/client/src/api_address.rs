@@ -11,6 +11,14 @@ const PORT: u16 = 8080;
 #[derive(Clone, PartialEq, Eq)]
 pub struct ApiAddress(Url);
 
+/// An API's address and a path do not form a URL.
+#[derive(Debug, thiserror::Error)]
+#[error("{url}: {cause}")]
+pub struct InvalidUrl {
+    url: String,
+    cause: url::ParseError,
+}
+
 impl ApiAddress {
     /// The address itself. It may hold a password.
     #[must_use]
@@ -22,9 +30,9 @@ impl ApiAddress {
     ///
     /// # Errors
     /// If that gives no address.
-    pub fn at(&self, path: &str) -> Result<Url, String> {
+    pub fn at(&self, path: &str) -> Result<Url, InvalidUrl> {
         let text = format!("{}{path}", self.0.as_str().trim_end_matches('/'));
-        Url::parse(&text).map_err(|error| format!("{self}{path}: {error}"))
+        Url::parse(&text).map_err(|cause| InvalidUrl { url: format!("{self}{path}"), cause })
     }
 
     /// The server that a request goes to, without user, path and query.

@@ -81,7 +81,8 @@ impl Sender {
         match (url.password().and_then(|password| password.parse().ok()), &self.credential) {
             (Some(token), _) => Ok(Credential::of_token(token, "with the token in the address").auth_methods()),
             (None, Some(credential)) => Ok(credential.auth_methods()),
-            (None, None) => AuthMethods::for_host(url.host_str().unwrap_or_default()).map_err(Failure::Unsent),
+            (None, None) => AuthMethods::for_host(url.host_str().unwrap_or_default())
+                .map_err(|error| Failure::Unsent(error.to_string())),
         }
     }
 

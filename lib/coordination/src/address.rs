@@ -27,7 +27,42 @@ pub struct Address {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{problem}; write zk://[USER:PASSWORD@]HOST:PORT[,HOST:PORT ...]/PATH")]
 pub struct InvalidAddress {
-    problem: String,
+    problem: Problem,
+}
+
+/// What is wrong with an address.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+enum Problem {
+    #[error("it does not begin with zk://")]
+    Scheme,
+    #[error("before the @ there must be USER:PASSWORD")]
+    Credentials,
+    #[error("SASL needs USER:PASSWORD before an @")]
+    SaslWithoutCredentials,
+    #[error("it has no path; each cluster needs its own path, such as /proffer")]
+    NoPath,
+    #[error("{0:?} is not a valid ZooKeeper path")]
+    Path(String),
+    #[error("the path /zookeeper is reserved for ZooKeeper")]
+    ReservedPath,
+    #[error("{0:?} names no host")]
+    NoHost(String),
+    #[error("{0:?} is not a host; put an IPv6 address in brackets")]
+    Host(String),
+    #[error("{0:?}: the port must be a number from 1 to 65535")]
+    Port(String),
+    #[error("the parameters behind the ? are ca=FILE, cert=FILE, key=FILE and auth=sasl")]
+    UnknownParameter,
+    #[error("the parameter {0} is given twice")]
+    RepeatedParameter(String),
+    #[error("auth must be digest, sasl or sasl+digest; Kerberos is not supported")]
+    Auth,
+    #[error("{path}: {why}")]
+    File { path: String, why: String },
+    #[error("key=FILE needs cert=FILE")]
+    KeyWithoutCertificate,
+    #[error("cert=FILE needs ca=FILE or ca=system")]
+    CertificateWithoutCa,
 }
 
 impl Address {
@@ -94,19 +129,19 @@ impl FromStr for Address {
     type Err = InvalidAddress;
 
     fn from_str(text: &str) -> Result<Self, InvalidAddress> {
-        let wrong = |problem: String| InvalidAddress { problem };
-        let rest = text.strip_prefix(SCHEME).ok_or_else(|| wrong("it does not begin with zk://".to_owned()))?;
+        let wrong = |problem: Problem| InvalidAddress { problem };
+        let rest = text.strip_prefix(SCHEME).ok_or(wrong(Problem::Scheme))?;
         // A password may hold slashes and at-signs; neither servers nor paths hold the latter.
         let (credentials, rest) = match rest.rsplit_once('@') {
             Some((credentials, rest)) => (Some(credentials), rest),
             None => (None, rest),
         };
         if credentials.is_some_and(|credentials| !credentials.contains(':') || credentials.starts_with(':')) {
-            return Err(wrong("before the @ there must be USER:PASSWORD".to_owned()));
+            return Err(wrong(Problem::Credentials));
         }
         let (rest, security) = Security::split(rest).map_err(wrong)?;
         if security.login != Login::Digest && credentials.is_none() {
-            return Err(wrong("SASL needs USER:PASSWORD before an @".to_owned()));
+            return Err(wrong(Problem::SaslWithoutCredentials));
         }
         let (servers, path) = match rest.find('/') {
             Some(at) => rest.split_at(at),
@@ -114,13 +149,13 @@ impl FromStr for Address {
         };
         let path = path.trim_end_matches('/');
         if path.is_empty() {
-            return Err(wrong("it has no path; each cluster needs its own path, such as /proffer".to_owned()));
+            return Err(wrong(Problem::NoPath));
         }
         if path.split('/').skip(1).any(|part| matches!(part, "" | "." | "..")) || path.contains(char::is_control) {
-            return Err(wrong(format!("{path:?} is not a valid ZooKeeper path")));
+            return Err(wrong(Problem::Path(path.to_owned())));
         }
         if path == "/zookeeper" || path.starts_with("/zookeeper/") {
-            return Err(wrong("the path /zookeeper is reserved for ZooKeeper".to_owned()));
+            return Err(wrong(Problem::ReservedPath));
         }
         let servers = servers.split(',').map(server).collect::<Result<_, _>>().map_err(wrong)?;
         Ok(Self {
@@ -132,7 +167,7 @@ impl FromStr for Address {
     }
 }
 
-fn server(text: &str) -> Result<String, String> {
+fn server(text: &str) -> Result<String, Problem> {
     let text = text.trim();
     let (host, port) = match text.rsplit_once(':') {
         // The colons of an IPv6 address stand in brackets.
@@ -140,15 +175,15 @@ fn server(text: &str) -> Result<String, String> {
         _ => (text, None),
     };
     if host.is_empty() {
-        return Err(format!("{text:?} names no host"));
+        return Err(Problem::NoHost(text.to_owned()));
     }
     if host.contains(':') && !(host.starts_with('[') && host.ends_with(']')) {
-        return Err(format!("{host:?} is not a host; put an IPv6 address in brackets"));
+        return Err(Problem::Host(host.to_owned()));
     }
     match port.map(str::parse::<u16>) {
         None => Ok(format!("{host}:{PORT}")),
         Some(Ok(port)) if port > 0 => Ok(format!("{host}:{port}")),
-        Some(_) => Err(format!("{text:?}: the port must be a number from 1 to 65535")),
+        Some(_) => Err(Problem::Port(text.to_owned())),
     }
 }
 

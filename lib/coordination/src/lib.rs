@@ -33,7 +33,7 @@ pub use lease::LeaderLease;
 pub use masters::{InvalidMasters, Masters};
 pub use objects::{ObjectChange, Objects};
 pub use record::Record;
-pub use zookeeper::{Detector, LeaderState, Node, NodeError, ZooKeeper};
+pub use zookeeper::{Detector, LeaderState, NoLeader, Node, NodeError, ZooKeeper};
 
 use proto_types::{ClusterId, Epoch, registry::RegistryChange};
 use std::pin::Pin;

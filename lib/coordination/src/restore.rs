@@ -10,6 +10,15 @@ pub const UNFINISHED_KEY: &str = "restore-unfinished";
 /// A restored log skips at least this many epochs, which the cluster may have used since the backup.
 const EPOCHS_SKIPPED: u64 = 1000;
 
+/// Why the bytes of a backup are no snapshot.
+#[derive(Debug, thiserror::Error)]
+pub enum DecodeError {
+    #[error(transparent)]
+    Encoding(#[from] prost::DecodeError),
+    #[error(transparent)]
+    Invalid(#[from] proffer_proto::convert::Invalid),
+}
+
 /// The bytes that stand for these changes in a backup.
 #[must_use]
 pub fn encode<R: Record>(snapshot: &[R]) -> Vec<u8> {
@@ -20,8 +29,8 @@ pub fn encode<R: Record>(snapshot: &[R]) -> Vec<u8> {
 ///
 /// # Errors
 /// What is wrong with the bytes.
-pub fn decode<R: Record>(bytes: &[u8]) -> Result<Vec<R>, String> {
-    R::restore(R::read_snapshot(bytes).map_err(|error| error.to_string())?).map_err(|error| error.to_string())
+pub fn decode<R: Record>(bytes: &[u8]) -> Result<Vec<R>, DecodeError> {
+    Ok(R::restore(R::read_snapshot(bytes)?)?)
 }
 
 /// An epoch that no cluster reaches by counting its elections: the number of hours since 1970.

@@ -45,12 +45,29 @@ pub struct Settings {
     pub needs_tls13: bool,
 }
 
+/// Why the TLS settings cannot be used. The texts are the names of files.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("cannot read {0}: {1}")]
+    Read(String, io::Error),
+    #[error("{0} has no complete certificate in PEM format")]
+    NoCertificate(String),
+    #[error("{0} has no complete, unencrypted private key in PEM format")]
+    NoKey(String),
+    #[error("{0}: the key is not supported; use {SUPPORTED_KEYS}")]
+    UnsupportedKey(String),
+    #[error("{key}: the key does not belong to {certificate}")]
+    WrongKey { key: String, certificate: String },
+    #[error(transparent)]
+    Versions(#[from] rustls::Error),
+}
+
 impl Settings {
     /// Reads the files. Call it for each connection, so that renewed certificates are used.
     ///
     /// # Errors
     /// Which file cannot be used, and why.
-    pub fn configuration(&self) -> Result<ClientConfig, String> {
+    pub fn configuration(&self) -> Result<ClientConfig, Error> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let roots = match &self.trust {
             Trust::Anybody => None,
@@ -62,8 +79,7 @@ impl Settings {
         let versions: &[&'static SupportedProtocolVersion] =
             if self.needs_tls13 { &newest } else { rustls::ALL_VERSIONS };
         let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
-            .with_protocol_versions(versions)
-            .map_err(|error| error.to_string())?
+            .with_protocol_versions(versions)?
             .dangerous()
             .with_custom_certificate_verifier(Arc::new(verifier));
         Ok(match &self.identity {
@@ -76,13 +92,13 @@ impl Settings {
     }
 }
 
-fn identity(certificate: &Path, key: &Path, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
+fn identity(certificate: &Path, key: &Path, provider: &CryptoProvider) -> Result<CertifiedKey, Error> {
     let signer = provider.key_provider.load_private_key(pem::key(key)?);
-    let signer = signer.map_err(|_| format!("{}: the key is not supported; use {SUPPORTED_KEYS}", pem::name(key)))?;
+    let signer = signer.map_err(|_| Error::UnsupportedKey(pem::name(key)))?;
     let identity = CertifiedKey::new(pem::certificates(certificate)?, signer);
     // Other errors are about the certificate's version, which is for the server to judge.
     if matches!(identity.keys_match(), Err(rustls::Error::InconsistentKeys(InconsistentKeys::KeyMismatch))) {
-        return Err(format!("{}: the key does not belong to {}", pem::name(key), pem::name(certificate)));
+        return Err(Error::WrongKey { key: pem::name(key), certificate: pem::name(certificate) });
     }
     Ok(identity)
 }

@@ -1,5 +1,6 @@
 //! Reads PEM files as people save them.
 
+use crate::Error;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject};
 use std::{fs, path::Path};
 
@@ -21,22 +22,21 @@ pub(crate) fn name(path: &Path) -> String {
     inline(path).map_or_else(|| path.display().to_string(), |_| "the given PEM text".to_owned())
 }
 
-fn read(path: &Path) -> Result<String, String> {
+fn read(path: &Path) -> Result<String, Error> {
     if let Some(text) = inline(path) {
         return Ok(tidy(text));
     }
-    let bytes = fs::read(path).map_err(|error| format!("cannot read {}: {error}", name(path)))?;
+    let bytes = fs::read(path).map_err(|error| Error::Read(name(path), error))?;
     Ok(tidy(&String::from_utf8_lossy(&bytes)))
 }
 
-pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, String> {
+pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let text = read(path)?;
     let all: Option<Vec<_>> = CertificateDer::pem_slice_iter(text.as_bytes()).map(Result::ok).collect();
-    all.filter(|all| !all.is_empty()).ok_or_else(|| format!("{} has no complete certificate in PEM format", name(path)))
+    all.filter(|all| !all.is_empty()).ok_or_else(|| Error::NoCertificate(name(path)))
 }
 
-pub(crate) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, String> {
+pub(crate) fn key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     let text = read(path)?;
-    PrivateKeyDer::from_pem_slice(text.as_bytes())
-        .map_err(|_| format!("{} has no complete, unencrypted private key in PEM format", name(path)))
+    PrivateKeyDer::from_pem_slice(text.as_bytes()).map_err(|_| Error::NoKey(name(path)))
 }

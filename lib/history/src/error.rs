@@ -8,7 +8,7 @@ pub enum Error {
         "the PostgreSQL URL is not valid: {0}. Use postgres://USER:PASSWORD@HOST:PORT/DATABASE and percent-encode \
          special characters"
     )]
-    Url(String),
+    Url(InvalidUrl),
     /// A database cannot be opened, read or written.
     #[error("cannot use {database}: {reason}")]
     Database {
@@ -35,7 +35,40 @@ pub enum Error {
     Peer(String),
 }
 
+/// What is wrong with a PostgreSQL URL. No message quotes the URL, because any part of it may be the password.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidUrl {
+    #[error("it does not start with postgres://")]
+    Scheme,
+    #[error("it has a special character in an unexpected place")]
+    SpecialCharacter,
+    #[error("it encodes a character that is not valid")]
+    Encoding,
+    #[error("one of its parameters has no value")]
+    NoValue,
+    #[error("it has an unknown parameter")]
+    UnknownParameter,
+    #[error("the parameter {0} is not supported")]
+    UnsupportedParameter(String),
+    #[error("the supported values of {name} are {supported}")]
+    Choice { name: String, supported: String },
+    #[error("{0} must be a whole number")]
+    Number(String),
+    #[error("its lists of hosts, addresses and ports differ in length")]
+    ListLengths,
+    #[error("a port is not a number from 1 to 65535")]
+    Port,
+    #[error("hostaddr is not an IP address")]
+    HostAddress,
+    #[error("{0} needs {1}")]
+    Needs(&'static str, &'static str),
+}
+
 impl Error {
+    pub(crate) fn peer(reason: impl ToString) -> Self {
+        Self::Peer(reason.to_string())
+    }
+
     pub(crate) fn database(database: &str, reason: impl ToString) -> Self {
         Self::Database { database: database.to_owned(), reason: reason.to_string() }
     }

@@ -38,10 +38,12 @@ fn is_full<R: Record>(entries: &[R]) -> bool {
 
 /// The [`Log`](crate::Log) of another process. A different process may answer each call.
 ///
-/// Implementations set their own timeouts. Errors are messages for people.
+/// Implementations set their own timeouts.
 pub trait Peer<R = Entry>: Sync {
+    type Error: std::fmt::Display + Send;
+
     /// Calls [`Log::receive`](crate::Log::receive) on the other side.
-    fn receive(&self, from_store: &str, entries: Vec<R>) -> impl Future<Output = Result<String, String>> + Send;
+    fn receive(&self, from_store: &str, entries: Vec<R>) -> impl Future<Output = Result<String, Self::Error>> + Send;
 
     /// Calls [`Log::read`](crate::Log::read) on the other side, and returns the whole batch.
     fn read(
@@ -49,24 +51,27 @@ pub trait Peer<R = Entry>: Sync {
         for_store: &str,
         positions_of: &str,
         after: u64,
-    ) -> impl Future<Output = Result<Batch<R>, String>> + Send;
+    ) -> impl Future<Output = Result<Batch<R>, Self::Error>> + Send;
 }
 
 /// Sends the entries that the receiving store lacks. Returns the local position up to which it has them all.
-pub(crate) async fn push<R: Record, Sent>(file: &File<R>, send: impl Fn(Vec<R>) -> Sent) -> Result<u64, Error>
+pub(crate) async fn push<R: Record, E: ToString, Sent>(
+    file: &File<R>,
+    send: impl Fn(Vec<R>) -> Sent,
+) -> Result<u64, Error>
 where
-    Sent: Future<Output = Result<String, String>>,
+    Sent: Future<Output = Result<String, E>>,
 {
     // A fixed goal ends the push even if new entries keep coming.
     let goal = file.head().await?;
-    let mut store = send(Vec::new()).await.map_err(Error::Peer)?;
+    let mut store = send(Vec::new()).await.map_err(Error::peer)?;
     'stores: for _ in 0..STORE_CHANGES_MAX {
         let mut position = file.cursor(Cursor::Pushed(&store)).await?;
         let mut saved = Ok(());
         while position < goal {
             let batch = file.read(&store, position).await?;
             if !batch.entries.is_empty() {
-                let receiver = send(batch.entries).await.map_err(Error::Peer)?;
+                let receiver = send(batch.entries).await.map_err(Error::peer)?;
                 if receiver != store {
                     store = receiver;
                     continue 'stores;
@@ -88,7 +93,7 @@ pub(crate) async fn pull<R: Record>(shared: &Shared<R>, peer: &impl Peer<R>) -> 
     let mut changes = 0;
     while changes < STORE_CHANGES_MAX {
         let after = file.cursor(Cursor::Pulled(&store)).await?;
-        let batch = peer.read(&file.store, &store, after).await.map_err(Error::Peer)?;
+        let batch = peer.read(&file.store, &store, after).await.map_err(Error::peer)?;
         let is_last = !is_full(&batch.entries);
         let Batch { store: sender, entries, mut position } = batch;
         shared.receive(&sender, entries).await?;
@@ -118,7 +123,7 @@ pub(crate) async fn follow<R: Record>(
     let file = shared.local.open().await?;
     let (mut store, mut after) = (String::new(), NEWEST);
     loop {
-        let batch = peer.read(&file.store, &store, after).await.map_err(Error::Peer)?;
+        let batch = peer.read(&file.store, &store, after).await.map_err(Error::peer)?;
         let is_last = !is_full(&batch.entries);
         shared.receive(&batch.store, batch.entries).await?;
         after = match after {

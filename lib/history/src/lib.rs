@@ -20,7 +20,7 @@ mod sqlite;
 mod writer;
 
 pub use audit::{Entry, Filter, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX};
-pub use error::Error;
+pub use error::{Error, InvalidUrl};
 pub use event::{Audience, Event, EventFilter, Subject};
 pub use exchange::{Batch, Peer};
 pub use log::{AuditLog, EventLog, Log};

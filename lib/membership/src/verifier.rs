@@ -138,7 +138,7 @@ impl Member {
             true => Denial::Unauthenticated(answer.refusal),
             false => Denial::Lapsed { holder: answer.holder, why: answer.refusal },
         })?;
-        let identity = wire::read_identity(identity).map_err(Denial::Unavailable)?;
+        let identity = wire::read_identity(identity).map_err(|error| Denial::Unavailable(error.to_string()))?;
         Ok(Verified { identity: Arc::new(identity), expires_ms: answer.expires_ms })
     }
 }

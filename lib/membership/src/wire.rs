@@ -11,6 +11,10 @@ pub const TASK_OUTPUT: &str = Event::TASK_OUTPUT;
 /// The detail of a task's end that says how many lines of its output are standard output. Standard error follows.
 pub const STDOUT_LINES: &str = "stdout_lines";
 
+#[derive(Debug, thiserror::Error)]
+#[error("the master named the principal {0:?}, which this version does not know")]
+pub(crate) struct UnknownPrincipal(String);
+
 /// An identity as it is sent.
 #[must_use]
 pub fn identity(identity: &Identity) -> v1::Identity {
@@ -30,8 +34,8 @@ pub fn identity(identity: &Identity) -> v1::Identity {
 }
 
 /// Reads an identity. Permissions that only later versions know are left out.
-pub(crate) fn read_identity(wire: v1::Identity) -> Result<Identity, String> {
-    let wrong = || format!("the master named the principal {:?}, which this version does not know", wire.principal);
+pub(crate) fn read_identity(wire: v1::Identity) -> Result<Identity, UnknownPrincipal> {
+    let wrong = || UnknownPrincipal(wire.principal.clone());
     let kind = wire.principal.split_once(':').and_then(|(kind, _)| Kind::named(kind)).ok_or_else(wrong)?;
     let known = wire.permissions.split(',').filter_map(|word| word.parse().ok());
     let limits = wire.limits.unwrap_or_default();

@@ -39,8 +39,21 @@ const EVENTS_SHOWN: u32 = 12;
 /// The most pages of usage that are fetched for one page.
 const USAGE_PAGES_MAX: usize = 20;
 
+/// Why the master gives no answer, as a sentence for a page.
+#[derive(Debug, Clone, thiserror::Error)]
+pub enum MasterError {
+    #[error("The master does not answer.")]
+    Timeout,
+    #[error("The master runs an earlier release, which has no console.")]
+    OldRelease,
+    #[error("The master cannot be reached: {}.", .0.message())]
+    Unreachable(Status),
+    #[error("The master refuses: {}.", .0.message())]
+    Refused(Status),
+}
+
 /// The master's status, or why there is none.
-type Known = Result<Arc<v1::ClusterStatus>, String>;
+type Known = Result<Arc<v1::ClusterStatus>, MasterError>;
 
 /// The way to the master for the pages of another server. Cheap to clone.
 #[derive(Debug, Clone)]
@@ -63,7 +76,7 @@ impl Cluster {
                 let problems = if request.caller.may(&Permission::View) { status.problems.len() } else { 0 };
                 Frame { problems, ..Frame::new(server, Places::of(&status.console_url, &status.servers, request)) }
             }
-            Err(why) => Frame { master_down: Some(why), ..Frame::new(server, Places::default()) },
+            Err(why) => Frame { master_down: Some(why.to_string()), ..Frame::new(server, Places::default()) },
         }
     }
 
@@ -80,14 +93,14 @@ impl Cluster {
     /// The section with an object's latest events.
     pub async fn timeline(&self, subject: &Subject, places: &Places) -> Section {
         let events = self.events(Section::timeline_request(subject)).await;
-        Section::timeline(subject, events.as_deref().map_err(String::as_str), places)
+        Section::timeline(subject, events.as_deref(), places)
     }
 
     /// Events of the history, the newest first. They may contain output, which the viewer may not be allowed to read.
     ///
     /// # Errors
     /// Why the master does not tell, as a sentence.
-    pub async fn events(&self, request: v1::ListEventsRequest) -> Result<Vec<v1::HistoryEvent>, String> {
+    pub async fn events(&self, request: v1::ListEventsRequest) -> Result<Vec<v1::HistoryEvent>, MasterError> {
         let request = &request;
         let call = |channel| async move { HistoryServiceClient::new(channel).list_events(request.clone()).await };
         Ok(self.ask_if_up(call).await?.events)
@@ -136,7 +149,7 @@ impl Cluster {
     }
 
     /// A page does not wait for an absent master again and again.
-    async fn ask_if_up<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, String>
+    async fn ask_if_up<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, MasterError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
@@ -144,15 +157,15 @@ impl Cluster {
         self.ask(call).await
     }
 
-    async fn ask<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, String>
+    async fn ask<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, MasterError>
     where
         F: Future<Output = Result<Response<T>, Status>>,
     {
         let answer = tokio::time::timeout(TIMEOUT, Box::pin(self.member.ask(call))).await;
-        answer.map_err(|_| "The master does not answer.".to_owned())?.map_err(|status| match status.code() {
-            _ if is_unknown_call(&status) => "The master runs an earlier release, which has no console.".to_owned(),
-            Code::Unavailable => format!("The master cannot be reached: {}.", status.message()),
-            _ => format!("The master refuses: {}.", status.message()),
+        answer.map_err(|_| MasterError::Timeout)?.map_err(|status| match status.code() {
+            _ if is_unknown_call(&status) => MasterError::OldRelease,
+            Code::Unavailable => MasterError::Unreachable(status),
+            _ => MasterError::Refused(status),
         })
     }
 }
@@ -173,11 +186,11 @@ impl Section {
     }
 
     /// An object's latest events, or why they are not known, with a link to its whole history.
-    pub fn timeline(subject: &Subject, events: Result<&[v1::HistoryEvent], &str>, places: &Places) -> Self {
+    pub fn timeline(subject: &Subject, events: Result<&[v1::HistoryEvent], impl ToString>, places: &Places) -> Self {
         let framework = subject.framework.as_ref().map_or("", |id| id.as_str());
         let (kind, id, framework) = (subject.kind.name(), encode(&subject.id), encode(framework));
         let all = places.on_master(&format!("/ui/history?kind={kind}&id={id}&framework={framework}"));
-        let has_more = events.is_ok_and(|events| events.len() >= EVENTS_SHOWN as usize);
+        let has_more = events.as_ref().is_ok_and(|events| events.len() >= EVENTS_SHOWN as usize);
         let body = events.map_or_else(Body::down, |events| Body::timeline(events, places));
         Self::new("What happened", body).more("All events", all.filter(|_| has_more))
     }

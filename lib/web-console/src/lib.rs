@@ -38,7 +38,7 @@ mod render;
 mod request;
 
 pub use changes::{Ticks, changes, ticks};
-pub use cluster::Cluster;
+pub use cluster::{Cluster, MasterError};
 pub use components::action::Action;
 pub use components::body::Body;
 pub use components::cell::{Cell, Tone};

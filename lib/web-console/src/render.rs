@@ -76,9 +76,8 @@ pub(crate) fn answer(page: &Page, frame: Navigation, refresh: Refresh, viewer: T
     }
 }
 
-fn html(context: &Context<'_>) -> Result<String, String> {
-    let engine = ENGINE.as_ref().map_err(ToString::to_string)?;
-    engine.get_template(NAME).and_then(|template| template.render(Serde(context))).map_err(|error| error.to_string())
+fn html(context: &Context<'_>) -> Result<String, Box<dyn std::error::Error>> {
+    Ok(ENGINE.as_ref()?.get_template(NAME)?.render(Serde(context))?)
 }
 
 #[cfg(test)]

@@ -183,14 +183,14 @@ impl PageContext<'_> {
     }
 
     /// The latest events of an object, without those that also name an app that the viewer may not see.
-    async fn events(&self, subject: &Subject) -> Result<Vec<v1::HistoryEvent>, String> {
+    async fn events(&self, subject: &Subject) -> Result<Vec<v1::HistoryEvent>, web_console::MasterError> {
         let mut events = self.cluster.events(Section::timeline_request(subject)).await?;
         events.retain(|event| event.subjects.iter().all(|subject| self.shows(subject)));
         Ok(events)
     }
 
-    fn timeline(&self, subject: &Subject, events: &Result<Vec<v1::HistoryEvent>, String>) -> Section {
-        Section::timeline(subject, events.as_deref().map_err(String::as_str), &self.frame.places)
+    fn timeline(&self, subject: &Subject, events: &Result<Vec<v1::HistoryEvent>, web_console::MasterError>) -> Section {
+        Section::timeline(subject, events.as_deref(), &self.frame.places)
     }
 }
 

@@ -33,6 +33,16 @@ pub struct AuthMethods {
     pub may_be_plain: bool,
 }
 
+/// Why the environment names no usable token. The cause is in the message, because gRPC clients only show the
+/// innermost error.
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{FILE_VARIABLE}: {0}")]
+    File(std::io::Error),
+    #[error("{0}: {1}")]
+    Token(&'static str, token::InvalidToken),
+}
+
 /// The credential that a role has set for its whole process.
 static OWN: RwLock<Option<Credential>> = RwLock::new(None);
 
@@ -103,7 +113,7 @@ impl AuthMethods {
     ///
     /// # Errors
     /// A variable is set and has no token.
-    pub fn for_host(host: &str) -> Result<Self, String> {
+    pub fn for_host(host: &str) -> Result<Self, Error> {
         if let Some(own) = &*OWN.read().unwrap_or_else(PoisonError::into_inner) {
             return Ok(own.auth_methods());
         }
@@ -116,14 +126,14 @@ impl AuthMethods {
         Ok(Self { may_be_plain: is_local || credentials.iter().all(Credential::is_optional), credentials })
     }
 
-    fn given() -> Result<Option<Self>, String> {
+    fn given() -> Result<Option<Self>, Error> {
         let (origin, text) = match (variable(token::VARIABLE), variable(FILE_VARIABLE)) {
             (Some(text), _) if text.trim().eq_ignore_ascii_case(NONE) => return Ok(Some(Self::plain())),
             (Some(text), _) => (token::VARIABLE, text),
-            (None, Some(path)) => (FILE_VARIABLE, read(&path).map_err(|error| format!("{FILE_VARIABLE}: {error}"))?),
+            (None, Some(path)) => (FILE_VARIABLE, read(&path).map_err(Error::File)?),
             (None, None) => return Ok(None),
         };
-        let token = text.parse().map_err(|error| format!("{origin}: {error}"))?;
+        let token = text.parse().map_err(|error| Error::Token(origin, error))?;
         Ok(Some(Credential::of_token(token, &format!("with the token in {origin}")).auth_methods()))
     }
 }

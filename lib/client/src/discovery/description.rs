@@ -2,7 +2,7 @@
 
 use crate::{
     api_address::ApiAddress,
-    requests::{Sender, last_cause},
+    requests::{Failure, Sender, last_cause},
 };
 use reqwest::{Client, Method, redirect::Policy};
 use std::{sync::LazyLock, time::Duration};
@@ -30,6 +30,17 @@ pub struct Description {
     pub name: String,
     /// Whether it leads.
     pub is_leader: bool,
+}
+
+/// Why a server accepts no connection.
+#[derive(Debug, thiserror::Error)]
+pub enum Unreachable {
+    #[error(transparent)]
+    Address(#[from] url::ParseError),
+    #[error(transparent)]
+    Client(#[from] Failure),
+    #[error("{}", last_cause(.0))]
+    Connect(reqwest::Error),
 }
 
 impl Description {
@@ -61,12 +72,12 @@ impl Description {
     ///
     /// # Errors
     /// Why it accepts no connection.
-    pub async fn ask(server: &ApiAddress) -> Result<Option<Self>, String> {
+    pub async fn ask(server: &ApiAddress) -> Result<Option<Self>, Unreachable> {
         let path = server.url().path().trim_end_matches('/');
-        let url = Url::parse(&format!("http://{}{path}/health", server.authority())).map_err(|why| why.to_string())?;
-        match SENDER.request(None, &Method::GET, &url).map_err(|why| why.to_string())?.send().await {
+        let url = Url::parse(&format!("http://{}{path}/health", server.authority()))?;
+        match SENDER.request(None, &Method::GET, &url)?.send().await {
             Ok(answer) => Ok(answer.headers().get(Self::HEADER).map(|value| Self::decode(value.as_bytes()))),
-            Err(error) if error.is_connect() => Err(last_cause(&error)),
+            Err(error) if error.is_connect() => Err(Unreachable::Connect(error)),
             // A server that only speaks TLS closes the connection.
             Err(_) => Ok(None),
         }

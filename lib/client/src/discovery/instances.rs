@@ -1,7 +1,7 @@
 //! Finds an instance of marathon-lite or of the batch framework.
 
 use super::{
-    Description, Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, distinct,
+    Description, Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Unreachable, distinct,
     known::{Framework, KnownCluster},
     lock,
     race::{Race, STAGGER_DELAY},
@@ -88,6 +88,21 @@ struct Listing {
     is_fresh: bool,
     /// The names of all frameworks of the role.
     names: Vec<String>,
+}
+
+/// Why a server is not used as an instance of the wanted framework.
+#[derive(Debug, thiserror::Error)]
+enum Unsuitable {
+    #[error(transparent)]
+    Unreachable(Unreachable),
+    #[error("no master confirms that it is of this cluster")]
+    UnconfirmedCluster,
+    #[error("it belongs to another cluster")]
+    OtherCluster,
+    #[error("it is another framework")]
+    OtherFramework,
+    #[error("it does not name its cluster, and no master confirms its address")]
+    UnconfirmedAddress,
 }
 
 impl Listing {
@@ -279,6 +294,7 @@ impl Instances {
         let ask = |address: ApiAddress| async move { Description::ask(&address).await }.boxed();
         let mut race = Race::new([first, others], STAGGER_DELAY, ask);
         while let Some((address, answer)) = race.next().await {
+            let answer = answer.map_err(Unsuitable::Unreachable);
             match answer
                 .and_then(|description| self.check(&address, description.as_ref(), listing).map(|()| description))
             {
@@ -286,7 +302,7 @@ impl Instances {
                     self.remember(&address, description, listing);
                     return Ok(address);
                 }
-                Err(why) => race.fail(address, why),
+                Err(why) => race.fail(address, why.to_string()),
             }
         }
         let failures = race.failures().map(|(address, why)| (address.to_string(), why)).collect();
@@ -294,33 +310,36 @@ impl Instances {
     }
 
     /// Checks that a server is an instance of the wanted framework, unless the user gave its address.
-    fn check(&self, address: &ApiAddress, description: Option<&Description>, listing: &Listing) -> Result<(), String> {
+    fn check(
+        &self,
+        address: &ApiAddress,
+        description: Option<&Description>,
+        listing: &Listing,
+    ) -> Result<(), Unsuitable> {
         let Wanted { role, given, of_login, .. } = &*self.wanted;
         let is_listed = listing.instances.contains(address) && !of_login.contains(address);
         let differs =
             |wanted: &Option<String>, description: &String| wanted.as_ref().is_some_and(|wanted| wanted != description);
         let why = match description {
             _ if given.contains(address) => return Ok(()),
-            _ if self.wanted.needs_cluster && listing.cluster.is_none() => {
-                "no master confirms that it is of this cluster"
-            }
+            _ if self.wanted.needs_cluster && listing.cluster.is_none() => Unsuitable::UnconfirmedCluster,
             Some(description) if !description.cluster.is_empty() && differs(&listing.cluster, &description.cluster) => {
-                "it belongs to another cluster"
+                Unsuitable::OtherCluster
             }
             Some(description)
                 if is_listed && (description.role != *role || differs(&listing.name, &description.name)) =>
             {
-                "it is another framework"
+                Unsuitable::OtherFramework
             }
             _ if is_listed
                 && !listing.is_fresh
                 && description.is_none_or(|description| description.cluster.is_empty()) =>
             {
-                "it does not name its cluster, and no master confirms its address"
+                Unsuitable::UnconfirmedAddress
             }
             _ => return Ok(()),
         };
-        Err(why.to_owned())
+        Err(why)
     }
 
     /// Stores which framework the named addresses stand for, since the masters stop listing an instance that is gone.

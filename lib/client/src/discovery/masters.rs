@@ -13,6 +13,7 @@ use futures::future::BoxFuture;
 use proffer_proto::v1::ClusterAddresses;
 use proto_types::retry::Backoff;
 use std::{
+    error::Error,
     fmt,
     sync::{Arc, Mutex},
     time::Duration,
@@ -27,7 +28,7 @@ const LATENESS_MAX: Duration = Duration::from_secs(1);
 const HEALTH_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Asks ZooKeeper for the leader's address. The error says why there is none.
-pub type Election = Arc<dyn Fn() -> BoxFuture<'static, Result<String, String>> + Send + Sync>;
+pub type Election = Arc<dyn Fn() -> BoxFuture<'static, Result<String, Box<dyn Error + Send + Sync>>> + Send + Sync>;
 
 /// Finds the leading master of one cluster. Clones share their connection.
 #[derive(Clone)]

@@ -16,7 +16,7 @@ mod retry;
 mod search;
 mod store;
 
-pub use description::Description;
+pub use description::{Description, Unreachable};
 pub use instances::{Instances, Wanted};
 pub use masters::{Discovery, Election};
 pub use probe::{Leader, describe};

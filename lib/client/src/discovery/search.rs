@@ -98,7 +98,10 @@ impl<'a> Search<'a> {
 
     async fn ask(&self, address: String) -> Reply {
         match self.discovery.election.as_ref().filter(|_| self.discovery.given.contains(&address)) {
-            Some(election) => election().await.map_or_else(Reply::Failed, |leader| Reply::Standby(Some(leader))),
+            Some(election) => match election().await {
+                Ok(leader) => Reply::Standby(Some(leader)),
+                Err(error) => Reply::Failed(error.to_string()),
+            },
             None => probe(&address, self.discovery.credential.clone()).await,
         }
     }

@@ -1,5 +1,6 @@
 //! The parameters behind the `?` of an address: TLS, and the way to log in.
 
+use super::Problem;
 use external_tls::{Settings, Trust};
 use std::{collections::BTreeMap, path::PathBuf};
 
@@ -29,7 +30,7 @@ pub(crate) struct Security {
 impl Security {
     /// Splits off the parameters. Earlier releases took a `?` for a part of the path, and that stays so if no parameter
     /// can be meant.
-    pub(super) fn split(text: &str) -> Result<(&str, Self), String> {
+    pub(super) fn split(text: &str) -> Result<(&str, Self), Problem> {
         match text.split_once('?') {
             Some((rest, query))
                 if query.contains('=') || NAMES.iter().chain(&["tls", "ssl", "sasl"]).any(|name| *name == query) =>
@@ -40,23 +41,22 @@ impl Security {
         }
     }
 
-    fn parse(query: &str) -> Result<Self, String> {
+    fn parse(query: &str) -> Result<Self, Problem> {
         let mut values = BTreeMap::new();
         for pair in query.trim().split('&').filter(|pair| !pair.is_empty()) {
             let known = pair.split_once('=').filter(|(name, value)| NAMES.contains(name) && !value.is_empty());
-            let (name, value) =
-                known.ok_or("the parameters behind the ? are ca=FILE, cert=FILE, key=FILE and auth=sasl")?;
+            let (name, value) = known.ok_or(Problem::UnknownParameter)?;
             let value =
                 if name == "auth" || (name, value) == ("ca", "system") { value.to_owned() } else { absolute(value)? };
             if values.insert(name, value).is_some() {
-                return Err(format!("the parameter {name} is given twice"));
+                return Err(Problem::RepeatedParameter(name.to_owned()));
             }
         }
         let login = match values.get("auth").map(|auth| auth.to_ascii_lowercase()).as_deref() {
             None | Some("digest") => Login::Digest,
             Some("sasl") => Login::Sasl,
             Some("sasl+digest") => Login::Both,
-            Some(_) => return Err("auth must be digest, sasl or sasl+digest; Kerberos is not supported".to_owned()),
+            Some(_) => return Err(Problem::Auth),
         };
         let pairs: Vec<String> = values.iter().map(|(name, value)| format!("{name}={value}")).collect();
         Ok(Self { tls: tls(&values)?, login, parameters: format!("?{}", pairs.join("&")) })
@@ -64,19 +64,20 @@ impl Security {
 }
 
 /// The address is passed on to processes with other working directories.
-fn absolute(path: &str) -> Result<String, String> {
-    std::path::absolute(path).map(|path| path.display().to_string()).map_err(|error| format!("{path}: {error}"))
+fn absolute(path: &str) -> Result<String, Problem> {
+    let failed = |error: std::io::Error| Problem::File { path: path.to_owned(), why: error.to_string() };
+    std::path::absolute(path).map(|path| path.display().to_string()).map_err(failed)
 }
 
-fn tls(values: &BTreeMap<&str, String>) -> Result<Option<Settings>, String> {
+fn tls(values: &BTreeMap<&str, String>) -> Result<Option<Settings>, Problem> {
     let [certificate, key] = ["cert", "key"].map(|name| values.get(name).map(PathBuf::from));
     let identity = match (certificate, key) {
-        (None, Some(_)) => return Err("key=FILE needs cert=FILE".to_owned()),
+        (None, Some(_)) => return Err(Problem::KeyWithoutCertificate),
         (None, None) => None,
         (Some(certificate), key) => Some((certificate.clone(), key.unwrap_or(certificate))),
     };
     let trust = match values.get("ca").map(String::as_str) {
-        None if identity.is_some() => return Err("cert=FILE needs ca=FILE or ca=system".to_owned()),
+        None if identity.is_some() => return Err(Problem::CertificateWithoutCa),
         None => return Ok(None),
         Some("system") => Trust::System,
         Some(path) => Trust::File(path.into()),

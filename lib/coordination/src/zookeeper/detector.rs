@@ -40,6 +40,16 @@ pub struct Detector {
     task: AbortHandle,
 }
 
+/// Why no leader is known.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NoLeader {
+    #[error("no master leads there")]
+    NotElected,
+    /// With the text of [`LeaderState::error`].
+    #[error("{0}")]
+    Unknown(String),
+}
+
 /// How closely the leader is followed.
 #[derive(Debug, Clone, Copy)]
 struct WatchPeriod {
@@ -113,7 +123,7 @@ impl Detector {
     ///
     /// # Errors
     /// Why nobody is known to lead.
-    pub async fn leader(&self, time_limit: Duration) -> Result<Leader, String> {
+    pub async fn leader(&self, time_limit: Duration) -> Result<Leader, NoLeader> {
         let mut leader_state = self.subscribe();
         if leader_state.borrow().leader.is_some() {
             self.recheck();
@@ -125,7 +135,7 @@ impl Detector {
             return Ok(leader);
         }
         let error = self.leader_state.borrow().error.clone();
-        Err(error.unwrap_or_else(|| "no master leads there".to_owned()))
+        Err(error.map_or(NoLeader::NotElected, NoLeader::Unknown))
     }
 
     /// Waits until another master leads than the one at this address. Looks from time to time.

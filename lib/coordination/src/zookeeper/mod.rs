@@ -17,7 +17,7 @@ mod test_server;
 mod tunnel;
 mod watches;
 
-pub use detector::Detector;
+pub use detector::{Detector, NoLeader};
 pub use diagnosis::examine_servers;
 pub use leader_state::LeaderState;
 pub use node::{Node, NodeError};

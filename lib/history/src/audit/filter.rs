@@ -4,7 +4,7 @@ use crate::{
     Entry,
     sql::{
         dialect::Dialect,
-        record::{Record, Row},
+        record::{Record, Row, RowError},
         search::{Parameters, Search},
     },
 };
@@ -48,7 +48,7 @@ impl Search<Entry> for Filter {
         statement(dialect, self, parameters)
     }
 
-    fn found(row: &impl Row) -> sqlx::Result<Entry> {
+    fn found(row: &impl Row) -> Result<Entry, RowError> {
         Entry::from_row(row)
     }
 }

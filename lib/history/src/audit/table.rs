@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::{Entry, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX};
 use crate::sql::{
     dialect::Dialect,
-    record::{Record, Row, fit, signed},
+    record::{Record, Row, RowError, fit, signed},
     schema::{Migration, Schema},
 };
 
@@ -66,7 +66,7 @@ impl Record for Entry {
         json!([id, time_ms, server, principal, address, action, object, result, message, reporter, principal_name])
     }
 
-    fn from_row(row: &impl Row) -> sqlx::Result<Self> {
+    fn from_row(row: &impl Row) -> Result<Self, RowError> {
         Ok(Self {
             id: row.text("id")?,
             time_ms: row.number("time_ms")?.unsigned_abs(),

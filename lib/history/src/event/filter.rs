@@ -7,7 +7,7 @@ use serde_json::json;
 use super::{Event, Subject, table::parsed};
 use crate::sql::{
     dialect::Dialect,
-    record::{Record, Row},
+    record::{Record, Row, RowError},
     search::{Parameters, Search},
 };
 
@@ -71,7 +71,7 @@ impl Search<Event> for EventFilter {
         )
     }
 
-    fn found(row: &impl Row) -> sqlx::Result<Event> {
+    fn found(row: &impl Row) -> Result<Event, RowError> {
         let mut event = Event::from_row(row)?;
         let further: BTreeMap<String, String> = parsed(row, "further")?;
         for (name, value) in further {

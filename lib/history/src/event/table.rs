@@ -14,7 +14,7 @@ use serde_json::{Value, json};
 use super::{Event, Subject};
 use crate::sql::{
     dialect::Dialect,
-    record::{Record, Row, Shares},
+    record::{Record, Row, RowError, Shares},
     schema::{Migration, Schema},
 };
 
@@ -108,7 +108,7 @@ impl Record for Event {
         json!([id, time_ms, kind, u8::from(*is_failure), principal, owner, summary, subjects, details, output])
     }
 
-    fn from_row(row: &impl Row) -> sqlx::Result<Self> {
+    fn from_row(row: &impl Row) -> Result<Self, RowError> {
         let subjects: Vec<[String; 4]> = parsed(row, "subjects")?;
         let subject = |[kind, id, framework, name]: [String; 4]| Subject { kind, id, framework, name };
         Ok(Self {
@@ -149,7 +149,7 @@ impl Record for Event {
 }
 
 /// Reads a column that holds JSON.
-pub(super) fn parsed<T: DeserializeOwned>(row: &impl Row, column: &str) -> sqlx::Result<T> {
+pub(super) fn parsed<T: DeserializeOwned>(row: &impl Row, column: &str) -> Result<T, RowError> {
     let text = row.text(column)?;
-    serde_json::from_str(&text).map_err(|error| sqlx::Error::Decode(error.into()))
+    serde_json::from_str(&text).map_err(RowError::Json)
 }

@@ -3,6 +3,7 @@
 use std::error::Error as _;
 use std::io;
 use std::net::IpAddr;
+use std::time::Duration;
 
 use rand::seq::SliceRandom;
 use tokio::net::lookup_host;
@@ -12,8 +13,9 @@ use tokio_postgres::config::SslMode;
 use tokio_postgres::{Client, Config};
 use tokio_postgres_rustls::MakeRustlsConnect;
 
-use super::no_answer;
 use super::target::{Server, Target};
+use super::{NAME, no_answer};
+use crate::Error;
 
 pub(super) struct Connection {
     pub(super) client: Client,
@@ -21,9 +23,26 @@ pub(super) struct Connection {
     task: JoinSet<()>,
 }
 
+/// Why one attempt to connect failed.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ConnectError {
+    #[error("{}", no_answer(*.0))]
+    Timeout(Duration),
+    #[error(transparent)]
+    Lookup(io::Error),
+    #[error("sslmode=verify-ca needs the CA's file in sslrootcert")]
+    NoCa,
+    #[error("a client certificate needs both sslcert and sslkey")]
+    IncompleteIdentity,
+    #[error(transparent)]
+    Tls(#[from] external_tls::Error),
+    #[error("{}", describe(.0))]
+    Driver(tokio_postgres::Error),
+}
+
 impl Connection {
     /// The error names each server with its reason.
-    pub(super) async fn open(target: &Target) -> Result<Self, String> {
+    pub(super) async fn open(target: &Target) -> Result<Self, Error> {
         let mut servers = target.servers.clone();
         if target.is_shuffled {
             servers.shuffle(&mut rand::rng());
@@ -32,17 +51,21 @@ impl Connection {
         for server in &servers {
             match Self::to_server(target, server).await {
                 Ok(connection) => return Ok(connection),
-                Err(why) => failures.push(format!("{} port {}: {why}", server.host, server.port)),
+                Err(errors) => {
+                    let mut reasons: Vec<String> = errors.iter().map(ToString::to_string).collect();
+                    reasons.dedup();
+                    failures.push(format!("{} port {}: {}", server.host, server.port, reasons.join(", and then ")));
+                }
             }
         }
-        Err(failures.join("; "))
+        Err(Error::database(NAME, failures.join("; ")))
     }
 
-    async fn to_server(target: &Target, server: &Server) -> Result<Self, String> {
+    async fn to_server(target: &Target, server: &Server) -> Result<Self, Vec<ConnectError>> {
         let limit = target.connect_timeout;
-        let addresses = timeout(limit, addresses(server)).await.map_err(|_| no_answer(limit))?;
+        let addresses = timeout(limit, addresses(server)).await.map_err(|_| vec![ConnectError::Timeout(limit)])?;
         let mut failures = Vec::new();
-        for address in addresses.map_err(|error| error.to_string())? {
+        for address in addresses.map_err(|error| vec![ConnectError::Lookup(error)])? {
             let mut config = target.config(server);
             if let Some(address) = address {
                 config.hostaddr(address);
@@ -52,20 +75,19 @@ impl Connection {
                     Ok(Ok(connection)) => return Ok(connection),
                     Ok(Err(why)) => failures.push(why),
                     Err(_) => {
-                        failures.push(no_answer(limit));
+                        failures.push(ConnectError::Timeout(limit));
                         break;
                     }
                 }
             }
         }
-        failures.dedup();
-        Err(failures.join(", and then "))
+        Err(failures)
     }
 
-    async fn log_in(target: &Target, mut config: Config, attempt: SslMode) -> Result<Self, String> {
+    async fn log_in(target: &Target, mut config: Config, attempt: SslMode) -> Result<Self, ConnectError> {
         config.ssl_mode(attempt);
         let tls = MakeRustlsConnect::new(target.tls(attempt)?);
-        let (client, socket) = config.connect(tls).await.map_err(|error| describe(&error))?;
+        let (client, socket) = config.connect(tls).await.map_err(ConnectError::Driver)?;
         let mut task = JoinSet::new();
         // The client's next statement reports a broken connection.
         task.spawn(async move { socket.await.unwrap_or_default() });

@@ -25,7 +25,7 @@ use crate::{
     Error,
     sql::{
         dialect::{self, Dialect, REMOVAL_STEP},
-        record::{Record, Row, signed},
+        record::{Record, Row, RowError, signed},
         schema::{self, Schema},
         search::{Parameter, Parameters, Search},
     },
@@ -109,8 +109,7 @@ impl<R: Record> Postgres<R> {
             {
                 return Ok(connection);
             }
-            let connection =
-                Box::pin(Connection::open(&self.target)).await.map_err(|why| Error::database(NAME, why))?;
+            let connection = Box::pin(Connection::open(&self.target)).await?;
             prepare(&connection.client, R::SCHEMA).await?;
             limited(STATEMENT_TIMEOUT, connection.client.batch_execute(BEGIN)).await?;
             Ok(connection)
@@ -175,12 +174,12 @@ fn typed(values: &[Parameter]) -> Vec<(&(dyn ToSql + Sync), Type)> {
 }
 
 impl Row for tokio_postgres::Row {
-    fn text(&self, column: &str) -> sqlx::Result<String> {
-        self.try_get(column).map_err(|error| sqlx::Error::Decode(error.into()))
+    fn text(&self, column: &str) -> Result<String, RowError> {
+        self.try_get(column).map_err(RowError::Postgres)
     }
 
-    fn number(&self, column: &str) -> sqlx::Result<i64> {
-        self.try_get(column).map_err(|error| sqlx::Error::Decode(error.into()))
+    fn number(&self, column: &str) -> Result<i64, RowError> {
+        self.try_get(column).map_err(RowError::Postgres)
     }
 }
 

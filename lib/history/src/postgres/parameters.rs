@@ -6,6 +6,8 @@ use std::collections::BTreeMap;
 
 use percent_encoding::percent_decode_str;
 
+use crate::InvalidUrl;
+
 /// The values by libpq's names. None is empty.
 pub(super) type Values = BTreeMap<&'static str, String>;
 
@@ -49,7 +51,7 @@ const UNSUPPORTED: &str = "gssdelegation gsslib krbsrvname replication require_a
 const IGNORED_VARIABLES: [&str; 5] = ["PGREQUIREAUTH", "PGREQUIREPEER", "PGSERVICE", "PGSSLCRL", "PGSSLCRLDIR"];
 
 /// The URL's parameters. `variable` reads the environment.
-pub(super) fn read(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Values, String> {
+pub(super) fn read(url: &str, variable: impl Fn(&str) -> Option<String>) -> Result<Values, InvalidUrl> {
     let mut values = parse(url.trim_matches(|letter: char| letter.is_whitespace() || letter == '\u{feff}'))?;
     for (name, source) in KNOWN.iter().filter(|(_, source)| !source.is_empty()) {
         if let Some(value) = variable(source).filter(|value| !value.is_empty()) {
@@ -63,16 +65,15 @@ pub(super) fn read(url: &str, variable: impl Fn(&str) -> Option<String>) -> Resu
     Ok(values)
 }
 
-fn parse(url: &str) -> Result<Values, String> {
+fn parse(url: &str) -> Result<Values, InvalidUrl> {
     let is_scheme = |scheme: &str| ["postgres", "postgresql"].iter().any(|known| known.eq_ignore_ascii_case(scheme));
-    let (_, rest) =
-        url.split_once("://").filter(|(scheme, _)| is_scheme(scheme)).ok_or("it does not start with postgres://")?;
+    let (_, rest) = url.split_once("://").filter(|(scheme, _)| is_scheme(scheme)).ok_or(InvalidUrl::Scheme)?;
     let (login, rest) = split_login(rest);
     let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
     let (servers, database) = rest.split_once('/').unwrap_or((rest, ""));
     // An unencoded `/` in the password moves the rest of it to places that messages show.
     if rest.contains('@') {
-        return Err("it has a special character in an unexpected place".to_owned());
+        return Err(InvalidUrl::SpecialCharacter);
     }
     let (user, password) = login.split_once(':').unwrap_or((login, ""));
     let (hosts, ports): (Vec<&str>, Vec<&str>) = servers.split(',').map(host_and_port).unzip();
@@ -89,7 +90,7 @@ fn parse(url: &str) -> Result<Values, String> {
         values.insert(name, decode(text)?);
     }
     for pair in query.split('&').filter(|pair| !pair.is_empty()) {
-        let (name, text) = pair.split_once('=').ok_or("one of its parameters has no value")?;
+        let (name, text) = pair.split_once('=').ok_or(InvalidUrl::NoValue)?;
         set(&mut values, &decode(name)?, text)?;
     }
     values.retain(|_, value| !value.is_empty());
@@ -111,7 +112,7 @@ fn host_and_port(server: &str) -> (&str, &str) {
 }
 
 /// Also takes the spellings that earlier releases accepted: with hyphens, and `options[NAME]`.
-fn set(values: &mut Values, name: &str, text: &str) -> Result<(), String> {
+fn set(values: &mut Values, name: &str, text: &str) -> Result<(), InvalidUrl> {
     let setting = name.strip_prefix("options[").and_then(|rest| rest.strip_suffix(']'));
     if name == "options" || setting.is_some() {
         let value = decode(&text.replace('+', " "))?;
@@ -134,16 +135,16 @@ fn set(values: &mut Values, name: &str, text: &str) -> Result<(), String> {
     match KNOWN.iter().find(|(known, _)| *known == name) {
         Some((known, _)) => drop(values.insert(*known, decode(text)?)),
         None if UNSUPPORTED.split(' ').any(|other| other == name) => {
-            return Err(format!("the parameter {name} is not supported"));
+            return Err(InvalidUrl::UnsupportedParameter(name.to_owned()));
         }
-        None => return Err("it has an unknown parameter".to_owned()),
+        None => return Err(InvalidUrl::UnknownParameter),
     }
     Ok(())
 }
 
-fn decode(text: &str) -> Result<String, String> {
+fn decode(text: &str) -> Result<String, InvalidUrl> {
     let decoded = percent_decode_str(text).decode_utf8().ok().filter(|decoded| !decoded.contains('\0'));
-    decoded.map(String::from).ok_or_else(|| "it encodes a character that is not valid".to_owned())
+    decoded.map(String::from).ok_or(InvalidUrl::Encoding)
 }
 
 #[cfg(test)]
@@ -176,7 +177,10 @@ mod tests {
         ] {
             assert_eq!(shown(url), expected);
         }
-        assert_eq!(read("postgres://a?sslcrl=f", |_| None).unwrap_err(), "the parameter sslcrl is not supported");
+        assert_eq!(
+            read("postgres://a?sslcrl=f", |_| None).unwrap_err().to_string(),
+            "the parameter sslcrl is not supported"
+        );
     }
 
     #[test]
@@ -189,7 +193,7 @@ mod tests {
             let encoded = format!("postgres://ann:{}@db/d", utf8_percent_encode(&password, NON_ALPHANUMERIC));
             assert_eq!(read(&encoded, |_| None).unwrap()["password"], password);
             let plain = read(&format!("postgres://ann:{password}@db/d"), |_| None).and_then(Target::new);
-            assert!(plain.err().is_none_or(|error| !error.contains("secret")), "{password}");
+            assert!(plain.err().is_none_or(|error| !error.to_string().contains("secret")), "{password}");
         }
     }
 }

@@ -61,9 +61,7 @@ pub(crate) async fn query<R: Record>(
 /// Fails with [`Error::Peer`] if PostgreSQL is the cause.
 async fn send<R: Record>(shared: &Shared<R>, postgres: &Postgres<R>) -> Result<(), Error> {
     let file = shared.local.open().await?;
-    let deliver = |entries| async move {
-        postgres.receive(&file.store, entries, shared.settings.oldest_ms()).await.map_err(|error| error.to_string())
-    };
+    let deliver = |entries| postgres.receive(&file.store, entries, shared.settings.oldest_ms());
     let position = exchange::push(file, deliver).await?;
     shared.postgres_outage.clear();
     file.set_cursor(Cursor::Postgres, position).await

@@ -9,8 +9,9 @@ use external_tls::{Settings, Trust};
 use tokio_postgres::Config;
 use tokio_postgres::config::{ChannelBinding, SslMode, SslNegotiation, TargetSessionAttrs};
 
-use super::parameters::Values;
 use super::{STATEMENT_TIMEOUT, password_file};
+use super::{connection::ConnectError, parameters::Values};
+use crate::InvalidUrl;
 
 const PORT: u16 = 5432;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
@@ -66,17 +67,17 @@ pub(super) struct Target {
 }
 
 impl Target {
-    pub(super) fn new(values: Values) -> Result<Self, String> {
+    pub(super) fn new(values: Values) -> Result<Self, InvalidUrl> {
         let servers = servers(&values)?;
         let is_system = values.get("sslrootcert").is_some_and(|root| root == "system");
         let mode =
             choice(&values, "sslmode", &MODES)?.unwrap_or(if is_system { Mode::VerifyFull } else { Mode::Prefer });
         if is_system && mode != Mode::VerifyFull {
-            return Err("sslrootcert=system needs sslmode=verify-full".to_owned());
+            return Err(InvalidUrl::Needs("sslrootcert=system", "sslmode=verify-full"));
         }
         let common = common(&values, servers.len())?;
         if common.get_ssl_negotiation() == SslNegotiation::Direct && mode < Mode::Require {
-            return Err("sslnegotiation=direct needs sslmode=require or stronger".to_owned());
+            return Err(InvalidUrl::Needs("sslnegotiation=direct", "sslmode=require or stronger"));
         }
         let versions = [("TLSv1", false), ("TLSv1.1", false), ("TLSv1.2", false), ("TLSv1.3", true)];
         let connect_timeout = match number::<i32>(&values, "connect_timeout")? {
@@ -128,7 +129,7 @@ impl Target {
     }
 
     /// Reads the certificates, unless this attempt needs none.
-    pub(super) fn tls(&self, attempt: SslMode) -> Result<rustls::ClientConfig, String> {
+    pub(super) fn tls(&self, attempt: SslMode) -> Result<rustls::ClientConfig, ConnectError> {
         let plain = Settings { trust: Trust::Anybody, checks_host: false, identity: None, needs_tls13: false };
         let settings = if attempt == SslMode::Disable { plain } else { self.tls_settings()? };
         let mut configuration = settings.configuration()?;
@@ -137,20 +138,20 @@ impl Target {
         Ok(configuration)
     }
 
-    fn tls_settings(&self) -> Result<Settings, String> {
+    fn tls_settings(&self) -> Result<Settings, ConnectError> {
         let trust = match (self.file("sslrootcert", ".postgresql/root.crt"), self.mode) {
             (Some(root), _) if root == Path::new("system") => Trust::System,
             (Some(root), _) => Trust::File(root),
             (None, Mode::VerifyFull) => Trust::System,
             // Public CAs sign certificates for everybody.
-            (None, Mode::VerifyCa) => return Err("sslmode=verify-ca needs the CA's file in sslrootcert".to_owned()),
+            (None, Mode::VerifyCa) => return Err(ConnectError::NoCa),
             (None, _) => Trust::Anybody,
         };
         let key = self.file("sslkey", ".postgresql/postgresql.key");
         let identity = match (self.file("sslcert", ".postgresql/postgresql.crt"), key) {
             (Some(certificate), Some(key)) => Some((certificate, key)),
             (None, _) if !self.values.contains_key("sslkey") => None,
-            _ => return Err("a client certificate needs both sslcert and sslkey".to_owned()),
+            _ => return Err(ConnectError::IncompleteIdentity),
         };
         Ok(Settings { trust, checks_host: self.mode == Mode::VerifyFull, identity, needs_tls13: self.needs_tls13 })
     }
@@ -162,22 +163,22 @@ impl Target {
     }
 }
 
-fn servers(values: &Values) -> Result<Vec<Server>, String> {
+fn servers(values: &Values) -> Result<Vec<Server>, InvalidUrl> {
     let list = |name: &str| -> Vec<&str> { values.get(name).map(|list| list.split(',').collect()).unwrap_or_default() };
     let (hosts, addresses, ports) = (list("host"), list("hostaddr"), list("port"));
     let count = hosts.len().max(addresses.len()).max(1);
     if [&hosts, &addresses].iter().any(|list| ![0, count].contains(&list.len()))
         || ![0, 1, count].contains(&ports.len())
     {
-        return Err("its lists of hosts, addresses and ports differ in length".to_owned());
+        return Err(InvalidUrl::ListLengths);
     }
-    let server = |index: usize| -> Result<Server, String> {
+    let server = |index: usize| -> Result<Server, InvalidUrl> {
         let [host, address, port] = [hosts.get(index), addresses.get(index), ports.get(index).or(ports.first())]
             .map(|text| text.map(|text| text.trim()).filter(|text| !text.is_empty()));
         let port = port.map_or(Some(PORT), |port| port.parse::<u16>().ok().filter(|port| *port > 0));
-        let port = port.ok_or("a port is not a number from 1 to 65535")?;
+        let port = port.ok_or(InvalidUrl::Port)?;
         let host = host.or(address).map_or_else(|| default_host(port), str::to_owned);
-        let address = address.map(str::parse::<IpAddr>).transpose().map_err(|_| "hostaddr is not an IP address")?;
+        let address = address.map(str::parse::<IpAddr>).transpose().map_err(|_| InvalidUrl::HostAddress)?;
         Ok(Server { host, address, port })
     };
     (0..count).map(server).collect()
@@ -188,7 +189,7 @@ fn default_host(port: u16) -> String {
     ["/var/run/postgresql", "/tmp"].into_iter().find(has_socket).unwrap_or("localhost").to_owned()
 }
 
-fn common(values: &Values, servers: usize) -> Result<Config, String> {
+fn common(values: &Values, servers: usize) -> Result<Config, InvalidUrl> {
     let mut config = Config::new();
     if let Some(user) = values.get("user") {
         config.user(user);
@@ -222,7 +223,7 @@ fn common(values: &Values, servers: usize) -> Result<Config, String> {
     Ok(config)
 }
 
-fn keepalives(values: &Values, config: &mut Config) -> Result<(), String> {
+fn keepalives(values: &Values, config: &mut Config) -> Result<(), InvalidUrl> {
     let positive = |name: &str| number::<u32>(values, name).map(|number| number.filter(|number| *number > 0));
     config.keepalives(choice(values, "keepalives", &SWITCH)?.unwrap_or(true));
     if let Some(seconds) = positive("keepalives_idle")? {
@@ -240,16 +241,16 @@ fn keepalives(values: &Values, config: &mut Config) -> Result<(), String> {
     Ok(())
 }
 
-fn choice<T: Copy>(values: &Values, name: &str, choices: &[(&str, T)]) -> Result<Option<T>, String> {
+fn choice<T: Copy>(values: &Values, name: &str, choices: &[(&str, T)]) -> Result<Option<T>, InvalidUrl> {
     let Some(value) = values.get(name) else { return Ok(None) };
     let found = choices.iter().find(|(word, _)| word.eq_ignore_ascii_case(value));
     found.map(|(_, chosen)| Some(*chosen)).ok_or_else(|| {
         let words: Vec<&str> = choices.iter().map(|(word, _)| *word).collect();
-        format!("the supported values of {name} are {}", words.join(", "))
+        InvalidUrl::Choice { name: name.to_owned(), supported: words.join(", ") }
     })
 }
 
-fn number<T: FromStr>(values: &Values, name: &str) -> Result<Option<T>, String> {
+fn number<T: FromStr>(values: &Values, name: &str) -> Result<Option<T>, InvalidUrl> {
     let number = values.get(name).map(|text| text.trim().parse::<T>()).transpose();
-    number.map_err(|_| format!("{name} must be a whole number"))
+    number.map_err(|_| InvalidUrl::Number(name.to_owned()))
 }

@@ -7,20 +7,31 @@ use sqlx::any::AnyRow;
 
 use super::{dialect::Dialect, schema::Schema};
 
+/// Why a column cannot be read.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum RowError {
+    #[error(transparent)]
+    Sqlite(sqlx::Error),
+    #[error("error occurred while decoding: {0}")]
+    Postgres(tokio_postgres::Error),
+    #[error("error occurred while decoding: {0}")]
+    Json(serde_json::Error),
+}
+
 /// A row of a result, in either database.
 pub(crate) trait Row {
-    fn text(&self, column: &str) -> sqlx::Result<String>;
+    fn text(&self, column: &str) -> Result<String, RowError>;
 
-    fn number(&self, column: &str) -> sqlx::Result<i64>;
+    fn number(&self, column: &str) -> Result<i64, RowError>;
 }
 
 impl Row for AnyRow {
-    fn text(&self, column: &str) -> sqlx::Result<String> {
-        sqlx::Row::try_get(self, column)
+    fn text(&self, column: &str) -> Result<String, RowError> {
+        sqlx::Row::try_get(self, column).map_err(RowError::Sqlite)
     }
 
-    fn number(&self, column: &str) -> sqlx::Result<i64> {
-        sqlx::Row::try_get(self, column)
+    fn number(&self, column: &str) -> Result<i64, RowError> {
+        sqlx::Row::try_get(self, column).map_err(RowError::Sqlite)
     }
 }
 
@@ -62,7 +73,7 @@ pub(crate) trait Record: Clone + Default + Send + Sync + 'static {
     /// The record as a JSON array.
     fn to_row(&self) -> Value;
 
-    fn from_row(row: &impl Row) -> sqlx::Result<Self>;
+    fn from_row(row: &impl Row) -> Result<Self, RowError>;
 
     fn time_ms(&self) -> u64;
 

@@ -1,10 +1,10 @@
 //! Builds and runs searches in either database.
 
-use sqlx::{AnyConnection, AssertSqlSafe};
+use sqlx::{AnyConnection, AssertSqlSafe, any::AnyRow};
 
 use super::{
     dialect::Dialect,
-    record::{Row, signed, without_nul},
+    record::{Row, RowError, signed, without_nul},
 };
 
 /// A filter for records of the sort `R`.
@@ -12,7 +12,7 @@ pub(crate) trait Search<R>: Sync {
     fn statement(&self, dialect: Dialect, parameters: &mut Parameters) -> String;
 
     /// Reads one row of the statement's result.
-    fn found(row: &impl Row) -> sqlx::Result<R>;
+    fn found(row: &impl Row) -> Result<R, RowError>;
 }
 
 pub(crate) enum Parameter {
@@ -45,8 +45,8 @@ impl Parameters {
     }
 }
 
-/// Searches a SQLite file.
-pub(crate) async fn select<R, S: Search<R>>(connection: &mut AnyConnection, search: &S) -> sqlx::Result<Vec<R>> {
+/// Searches a SQLite file, and returns the rows for [`Search::found`].
+pub(crate) async fn select<R, S: Search<R>>(connection: &mut AnyConnection, search: &S) -> sqlx::Result<Vec<AnyRow>> {
     let mut parameters = Parameters::default();
     let mut query = sqlx::query(AssertSqlSafe(search.statement(Dialect::Sqlite, &mut parameters)));
     for parameter in parameters.0 {
@@ -55,6 +55,5 @@ pub(crate) async fn select<R, S: Search<R>>(connection: &mut AnyConnection, sear
             Parameter::Text(text) => query.bind(text),
         };
     }
-    let rows = query.fetch_all(connection).await?;
-    rows.iter().map(S::found).collect()
+    query.fetch_all(connection).await
 }

@@ -112,9 +112,10 @@ impl<R: Record> File<R> {
         .await
     }
 
-    pub(crate) async fn query(&self, filter: &impl Search<R>) -> Result<Vec<R>, Error> {
+    pub(crate) async fn query<S: Search<R>>(&self, filter: &S) -> Result<Vec<R>, Error> {
         let mut connection = self.run(Box::pin(self.readers.acquire())).await?;
-        self.run(search::select(&mut connection, filter)).await
+        let rows = self.run(search::select::<R, S>(&mut connection, filter)).await?;
+        rows.iter().map(|row| S::found(row).map_err(|error| Error::database(&self.name, error))).collect()
     }
 
     /// The next batch behind the position `after`, without the entries that came from `for_store`.
@@ -129,21 +130,20 @@ impl<R: Record> File<R> {
             R::TABLE
         );
         let query = sqlx::query(AssertSqlSafe(statement)).bind(signed(after)).bind(signed(head)).bind(for_store);
-        self.run(async {
-            let mut batch = Batch { store: self.store.clone(), entries: Vec::new(), position: head };
-            let mut bytes = 0;
-            for row in query.fetch_all(&self.readers).await? {
-                let entry = R::from_row(&row)?;
-                bytes += entry.bytes();
-                batch.entries.push(entry);
-                if bytes >= BATCH_BYTES_MAX || batch.entries.len() >= BATCH_ENTRIES_MAX {
-                    batch.position = row.try_get::<i64, _>("position")?.unsigned_abs();
-                    break;
-                }
+        let rows = self.run(query.fetch_all(&self.readers)).await?;
+        let mut batch = Batch { store: self.store.clone(), entries: Vec::new(), position: head };
+        let mut bytes = 0;
+        for row in rows {
+            let entry = R::from_row(&row).map_err(|error| Error::database(&self.name, error))?;
+            bytes += entry.bytes();
+            batch.entries.push(entry);
+            if bytes >= BATCH_BYTES_MAX || batch.entries.len() >= BATCH_ENTRIES_MAX {
+                let position = row.try_get::<i64, _>("position");
+                batch.position = position.map_err(|error| Error::database(&self.name, error))?.unsigned_abs();
+                break;
             }
-            Ok(batch)
-        })
-        .await
+        }
+        Ok(batch)
     }
 
     /// The highest position ever given to an entry.

@@ -25,8 +25,8 @@ impl Network {
         Self { masters: masters.to_vec(), leader: 0.into(), chance, random, carried: 0.into() }
     }
 
-    fn passes(&self) -> Result<(), String> {
-        if self.random.lock().unwrap().random_bool(self.chance) { Err("lost".into()) } else { Ok(()) }
+    fn passes(&self) -> Result<(), &'static str> {
+        if self.random.lock().unwrap().random_bool(self.chance) { Err("lost") } else { Ok(()) }
     }
 
     fn leader(&self) -> &AuditLog {
@@ -40,14 +40,16 @@ impl Network {
 }
 
 impl Peer for Network {
-    async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, String> {
+    type Error = &'static str;
+
+    async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, &'static str> {
         self.passes()?;
         self.carried.fetch_add(entries.len(), Ordering::Relaxed);
         let store = self.leader().receive(from_store, entries).await.unwrap();
         self.passes().map(|()| store)
     }
 
-    async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch, String> {
+    async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch, &'static str> {
         self.passes()?;
         let batch = self.leader().read(for_store, positions_of, after).await.unwrap();
         self.carried.fetch_add(batch.entries.len(), Ordering::Relaxed);

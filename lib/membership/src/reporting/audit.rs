@@ -7,6 +7,7 @@ use proffer_proto::v1::{ReplicateRequest, ReportRequest};
 use proffer_server::gate::Event;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
+use tonic::Status;
 
 /// Between two exchanges of a standby master: so much of the log is only on the leader's disk.
 const REPLICATION_INTERVAL: Duration = Duration::from_millis(500);
@@ -48,23 +49,25 @@ impl Member {
 }
 
 impl Peer for Member {
-    async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, String> {
+    type Error = Status;
+
+    async fn receive(&self, from_store: &str, entries: Vec<Entry>) -> Result<String, Status> {
         let request =
             ReportRequest { store: from_store.to_owned(), entries: entries.into_iter().map(wire::entry).collect() };
         let answer = self.0.leader.call(|mut client| {
             let request = request.clone();
             async move { client.report(request).await }
         });
-        Ok(answer.await.map_err(|status| status.message().to_owned())?.store)
+        Ok(answer.await?.store)
     }
 
-    async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch, String> {
+    async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch, Status> {
         let request = ReplicateRequest { store: for_store.to_owned(), positions_of: positions_of.to_owned(), after };
         let answer = self.0.leader.call(|mut client| {
             let request = request.clone();
             async move { client.replicate(request).await }
         });
-        let answer = answer.await.map_err(|status| status.message().to_owned())?;
+        let answer = answer.await?;
         let entries = answer.entries.into_iter().map(wire::read_entry).collect();
         Ok(Batch { store: answer.store, entries, position: answer.position })
     }

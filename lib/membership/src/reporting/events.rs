@@ -143,10 +143,9 @@ struct LeadingMaster<'a> {
 }
 
 impl LeadingMaster<'_> {
-    fn failure(&self, status: &Status) -> String {
+    fn note_failure(&self, status: &Status) {
         let has_refused = is_unknown_call(status) || status.code() == Code::PermissionDenied;
         self.has_refused.store(has_refused, Ordering::Relaxed);
-        status.message().to_owned()
     }
 
     /// Lets an agent that has joined register first. Otherwise thousands of agents would open a second connection to
@@ -166,24 +165,26 @@ impl LeadingMaster<'_> {
 }
 
 impl Peer<Event> for LeadingMaster<'_> {
-    async fn receive(&self, from_store: &str, events: Vec<Event>) -> Result<String, String> {
+    type Error = Status;
+
+    async fn receive(&self, from_store: &str, events: Vec<Event>) -> Result<String, Status> {
         let events = events.into_iter().map(wire::event).collect();
         let request = v1::ReportEventsRequest { store: from_store.to_owned(), events };
         let answer = self.member.ask(|channel| {
             let request = request.clone();
             async move { HistoryServiceClient::new(channel).report_events(request).await }
         });
-        Ok(answer.await.map_err(|status| self.failure(&status))?.store)
+        Ok(answer.await.inspect_err(|status| self.note_failure(status))?.store)
     }
 
-    async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch<Event>, String> {
+    async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch<Event>, Status> {
         let (store, positions_of) = (for_store.to_owned(), positions_of.to_owned());
         let request = v1::ReplicateEventsRequest { store, positions_of, after };
         let answer = self.member.ask(|channel| {
             let request = request.clone();
             async move { HistoryServiceClient::new(channel).replicate_events(request).await }
         });
-        let answer = answer.await.map_err(|status| self.failure(&status))?;
+        let answer = answer.await.inspect_err(|status| self.note_failure(status))?;
         let entries = answer.events.into_iter().map(wire::read_event).collect();
         Ok(Batch { store: answer.store, entries, position: answer.position })
     }

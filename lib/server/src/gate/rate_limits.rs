@@ -47,6 +47,17 @@ pub(super) struct Usage {
     is_stream: bool,
 }
 
+/// The limit that a call exceeds.
+#[derive(Debug, PartialEq, Eq, thiserror::Error)]
+enum Exceeded {
+    #[error("{0} calls per second (--calls)")]
+    Calls(u64),
+    #[error("{0} bytes per second (--bytes)")]
+    Bytes(u64),
+    #[error("{0} open streams (--streams)")]
+    Streams(u64),
+}
+
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -61,17 +72,17 @@ fn paid(until: Instant, now: Instant, amount: u64, per_second: u64) -> Instant {
 
 impl Used {
     /// Takes a call in, and says how long it has to wait; or names the limit that it is over.
-    fn admit(&mut self, limits: Limits, is_stream: bool, now: Instant) -> Result<Duration, String> {
+    fn admit(&mut self, limits: Limits, is_stream: bool, now: Instant) -> Result<Duration, Exceeded> {
         let calls = paid(self.calls, now, 1, limits.calls);
         let wait = |until: Instant| until.saturating_duration_since(now + BURST);
         if wait(calls) > WAIT_MAX {
-            return Err(format!("{} calls per second (--calls)", limits.calls));
+            return Err(Exceeded::Calls(limits.calls));
         }
         if limits.bytes > 0 && wait(self.bytes) > WAIT_MAX {
-            return Err(format!("{} bytes per second (--bytes)", limits.bytes));
+            return Err(Exceeded::Bytes(limits.bytes));
         }
         if is_stream && limits.streams > 0 && self.streams >= limits.streams {
-            return Err(format!("{} open streams (--streams)", limits.streams));
+            return Err(Exceeded::Streams(limits.streams));
         }
         self.calls = calls;
         self.streams += u64::from(is_stream);
@@ -183,8 +194,8 @@ mod tests {
         let (mut used, limits) =
             (Used { calls: now, bytes: now, streams: 0 }, Limits { streams: 1, bytes: 100, ..Limits::NONE });
         assert!(used.admit(limits, true, now).is_ok());
-        assert!(used.admit(limits, true, now).unwrap_err().contains("1 open streams"));
+        assert!(used.admit(limits, true, now).unwrap_err().to_string().contains("1 open streams"));
         used.bytes = paid(used.bytes, now, 300, limits.bytes);
-        assert!(used.admit(limits, false, now).unwrap_err().contains("100 bytes"));
+        assert!(used.admit(limits, false, now).unwrap_err().to_string().contains("100 bytes"));
     }
 }

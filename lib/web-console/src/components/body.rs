@@ -41,8 +41,8 @@ impl Body {
     }
 
     /// A greyed-out part that says why it cannot be shown.
-    pub fn down(why: impl AsRef<str>) -> Self {
-        Self(Shape::Down { text: Text::sentence(as_sentence(why.as_ref())) })
+    pub fn down(why: impl ToString) -> Self {
+        Self(Shape::Down { text: Text::sentence(as_sentence(&why.to_string())) })
     }
 
     /// An explanation. The first sentence is its gist.
