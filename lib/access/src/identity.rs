@@ -18,9 +18,7 @@ pub enum Kind {
     User,
     /// marathon-lite, the batch framework, haproxy-gen or the DNS server.
     Service,
-    /// An agent.
     Agent,
-    /// A master.
     Master,
     /// A task of a job, an app or another framework.
     Task,
@@ -142,17 +140,11 @@ impl Identity {
     }
 
     /// Checks that it has a permission.
-    ///
-    /// # Errors
-    /// It has not.
     pub fn require(&self, permission: &Permission) -> Result<(), Forbidden> {
         if self.may(permission) { Ok(()) } else { Err(self.lacks(permission)) }
     }
 
     /// Checks that it has all of these permissions.
-    ///
-    /// # Errors
-    /// All that it lacks.
     pub fn require_all(&self, permissions: &Permissions) -> Result<(), Forbidden> {
         let missing: Permissions = permissions.iter().filter(|permission| !self.may(permission)).cloned().collect();
         if missing == Permissions::default() { Ok(()) } else { Err(self.lacks(&missing)) }

@@ -35,20 +35,13 @@ pub enum Permission {
 /// Why a text is no permission.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidPermission {
-    /// There is none of this name.
     #[error(
         "{0:?} is not a permission; use view, operate, framework:ROLE, deploy:/PATH, jobs, jobs:all, run-as:USER, \
          privileged, or one of the sets viewer, developer, operator and administrator"
     )]
     Unknown(String),
-    /// What stands behind the colon is wrong.
     #[error("{permission:?} is not a permission: {why}")]
-    Scope {
-        /// The text.
-        permission: String,
-        /// What is wrong with it.
-        why: InvalidScope,
-    },
+    Scope { permission: String, why: InvalidScope },
 }
 
 /// What is wrong with the part of a permission behind its colon.

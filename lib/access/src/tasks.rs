@@ -36,9 +36,6 @@ const HARMLESS_OPTIONS: [&str; 21] = [
 
 /// Checks that a caller may launch a task. A task that names no user needs no permission for that: the caller has to
 /// give it [`Identity::unix_user`].
-///
-/// # Errors
-/// The permission that is missing, and the part of the task that needs it.
 pub fn authorise(caller: &Identity, task: &TaskInfo) -> Result<(), Forbidden> {
     authorise_in(caller, &task.command, task.container.is_some())?;
     match &task.container {

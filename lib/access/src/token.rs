@@ -42,10 +42,8 @@ pub struct Token {
 /// Why a text is no token. It never repeats the text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidToken {
-    /// It is something else.
     #[error("this is not a Proffer token; tokens begin with \"proffer.\"")]
     Foreign,
-    /// A part is missing or was changed.
     #[error("the token is cut off or damaged; copy all of it again")]
     Damaged,
 }

@@ -27,9 +27,6 @@ impl ApiAddress {
     }
 
     /// The address of something there; `path` begins with a slash.
-    ///
-    /// # Errors
-    /// If that gives no address.
     pub fn at(&self, path: &str) -> Result<Url, InvalidUrl> {
         let text = format!("{}{path}", self.0.as_str().trim_end_matches('/'));
         Url::parse(&text).map_err(|cause| InvalidUrl { url: format!("{self}{path}"), cause })

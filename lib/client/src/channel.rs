@@ -22,30 +22,21 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Why there is no channel.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The text is no address.
     #[error("{address:?} is not an address of the form host:port")]
     Address {
-        /// The text.
         address: String,
-        /// What is wrong with it.
         #[source]
         source: tonic::transport::Error,
     },
-    /// Nobody answers.
     #[error("cannot connect to {address}")]
     Connect {
-        /// Where.
         address: String,
-        /// Why.
         #[source]
         source: tonic::transport::Error,
     },
 }
 
 /// What a channel to `host:port` is like, before it is opened.
-///
-/// # Errors
-/// If the text is no address.
 pub fn endpoint(address: &str) -> Result<Endpoint, Error> {
     let wrong = |source| Error::Address { address: address.to_owned(), source };
     let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(wrong)?;
@@ -58,9 +49,6 @@ pub fn endpoint(address: &str) -> Result<Endpoint, Error> {
 }
 
 /// Opens a channel to `host:port`, without TLS.
-///
-/// # Errors
-/// If the text is no address or nobody answers there.
 pub async fn tcp(address: &str) -> Result<Channel, Error> {
     let failed = |source| Error::Connect { address: address.to_owned(), source };
     endpoint(address)?.connect().await.map_err(failed)
@@ -74,9 +62,6 @@ pub fn lazy_to_master(endpoint: &Endpoint, credential: Option<Credential>) -> Ch
 }
 
 /// Opens a channel to the master at `host:port`.
-///
-/// # Errors
-/// If the text is no address, or no master of the credential's cluster answers there.
 pub async fn to_master(address: &str, credential: &Credential) -> Result<Channel, Error> {
     let failed = |source| Error::Connect { address: address.to_owned(), source };
     let credential = credential.clone();
@@ -109,9 +94,6 @@ async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<
 }
 
 /// Opens a channel to a Unix socket.
-///
-/// # Errors
-/// If nobody listens there.
 pub async fn unix(path: PathBuf) -> Result<Channel, Error> {
     let failed = |source| Error::Connect { address: path.display().to_string(), source };
     let connector = tower::service_fn({

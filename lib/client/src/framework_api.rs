@@ -43,14 +43,10 @@ pub struct Servers {
     on_wait: Option<fn(&str)>,
 }
 
-/// An answer.
 #[derive(Debug, Clone)]
 pub struct Answer {
-    /// Its status.
     pub status: StatusCode,
-    /// Its headers.
     pub headers: HeaderMap,
-    /// Its body.
     pub body: bytes::Bytes,
     /// Whether an earlier attempt may have taken effect.
     pub is_repeated: bool,
@@ -76,15 +72,8 @@ impl Answer {
 /// Why there is none.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unanswered {
-    /// Nobody accepts a connection.
     #[error("no server answers at {addresses} ({why})")]
-    Unreachable {
-        /// Where it was tried.
-        addresses: String,
-        /// Why.
-        why: String,
-    },
-    /// The connection broke in the middle.
+    Unreachable { addresses: String, why: String },
     #[error("the connection broke ({0})")]
     Broken(String),
 }
@@ -285,9 +274,6 @@ fn builder() -> ClientBuilder {
 }
 
 /// Builds a client that trusts the machine's CA certificates. On a machine without any, it only serves for plain HTTP.
-///
-/// # Errors
-/// The builder's own settings are wrong.
 pub fn client(builder: impl Fn() -> ClientBuilder) -> reqwest::Result<Client> {
     builder().build().or_else(|error| {
         tracing::warn!(error = %crate::exit::chain(&error), "https addresses will not work");

@@ -74,9 +74,6 @@ impl Sender {
     }
 
     /// The authentication methods for an address. Its password may be a token.
-    ///
-    /// # Errors
-    /// A variable is set and has no token.
     pub fn auth_methods(&self, url: &Url) -> Result<AuthMethods, Failure> {
         match (url.password().and_then(|password| password.parse().ok()), &self.credential) {
             (Some(token), _) => Ok(Credential::of_token(token, "with the token in the address").auth_methods()),
@@ -87,9 +84,6 @@ impl Sender {
     }
 
     /// Sends a request. `complete` adds headers and the body; it is called again for each method that is tried.
-    ///
-    /// # Errors
-    /// No method led to the server, or the connection broke.
     pub async fn send(
         &self,
         method: &Method,
@@ -120,9 +114,6 @@ impl Sender {
     }
 
     /// A request with TLS and this credential, or without a credential to the address as it is.
-    ///
-    /// # Errors
-    /// The builder's settings are wrong.
     pub fn request(
         &self,
         credential: Option<&Credential>,

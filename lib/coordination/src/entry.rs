@@ -55,7 +55,6 @@ impl Stamp {
 }
 
 impl Author {
-    /// A new entry.
     #[must_use]
     pub fn seal(&self, content: Content, stamp: Stamp) -> Sealed {
         let header = Header { cluster_id: self.cluster.to_string(), format: FORMAT, minimum_reader: MINIMUM_READER };

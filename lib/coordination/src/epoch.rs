@@ -11,29 +11,16 @@ use std::path::PathBuf;
 /// Why a candidate must not lead here, however often it tries. Nothing was changed.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UnusableLog {
-    /// The log cannot be read.
     #[error("the log cannot be read")]
     Damaged(#[source] Damage),
     /// The log is of another cluster than it should be.
     #[error("the log belongs to cluster {found}, not to {wanted}")]
-    WrongCluster {
-        /// The log's.
-        found: ClusterId,
-        /// The one that was expected.
-        wanted: ClusterId,
-    },
-    /// The log is empty, and should not be.
+    WrongCluster { found: ClusterId, wanted: ClusterId },
     #[error("the log of cluster {wanted} is missing")]
-    Emptied {
-        /// Which cluster it was of.
-        wanted: ClusterId,
-    },
+    Emptied { wanted: ClusterId },
     /// There is a log, and there should be none yet.
     #[error("a log of cluster {found} already exists")]
-    NotEmpty {
-        /// Which cluster it is of.
-        found: ClusterId,
-    },
+    NotEmpty { found: ClusterId },
 }
 
 impl UnusableLog {
@@ -59,9 +46,6 @@ pub(crate) fn first<R: Record>(candidate: &Candidate) -> Content {
 
 /// Of which cluster a candidate's log is, and in which epoch it leads, after `last` wrote; a log without entries becomes
 /// that of the cluster `fresh`.
-///
-/// # Errors
-/// This candidate must not lead there.
 pub(crate) fn next_author(
     last: Option<&Author>,
     candidate: &Candidate,

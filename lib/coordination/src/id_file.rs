@@ -27,16 +27,12 @@ impl IdFile {
         Self(directory.join("store-id"))
     }
 
-    /// Where it is.
     #[must_use]
     pub fn path(&self) -> &Path {
         &self.0
     }
 
     /// The id. None if there is no such file.
-    ///
-    /// # Errors
-    /// The file cannot be read, or contains no id.
     pub fn read(&self) -> Result<Option<ClusterId>, Error> {
         let failed = |source| Error::IdFile { path: self.0.clone(), source };
         match fs::read_to_string(&self.0) {

@@ -15,7 +15,6 @@ pub enum Masters {
 /// The text says not where masters are.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidMasters {
-    /// Nothing is named.
     #[error("names no master")]
     Nobody,
     /// It is no address of ZooKeeper.

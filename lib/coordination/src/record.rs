@@ -19,9 +19,6 @@ pub trait Record: Clone + std::fmt::Debug + Send + Sync + Sized + 'static {
     fn store(&self, bytes_max: usize) -> Vec<Self::Stored>;
 
     /// What was stored, in order.
-    ///
-    /// # Errors
-    /// What is wrong with it.
     fn restore(stored: Vec<Self::Stored>) -> Result<Vec<Self>, Invalid>;
 
     /// What a log begins with that takes the place of a lost one, of which the epochs were no higher than this.
@@ -37,9 +34,6 @@ pub trait Record: Clone + std::fmt::Debug + Send + Sync + Sized + 'static {
     fn snapshot(stored: Vec<Self::Stored>) -> Vec<u8>;
 
     /// What [`Record::snapshot`] encoded.
-    ///
-    /// # Errors
-    /// It does not decode.
     fn read_snapshot(bytes: &[u8]) -> Result<Vec<Self::Stored>, DecodeError>;
 }
 

@@ -65,9 +65,6 @@ impl<R: Record> Default for Replay<R> {
 
 impl<R: Record> Replay<R> {
     /// Reads the next entry. Numbers go up; where they leap, what is missing must be in a snapshot that follows.
-    ///
-    /// # Errors
-    /// What is wrong with the entry.
     pub fn entry(&mut self, index: u64, bytes: &[u8]) -> Result<(), Damage> {
         let mut entry = open(index, bytes)?;
         let writer = std::mem::take(&mut entry.version);

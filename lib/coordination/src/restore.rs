@@ -26,9 +26,6 @@ pub fn encode<R: Record>(snapshot: &[R]) -> Vec<u8> {
 }
 
 /// The reverse of [`encode`].
-///
-/// # Errors
-/// What is wrong with the bytes.
 pub fn decode<R: Record>(bytes: &[u8]) -> Result<Vec<R>, DecodeError> {
     Ok(R::restore(R::read_snapshot(bytes)?)?)
 }

@@ -64,9 +64,6 @@ pub enum Error {
 
 impl Settings {
     /// Reads the files. Call it for each connection, so that renewed certificates are used.
-    ///
-    /// # Errors
-    /// Which file cannot be used, and why.
     pub fn configuration(&self) -> Result<ClientConfig, Error> {
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let roots = match &self.trust {

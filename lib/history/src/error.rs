@@ -3,13 +3,11 @@
 /// Why an operation on a log failed. No error contains the PostgreSQL URL.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The PostgreSQL URL is malformed.
     #[error(
         "the PostgreSQL URL is not valid: {0}. Use postgres://USER:PASSWORD@HOST:PORT/DATABASE and percent-encode \
          special characters"
     )]
     Url(InvalidUrl),
-    /// A database cannot be opened, read or written.
     #[error("cannot use {database}: {reason}")]
     Database {
         /// The file's path, or `PostgreSQL`.
@@ -17,7 +15,6 @@ pub enum Error {
         /// The message of the database or the operating system.
         reason: String,
     },
-    /// A newer release has changed the database.
     #[error(
         "{database} has schema {found}, but this release supports only schemas up to {supported}. Upgrade Proffer or \
          use another database"

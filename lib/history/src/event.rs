@@ -28,7 +28,6 @@ pub struct Event {
     pub subjects: Vec<Subject>,
     /// One line for people.
     pub summary: String,
-    /// Whether something went wrong.
     pub is_failure: bool,
     /// Who caused it. May be empty.
     pub principal: String,
@@ -45,7 +44,6 @@ pub struct Event {
 pub struct Subject {
     /// Its sort, such as `agent`.
     pub kind: String,
-    /// Its id.
     pub id: String,
     /// The id of its framework. Empty: it has none, or the framework is not known.
     pub framework: String,

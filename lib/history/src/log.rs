@@ -68,9 +68,6 @@ impl<R: Record> Log<R> {
     ///
     /// An existing file is opened at once. A missing file is created on first use with mode 0600, and missing
     /// directories with mode 0700. Call [`flush`](Self::flush) before the process exits.
-    ///
-    /// # Errors
-    /// [`Error::Url`] if the PostgreSQL URL is malformed.
     pub fn start(settings: Settings) -> Result<Self, Error> {
         sqlx::any::install_default_drivers();
         let shared = Arc::new(Shared::new(settings)?);
@@ -118,9 +115,6 @@ impl<R: Record> Log<R> {
     ///
     /// A batch holds at most 1,000 entries and about 512 KiB. It starts behind the position `after` if `positions_of`
     /// is this store's id, and otherwise at the first entry. With `u64::MAX`, it starts 10,000 entries before the end.
-    ///
-    /// # Errors
-    /// The local file cannot be read.
     pub async fn read(&self, for_store: &str, positions_of: &str, after: u64) -> Result<Batch<R>, Error> {
         let file = self.shared.local.open().await?;
         let after = match after {
@@ -148,9 +142,6 @@ impl<R: Record> Log<R> {
     }
 
     /// Removes the local entries up to a position that [`push`](Self::push) has returned. No later peer gets them.
-    ///
-    /// # Errors
-    /// The local file cannot be written.
     pub async fn forget(&self, position: u64) -> Result<(), Error> {
         let file = self.shared.local.open().await?;
         retention::in_steps(|| file.remove_up_to(position)).await.map(drop)

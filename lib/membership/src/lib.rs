@@ -30,15 +30,12 @@ pub enum Error {
     File {
         /// The flag that names it, or its directory.
         option: &'static str,
-        /// Which.
         path: PathBuf,
-        /// What is wrong with it.
         why: String,
     },
     /// The cluster does not admit it, or is not the one that it expects.
     #[error("cannot join the cluster: {0}")]
     Refused(String),
-    /// The address of the database is wrong.
     #[error("--history")]
     History(#[from] history::Error),
 }

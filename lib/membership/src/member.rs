@@ -42,13 +42,11 @@ const ENTRIES_MAX: u64 = 10_000_000;
 pub struct Setup<'a> {
     /// An agent, a master or a service.
     pub kind: Kind,
-    /// Its flags.
     pub options: &'a Options,
     /// Its own directory. Credentials and the audit log are kept below it, once there are any.
     pub directory: &'a Path,
     /// Where the masters are. None: it cannot join.
     pub masters: Option<Masters>,
-    /// Where it listens.
     pub listen: SocketAddr,
     /// The address or host name under which others find it, if the operator has named one.
     pub advertise: Option<&'a str>,
@@ -117,9 +115,6 @@ impl fmt::Debug for Member {
 impl Member {
     /// Joins if the options say so, and stays a member until `stop`. A service's clients use its certificate from now on.
     /// A first join waits for a master for as long as it takes, so run this until `stop`.
-    ///
-    /// # Errors
-    /// A file cannot be used, or the cluster refuses.
     pub async fn start(setup: Setup<'_>, stop: &CancellationToken) -> Result<Self, Error> {
         let member = Self::open(&setup)?;
         if setup.kind == Kind::Service {
@@ -133,9 +128,6 @@ impl Member {
     }
 
     /// Reads what the role has, without asking anybody.
-    ///
-    /// # Errors
-    /// A file cannot be used.
     pub fn open(setup: &Setup<'_>) -> Result<Self, Error> {
         let (options, files) = (setup.options.clone(), Files::below(setup.directory));
         let (state, issued) = match files.state().and_then(|state| Ok((state, files.certificate()?))) {
@@ -267,7 +259,6 @@ impl Member {
         self.0.leader.ask(call).await
     }
 
-    /// Its audit log.
     #[must_use]
     pub fn audit_log(&self) -> &AuditLog {
         &self.0.audit_log

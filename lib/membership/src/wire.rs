@@ -63,7 +63,6 @@ pub fn entry(entry: Entry) -> v1::AuditEntry {
     v1::AuditEntry { id, time_ms, server, principal, address, action, object, result, message, reporter }
 }
 
-/// Reads an entry.
 #[must_use]
 pub fn read_entry(wire: v1::AuditEntry) -> Entry {
     let v1::AuditEntry { id, time_ms, server, principal, address, action, object, result, message, reporter } = wire;
@@ -79,7 +78,6 @@ pub fn event(event: Event) -> v1::HistoryEvent {
     v1::HistoryEvent { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output }
 }
 
-/// Reads an event.
 #[must_use]
 pub fn read_event(wire: v1::HistoryEvent) -> Event {
     let v1::HistoryEvent { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output } = wire;

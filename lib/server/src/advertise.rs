@@ -14,17 +14,13 @@ const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
 /// Why a process must not advertise itself.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
-    /// The text is no address.
     #[error("--advertise: {address:?} is not an address: {why}; write HOST:PORT, for example 10.0.0.5:{port}")]
     Invalid {
-        /// The text.
         address: String,
-        /// The mistake.
         why: &'static str,
         /// The port on which the process listens.
         port: u16,
     },
-    /// This machine has no address that others could use.
     #[error(
         "--listen: {0} means all addresses of this machine, but other machines can reach none of them and would not \
          find this server when it leads; add --advertise HOST:PORT"
@@ -37,7 +33,6 @@ pub enum Error {
          HOST:PORT"
     )]
     Local {
-        /// Where the process listens.
         listen: SocketAddr,
         /// A server of the election.
         elector: String,
@@ -48,7 +43,6 @@ pub enum Error {
          machine ({elector}); advertise a network address"
     )]
     Loopback {
-        /// The address.
         address: String,
         /// A server of the election.
         elector: String,
@@ -58,9 +52,6 @@ pub enum Error {
 /// The address, `host:port`, under which others find a process that listens at `bound`: the one that the user names, or one
 /// that this machine finds out. `electors` are the servers through which the process is elected, `host:port`; none if
 /// nobody else can lead.
-///
-/// # Errors
-/// Others could not reach it.
 pub async fn address(bound: SocketAddr, named: Option<&str>, electors: &[String]) -> Result<String, Error> {
     if let Some(named) = named {
         let address = read(named, bound.port())?;

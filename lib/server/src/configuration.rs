@@ -13,40 +13,23 @@ use toml::{Table, Value};
 /// Why a file cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It cannot be read.
     #[error("--config: cannot read {}", path.display())]
     Read {
-        /// Which.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
-    /// It is no TOML.
     #[error("--config: {} is not valid TOML", path.display())]
     Parse {
-        /// Which.
         path: PathBuf,
-        /// Why.
         #[source]
         source: toml::de::Error,
     },
-    /// It names something that the command does not know.
     #[error("--config: {}: there is no setting {key:?}", path.display())]
-    Unknown {
-        /// Which.
-        path: PathBuf,
-        /// What it names.
-        key: String,
-    },
+    Unknown { path: PathBuf, key: String },
     /// A value is neither a text, a number, a yes or no, nor a list of such.
     #[error("--config: {}: {key} must be a string, a number, true, false or a list of them", path.display())]
-    Kind {
-        /// Which.
-        path: PathBuf,
-        /// Of what.
-        key: String,
-    },
+    Kind { path: PathBuf, key: String },
 }
 
 /// Flags that ask for one action, which a variable would repeat at every start.
@@ -80,9 +63,6 @@ pub fn with_variables(command: clap::Command, role: &'static str, prefix: &str) 
 
 /// Puts what the file of `--config FILE` says in front of the flags of `command`'s subcommand, where neither a flag nor
 /// the environment says otherwise. Without `--config`, the arguments as they are.
-///
-/// # Errors
-/// What is wrong with the file, naming the key.
 pub fn layer(command: &clap::Command, arguments: Vec<OsString>) -> Result<Vec<OsString>, Error> {
     let Some((position, subcommand)) = find_subcommand(command, &arguments) else { return Ok(arguments) };
     let variable = subcommand.get_arguments().find(|argument| argument.get_long() == Some("config"));

@@ -22,7 +22,6 @@ pub enum Error {
          secured cluster with --join TOKEN, listen on 127.0.0.1, or add --insecure if the network is trusted"
     )]
     Open(SocketAddr),
-    /// Somebody listens there already.
     #[error("--listen: {0} is taken by another process; choose another port or stop that process")]
     Taken(SocketAddr),
     /// The port is for those who have a right to it.
@@ -31,27 +30,20 @@ pub enum Error {
          AmbientCapabilities=); grant that, or choose a higher port"
     )]
     Forbidden(SocketAddr),
-    /// The address cannot be used.
     #[error("--listen: cannot listen on {address}")]
     Bind {
-        /// Which.
         address: SocketAddr,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
-    /// The socket file cannot be made.
     #[error("cannot listen on {}", path.display())]
     Socket {
-        /// Where.
         path: PathBuf,
-        /// Why.
         #[source]
         source: std::io::Error,
     },
 }
 
-/// A listener.
 #[derive(Debug)]
 pub enum Listener {
     /// For other processes anywhere.
@@ -63,9 +55,7 @@ pub enum Listener {
 /// A connection that was accepted.
 #[derive(Debug)]
 pub enum Connection {
-    /// Over TCP.
     Tcp(TcpStream),
-    /// Over a Unix socket.
     Unix(UnixStream),
 }
 
@@ -144,9 +134,6 @@ pub fn is_taken(address: SocketAddr) -> bool {
 }
 
 /// Listens on a socket file that only this user may open; one that is there already is replaced.
-///
-/// # Errors
-/// If the file cannot be made.
 pub fn unix(path: &Path) -> Result<Listener, Error> {
     use std::os::unix::fs::PermissionsExt;
     let failed = |source| Error::Socket { path: path.to_owned(), source };

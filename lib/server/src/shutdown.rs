@@ -49,9 +49,6 @@ pub struct Requests {
 
 impl Requests {
     /// For a command that a user waits for: a second Ctrl-C means that the user doesn't want to wait any more.
-    ///
-    /// # Errors
-    /// If signals cannot be listened for.
     pub fn of_user() -> std::io::Result<Self> {
         Self::listen(SecondInterrupt::EndsAtOnce)
     }
@@ -110,9 +107,6 @@ fn is_ignored(signal: SignalKind) -> bool {
 
 /// A token that is cancelled by the first SIGINT, SIGTERM or SIGHUP. Further signals change nothing, except Ctrl-C after
 /// [`GRACE`]: it ends the process at once.
-///
-/// # Errors
-/// If signals cannot be listened for.
 pub fn on_signal() -> std::io::Result<CancellationToken> {
     let token = CancellationToken::new();
     let mut requests = Requests::of_role()?;

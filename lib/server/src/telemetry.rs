@@ -30,12 +30,9 @@ pub struct LogOptions {
 /// Why logging cannot begin.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// The filter does not read.
     #[error("--log: {filter:?} is not a filter such as info or info,master=debug")]
     Filter {
-        /// The text.
         filter: String,
-        /// What is wrong with it.
         #[source]
         source: ParseError,
     },
@@ -48,9 +45,6 @@ impl Default for LogOptions {
 }
 
 /// Begins logging for the whole process. A second call changes nothing.
-///
-/// # Errors
-/// If the filter does not read.
 pub fn begin(options: &LogOptions) -> Result<(), Error> {
     begin_to(options, std::io::stderr)
 }

@@ -37,7 +37,6 @@ impl Health {
 /// An error as JSON: what is wrong, and the field if there is one.
 #[derive(Debug)]
 pub struct Problem {
-    /// The HTTP status.
     pub status: StatusCode,
     /// The field that is wrong.
     pub field: Option<String>,

@@ -97,9 +97,6 @@ impl Cluster {
     }
 
     /// Events of the history, the newest first. They may contain output, which the viewer may not be allowed to read.
-    ///
-    /// # Errors
-    /// Why the master does not tell, as a sentence.
     pub async fn events(&self, request: v1::ListEventsRequest) -> Result<Vec<v1::HistoryEvent>, MasterError> {
         let request = &request;
         let call = |channel| async move { HistoryServiceClient::new(channel).list_events(request.clone()).await };

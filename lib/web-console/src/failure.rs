@@ -23,14 +23,12 @@ const ERROR_BYTES_MAX: usize = 1 << 20;
 /// Why there is no page, or why an action was not done.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// The HTTP status.
     pub status: StatusCode,
     /// What happened, and what to do next.
     pub message: String,
 }
 
 impl Failure {
-    /// A failure with this status.
     pub fn new(status: StatusCode, message: impl Into<String>) -> Self {
         Self { status, message: message.into() }
     }

@@ -12,9 +12,7 @@ use serde::Serialize;
 pub enum Area {
     /// The master's first page.
     Overview,
-    /// Agents.
     Agents,
-    /// Tasks.
     Tasks,
     /// The pages of marathon-lite.
     Services,
@@ -22,9 +20,7 @@ pub enum Area {
     Jobs,
     /// Frameworks and offers.
     Frameworks,
-    /// Roles.
     Roles,
-    /// The history.
     History,
     /// None of them, such as the page of haproxy-gen.
     Other,

@@ -4,7 +4,6 @@ use crate::{Action, Area, Body, Cell, Frame, PageRequest, Tone, components::text
 use axum::response::Response;
 use serde::Serialize;
 
-/// A page.
 #[derive(Debug, Clone, Default, Serialize)]
 #[must_use]
 pub struct Page {
@@ -47,7 +46,6 @@ impl Section {
 }
 
 impl Page {
-    /// A page with this heading.
     pub fn new(title: impl AsRef<str>) -> Self {
         Self { title: Text::name(title), ..Self::default() }
     }

@@ -20,7 +20,6 @@ const FORM_BYTES_MAX: usize = 16 * 1024;
 /// A request for a page. An extractor.
 #[derive(Debug, Clone)]
 pub struct PageRequest {
-    /// Who asks.
     pub caller: Caller,
     /// The parameters of the address.
     pub query: Fields,
@@ -87,7 +86,6 @@ impl PageRequest {
         self.query.get("q").unwrap_or_default().trim()
     }
 
-    /// The filter.
     #[must_use]
     pub fn filter(&self) -> Filter {
         Filter::new(self.words())
@@ -140,9 +138,6 @@ impl Fields {
 
     /// The value of this name. `kind` says what it must be, such as `a whole number`. Text keeps its surrounding
     /// spaces, because they may be part of an id.
-    ///
-    /// # Errors
-    /// It is missing or of another kind.
     pub fn required<T: FromStr>(&self, name: &str, kind: &str) -> Result<T, Failure> {
         let value = self.get(name).and_then(|value| value.parse().or_else(|_| value.trim().parse()).ok());
         value.ok_or_else(|| Failure::new(StatusCode::BAD_REQUEST, format!("the field {name} must be {kind}")))

@@ -55,7 +55,6 @@ pub struct Applicant<'a> {
 pub struct Admission {
     /// Its name, without the kind.
     pub name: String,
-    /// Its record.
     pub machine: Machine,
     /// The change of the token that it used.
     pub spent: Option<Change>,

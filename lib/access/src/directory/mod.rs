@@ -114,9 +114,6 @@ fn require_administrator(caller: &Identity) -> Result<(), Refusal> {
 }
 
 /// Checks a name of a user or a service. It stands in commands, principals and labels.
-///
-/// # Errors
-/// The rule for names.
 pub fn check_name(name: &str) -> Result<(), Refusal> {
     let is_allowed = |letter: u8| letter.is_ascii_alphanumeric() || b"._-@".contains(&letter);
     let begins_well = name.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_');

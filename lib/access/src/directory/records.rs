@@ -49,7 +49,6 @@ impl fmt::Debug for Authority {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Account {
-    /// Its permissions.
     pub permissions: Permissions,
     /// The Unix user of its tasks that name none. None: `nobody`.
     pub unix_user: Option<String>,
@@ -81,7 +80,6 @@ pub struct StoredToken {
 /// An agent, master or service that has joined.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
-    /// What it is.
     pub kind: Kind,
     /// What it may do.
     pub account: Account,
@@ -157,9 +155,6 @@ impl Change {
     }
 
     /// Reads what was stored.
-    ///
-    /// # Errors
-    /// It is no record of this version.
     pub fn decode(bytes: &[u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(bytes)
     }

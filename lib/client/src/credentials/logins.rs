@@ -11,7 +11,6 @@ const LOGINS_MAX: usize = 16;
 /// A user's token for one cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
-    /// The token.
     pub token: Token,
     /// Where the cluster is.
     pub addresses: Addresses,
@@ -49,9 +48,6 @@ impl Login {
     }
 
     /// Stores it in the place of the earlier logins to its cluster, and says where.
-    ///
-    /// # Errors
-    /// The user has no home directory, or it cannot be written.
     pub fn save(&self) -> io::Result<PathBuf> {
         let directory = directory().ok_or_else(|| io::Error::other("neither HOME nor XDG_CONFIG_HOME is set"))?;
         let path = directory.join(format!("{}.toml", self.token.fingerprints.first().map_or("", String::as_str)));
@@ -82,9 +78,6 @@ pub fn addresses() -> Addresses {
 }
 
 /// Removes the logins to the cluster whose authorities have these fingerprints.
-///
-/// # Errors
-/// A file cannot be removed.
 pub fn remove(fingerprints: &[String]) -> io::Result<()> {
     files().into_iter().filter(|(_, login)| login.is_of(fingerprints)).try_for_each(|(path, _)| fs::remove_file(path))
 }

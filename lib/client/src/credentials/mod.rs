@@ -66,7 +66,6 @@ impl Credential {
         &self.keyring
     }
 
-    /// Its token.
     #[must_use]
     pub fn token(&self) -> Option<&Token> {
         self.token.as_ref()
@@ -110,9 +109,6 @@ impl AuthMethods {
     /// with the user's logins, and then with the credential of the task.
     ///
     /// Whoever has a credential talks to other machines only with TLS, so that nobody in between can turn it off.
-    ///
-    /// # Errors
-    /// A variable is set and has no token.
     pub fn for_host(host: &str) -> Result<Self, Error> {
         if let Some(own) = &*OWN.read().unwrap_or_else(PoisonError::into_inner) {
             return Ok(own.auth_methods());

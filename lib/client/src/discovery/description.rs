@@ -26,9 +26,7 @@ pub struct Description {
     pub cluster: String,
     /// `marathon` or `batch`.
     pub role: String,
-    /// The framework's name.
     pub name: String,
-    /// Whether it leads.
     pub is_leader: bool,
 }
 
@@ -69,9 +67,6 @@ impl Description {
 
     /// Asks a server, without TLS and without a credential. None: it is alive, but does not describe itself, as with a
     /// real Marathon, a proxy or an earlier release.
-    ///
-    /// # Errors
-    /// Why it accepts no connection.
     pub async fn ask(server: &ApiAddress) -> Result<Option<Self>, Unreachable> {
         let path = server.url().path().trim_end_matches('/');
         let url = Url::parse(&format!("http://{}{path}/health", server.authority()))?;

@@ -138,9 +138,6 @@ impl Instances {
     }
 
     /// The instance in use, or else one that answers.
-    ///
-    /// # Errors
-    /// None answers.
     pub async fn find(&self) -> Result<ApiAddress, NotFound> {
         let current = lock(&self.state).current.clone();
         if let Some(address) = current.or_else(|| self.only().cloned()) {

@@ -102,9 +102,6 @@ impl Discovery {
     }
 
     /// The connection that worked last, or else a new one.
-    ///
-    /// # Errors
-    /// No master leads, or none answers.
     pub async fn leader(&self) -> Result<Leader, NotFound> {
         match self.connected() {
             Some(leader) => Ok(leader),
@@ -113,9 +110,6 @@ impl Discovery {
     }
 
     /// Opens a new connection to the leader, and stores the addresses that it lists.
-    ///
-    /// # Errors
-    /// No master leads, or none answers.
     pub async fn connect(&self) -> Result<Leader, NotFound> {
         let search = Search::new(self);
         let leader = Box::pin(search.run()).await?;

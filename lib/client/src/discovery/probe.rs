@@ -19,7 +19,6 @@ const STREAM_WINDOW: u32 = 4 << 20;
 pub struct Leader {
     /// Where it was reached, as `host:port`.
     pub address: String,
-    /// The connection.
     pub channel: Channel,
     /// The given address that led to it. None: a stored one did.
     pub(super) contact: Option<String>,

@@ -12,9 +12,7 @@ use x509_parser::{prelude::FromDer, public_key::PublicKey, time::ASN1Time, x509:
 /// What a certificate says its holder is: the organisational unit (OU) of its subject.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Unit {
-    /// A master.
     Master,
-    /// An agent.
     Agent,
     /// A service that runs a framework. Users' commands show their tokens to it.
     Service,
@@ -66,25 +64,19 @@ pub struct Details {
 /// Why certificates or a key cannot be used.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Unusable {
-    /// There is none.
     #[error("it has no certificate in PEM format (-----BEGIN CERTIFICATE-----)")]
     NoCertificate,
-    /// One is not whole.
     #[error("a certificate in it is cut off or damaged")]
     Damaged,
-    /// There is no key.
     #[error("it has no complete, unencrypted private key in PEM format")]
     NoKey,
-    /// The key is of an unknown sort or size.
     #[error("its key is not supported; use {SUPPORTED_KEYS}")]
     UnsupportedKey,
-    /// The certificate has no extensions.
     #[error(
         "it has X.509 version 1, but version 3 is needed; issue it with an extension, for example with `openssl req \
          -x509 -CA FILE -CAkey FILE -addext basicConstraints=CA:FALSE -addext subjectAltName=DNS:HOST`"
     )]
     OldVersion,
-    /// The key is of another certificate.
     #[error("the key cannot be used with the certificate: {0}")]
     WrongKey(String),
 }
@@ -109,9 +101,6 @@ pub(super) fn is_authority(certificate: &CertificateDer<'_>) -> bool {
 }
 
 /// Checks that a server's certificate has a version and a key that TLS can use here.
-///
-/// # Errors
-/// Which of them it lacks.
 pub fn check_supported(certificate: &CertificateDer<'_>) -> Result<(), Unusable> {
     let (_, parsed) =
         x509_parser::certificate::X509Certificate::from_der(certificate).map_err(|_| Unusable::Damaged)?;
@@ -138,9 +127,6 @@ pub fn fingerprint(certificate: &CertificateDer<'_>) -> Option<String> {
 }
 
 /// The certificates in a PEM text, at least one.
-///
-/// # Errors
-/// There is none, or one is damaged.
 pub fn read(text: &str) -> Result<Vec<CertificateDer<'static>>, Unusable> {
     let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(tidy(text).as_bytes()).collect();
     match all.map_err(|_| Unusable::Damaged)? {
@@ -151,9 +137,6 @@ pub fn read(text: &str) -> Result<Vec<CertificateDer<'static>>, Unusable> {
 }
 
 /// Certificates, the holder's first, together with the key in a PEM text.
-///
-/// # Errors
-/// The text has no key, or that of another certificate.
 pub fn with_key(chain: Vec<CertificateDer<'static>>, text: &str) -> Result<CertifiedKey, Unusable> {
     let key = PrivateKeyDer::from_pem_slice(tidy(text).as_bytes()).map_err(|_| Unusable::NoKey)?;
     let signer = PROVIDER.key_provider.load_private_key(key).map_err(|_| Unusable::UnsupportedKey)?;

@@ -18,7 +18,6 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 /// Which server a client wants to reach. Otherwise any agent could pose as a master and collect tokens.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
-    /// A master.
     Master,
     /// marathon-lite or the batch framework.
     Framework,
@@ -109,9 +108,6 @@ pub(crate) fn configuration(keyring: &Arc<Keyring>, expected: Expected, protocol
 }
 
 /// Shakes hands for HTTP/2, and shows the credential once the server is checked.
-///
-/// # Errors
-/// The server is not accepted, or does not speak TLS. The message says what to do.
 pub async fn connect(
     stream: TcpStream,
     host: &str,

@@ -19,10 +19,8 @@ const CHAIN_MAX: usize = 10;
 /// What is wrong with a certificate. It reads after "the certificate".
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidCertificate {
-    /// It cannot be read.
     #[error("is damaged")]
     Damaged,
-    /// No trusted authority is in its chain.
     #[error("belongs to another cluster or authority: no trusted authority has signed it")]
     Foreign,
     /// It is that of an authority, which cannot identify a server.
@@ -34,7 +32,6 @@ pub enum InvalidCertificate {
         external_tls::SUPPORTED_KEYS
     )]
     Signature,
-    /// Its chain does not hold.
     #[error("is not valid: {0}")]
     Invalid(String),
     /// It is not valid yet. Times are in milliseconds since 1970.
@@ -44,19 +41,16 @@ pub enum InvalidCertificate {
         datetime::show(*.begins_ms), datetime::show(*.now_ms)
     )]
     Early {
-        /// When it becomes valid.
         begins_ms: u64,
         /// The time here.
         now_ms: u64,
     },
-    /// It is not valid any more.
     #[error(
         "expired at {}, and the clock of the machine that checks it says {}; if that clock is right, \
          `proffer ca recover` lets machines renew their certificates",
         datetime::show(*.expires_ms), datetime::show(*.now_ms)
     )]
     Expired {
-        /// When it expired.
         expires_ms: u64,
         /// The time here.
         now_ms: u64,
@@ -64,9 +58,6 @@ pub enum InvalidCertificate {
 }
 
 /// Checks that a chain, its holder's certificate first, leads to an authority with one of these fingerprints and is valid.
-///
-/// # Errors
-/// What is wrong with it.
 pub fn check(chain: &[CertificateDer<'_>], trusted: &[String]) -> Result<(), InvalidCertificate> {
     let (own, others) = chain.split_first().ok_or(InvalidCertificate::Damaged)?;
     Signed::check(own, others, trusted)?.check_time()

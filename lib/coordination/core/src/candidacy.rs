@@ -14,7 +14,6 @@ use std::time::Duration;
 /// What a candidacy begins with.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// Where things are kept.
     pub paths: Paths,
     /// Another one for each candidacy.
     pub nonce: String,
@@ -62,7 +61,6 @@ pub enum Effect {
     Written(u64),
     /// It leads, and may not show who it is to those who look for the leader. Said once for each reason.
     Unannounced {
-        /// What was asked for.
         path: String,
         /// Why it is refused, and what to do.
         why: String,
@@ -88,7 +86,6 @@ const DELAY_REPORT: Duration = Duration::from_secs(60);
 /// Why a candidacy is over.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum End {
-    /// Another leader has begun a higher epoch.
     #[error("a leader of epoch {0} has taken over")]
     Deposed(Epoch),
     /// Another leader has written or removed entries while the log was read.
@@ -97,26 +94,15 @@ pub enum End {
     /// ZooKeeper did not answer for so long that another may lead.
     #[error("ZooKeeper did not answer in time")]
     LeaseOver,
-    /// ZooKeeper has ended the session.
     #[error("ZooKeeper has ended the session")]
     SessionLost,
-    /// What must be there is gone.
     #[error("{path} is gone from ZooKeeper")]
-    Wiped {
-        /// What.
-        path: String,
-    },
+    Wiped { path: String },
     /// The last entry that was read or written is gone, although the session lives.
     #[error("the last change is missing in ZooKeeper, which was probably restored from a backup")]
     Restored,
-    /// ZooKeeper refuses.
     #[error("ZooKeeper refuses a request for {path}: {why}")]
-    Refused {
-        /// What was asked for.
-        path: String,
-        /// Why.
-        why: String,
-    },
+    Refused { path: String, why: String },
 }
 
 /// What a request is for.
@@ -135,7 +121,6 @@ pub(crate) enum Purpose {
     Announce,
 }
 
-/// A candidate.
 #[derive(Debug)]
 pub struct Candidacy {
     paths: Paths,
@@ -190,7 +175,6 @@ impl Candidacy {
         self.lease.end()
     }
 
-    /// Reacts.
     pub fn handle(&mut self, now: Monotonic, input: Input) -> Vec<Effect> {
         if self.over {
             return Vec::new();

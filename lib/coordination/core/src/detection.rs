@@ -7,12 +7,10 @@ use std::time::Duration;
 /// A watch may be lost without a word; so it is looked again so often anyway.
 const LOOK_AGAIN: Duration = Duration::from_secs(2);
 
-/// A leader.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leader {
     /// Where it can be reached, `host:port`.
     pub address: String,
-    /// Its epoch.
     pub epoch: Epoch,
 }
 

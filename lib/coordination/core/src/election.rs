@@ -7,7 +7,6 @@ use crate::{
     request::Paths,
 };
 
-/// A candidate.
 #[derive(Debug)]
 pub(crate) struct Election {
     /// How its node's name begins: drawn at random, so that it is found even if the answer to its creation was lost.

@@ -7,35 +7,26 @@ pub struct Ticket(pub u64);
 /// What is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
-    /// Make a node.
     Create {
         /// Where; for a sequential one the beginning of its name.
         path: String,
-        /// With what.
         data: Vec<u8>,
-        /// How long it lives.
         mode: Mode,
     },
-    /// Read a node.
     Get {
-        /// Which.
         path: String,
         /// Whether to hear of its next change.
         watch: bool,
     },
     /// Look whether a node is there, and hear of its next change.
     Watch {
-        /// Which.
         path: String,
     },
     /// The names below a node.
     List {
-        /// Which.
         path: String,
     },
-    /// Remove a node.
     Delete {
-        /// Which.
         path: String,
     },
 }
@@ -77,7 +68,6 @@ pub enum Answer {
     Refused(String),
 }
 
-/// Where things are kept.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Paths {
     root: String,
@@ -105,7 +95,6 @@ impl Paths {
         format!("{}/election", self.root)
     }
 
-    /// A candidate.
     #[must_use]
     pub fn candidate(&self, name: &str) -> String {
         format!("{}/election/{name}", self.root)

@@ -12,7 +12,6 @@ use std::sync::Arc;
 /// A change of an object store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectChange {
-    /// Which object.
     pub key: String,
     /// The number of the commit that made it: the object's version if it was put.
     pub version: u64,

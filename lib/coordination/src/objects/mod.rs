@@ -37,7 +37,6 @@ pub struct Objects {
 pub struct Object {
     /// The number of the commit that put it. Never used again.
     pub version: u64,
-    /// What it is.
     pub value: Arc<[u8]>,
 }
 
@@ -57,16 +56,13 @@ pub enum Expected {
 pub enum Operation {
     /// It gets a value.
     Put {
-        /// Which.
         key: String,
         /// What must hold of it before.
         expected: Expected,
-        /// The value.
         value: Arc<[u8]>,
     },
     /// It goes. One that is not there stays away.
     Delete {
-        /// Which.
         key: String,
         /// What must hold of it before.
         expected: Expected,
@@ -79,9 +75,7 @@ pub enum CommitError {
     /// An object is not as expected. Nothing was changed.
     #[error("{key} is {}, not {expected}", Found(.found.as_ref()))]
     Conflict {
-        /// Which.
         key: String,
-        /// What was expected.
         expected: Expected,
         /// The version that it has; none: it is not there.
         found: Option<u64>,
@@ -89,7 +83,6 @@ pub enum CommitError {
     /// The commit makes no sense. Nothing was changed.
     #[error("{key:?}: {why}")]
     Invalid {
-        /// Which object.
         key: String,
         /// What is wrong, and what would be right.
         why: String,
@@ -104,9 +97,6 @@ struct Found<'a>(Option<&'a u64>);
 
 impl Objects {
     /// Begins a term: waits for its turn and reads all objects.
-    ///
-    /// # Errors
-    /// Why it cannot begin.
     pub async fn begin(store: &dyn Store<ObjectChange>, candidate: Candidate) -> Result<(Self, LeaderLease), Error> {
         let term = store.begin(candidate).await?;
         let mut objects = BTreeMap::new();

@@ -120,9 +120,6 @@ impl Detector {
     }
 
     /// Waits until somebody leads, for so long at most. Who asks again doubts the leader of the first answer.
-    ///
-    /// # Errors
-    /// Why nobody is known to lead.
     pub async fn leader(&self, time_limit: Duration) -> Result<Leader, NoLeader> {
         let mut leader_state = self.subscribe();
         if leader_state.borrow().leader.is_some() {

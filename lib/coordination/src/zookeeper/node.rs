@@ -43,9 +43,6 @@ impl Node {
     }
 
     /// What it keeps; none: it is not there.
-    ///
-    /// # Errors
-    /// It cannot be read.
     pub async fn read(&self) -> Result<Option<Vec<u8>>, NodeError> {
         match self.try_to(Action::Read).await? {
             Answer::Data(data) => Ok(Some(data)),
@@ -54,17 +51,11 @@ impl Node {
     }
 
     /// Has it keep this from now on; it is made if it is not there.
-    ///
-    /// # Errors
-    /// It cannot be written.
     pub async fn write(&self, data: Vec<u8>) -> Result<(), NodeError> {
         self.try_to(Action::Write(data)).await.map(drop)
     }
 
     /// Removes it, if it is there.
-    ///
-    /// # Errors
-    /// It cannot be removed.
     pub async fn remove(&self) -> Result<(), NodeError> {
         self.try_to(Action::Remove).await.map(drop)
     }

@@ -27,18 +27,12 @@ impl<R: Record> Takeover<R> {
     }
 
     /// An entry of the log, in order; also one that a leader before wrote while this one began.
-    ///
-    /// # Errors
-    /// It cannot be read.
     pub fn read(&mut self, index: u64, bytes: &[u8]) -> Result<(), UnusableLog> {
         self.replay.entry(index, bytes).map_err(UnusableLog::Damaged)
     }
 
     /// All is read: the first entry of the next epoch, and what its leader shows of itself. A log without entries
     /// becomes that of the cluster `fresh`.
-    ///
-    /// # Errors
-    /// This candidate must not lead here.
     pub fn begin(&mut self, fresh: ClusterId, stamp: Stamp) -> Result<(Sealed, Vec<u8>), UnusableLog> {
         let last = self.replay.author().map_err(UnusableLog::Damaged)?;
         let author = next_author(last, &self.candidate, fresh)?;

@@ -13,7 +13,6 @@ const MISSING: i32 = -101;
 /// After so much silence it would end a session.
 const SESSION_TIMEOUT_MS: i32 = 10_000;
 
-/// A server.
 pub(super) struct Server {
     listener: TcpListener,
     /// The error code of its answers.

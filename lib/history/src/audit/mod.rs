@@ -29,7 +29,6 @@ pub struct Entry {
     pub principal: String,
     /// The caller's network address.
     pub address: String,
-    /// The requested action.
     pub action: String,
     /// The target of the action.
     pub object: String,

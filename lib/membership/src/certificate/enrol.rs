@@ -181,9 +181,6 @@ impl Member {
     }
 
     /// A request for a certificate, and the private key for it as PEM.
-    ///
-    /// # Errors
-    /// No key can be made.
     pub fn certificate_request(&self) -> Result<(EnrolRequest, String), Error> {
         let mut request =
             EnrolRequest { kind: self.0.kind.to_string(), hosts: self.0.hosts.clone(), ..Default::default() };
@@ -200,9 +197,6 @@ impl Member {
     }
 
     /// Stores and uses the answer to a certificate request, which was made with this key and token.
-    ///
-    /// # Errors
-    /// The files cannot be written.
     pub fn install(&self, enrolment: &Enrolment, key: &str, token: Option<&Token>) -> Result<(), Error> {
         let (files, standing) = (&self.0.files, enrolment.standing.clone().unwrap_or_default());
         if !enrolment.master_key.is_empty() && self.master_key().ok().flatten().as_ref() != Some(&enrolment.master_key)
@@ -232,9 +226,6 @@ impl Member {
     }
 
     /// A master's key to the secrets in the registry. None: it has none.
-    ///
-    /// # Errors
-    /// Its file cannot be read.
     pub fn master_key(&self) -> Result<Option<Vec<u8>>, Error> {
         let damaged = || self.0.files.damaged(MASTER_KEY, "it is cut off or damaged");
         let decode = |text: String| hex::decode(text.trim()).ok().filter(|key| key.len() == 32).ok_or_else(damaged);
@@ -242,9 +233,6 @@ impl Member {
     }
 
     /// Stores a master's key to the secrets in the registry.
-    ///
-    /// # Errors
-    /// Its file cannot be written.
     pub fn keep_master_key(&self, key: &[u8]) -> Result<(), Error> {
         self.0.files.write(MASTER_KEY, &format!("{}\n", hex::encode(key)))
     }

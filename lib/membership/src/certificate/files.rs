@@ -104,9 +104,6 @@ impl Files {
 }
 
 /// The certificate of the role that works in a directory, as a credential. None: it has none from the cluster.
-///
-/// # Errors
-/// Its files cannot be read.
 pub fn credential_in(directory: &Path) -> Result<Option<Credential>, Error> {
     let files = Files::below(directory);
     let Some(certificate) = files.certificate()? else { return Ok(None) };

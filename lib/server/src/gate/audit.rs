@@ -25,7 +25,6 @@ pub struct Event {
     pub action: String,
     /// What it concerned. May be empty.
     pub object: String,
-    /// What came of it.
     pub outcome: Outcome,
     /// Why it was not done. May be empty.
     pub message: String,

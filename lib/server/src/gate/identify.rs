@@ -32,7 +32,6 @@ static ANONYMOUS: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::
 /// What a caller has shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Proof {
-    /// A token.
     Token(Token),
     /// A valid certificate for this principal. It may be revoked.
     Certified(String),
@@ -41,7 +40,6 @@ pub enum Proof {
 /// The holder of a credential.
 #[derive(Debug, Clone)]
 pub struct Verified {
-    /// Who it is.
     pub identity: Arc<Identity>,
     /// When the credential expires, in milliseconds since 1970. None: not by time.
     pub expires_ms: Option<u64>,

@@ -73,7 +73,6 @@ impl fmt::Debug for Gate {
 }
 
 impl Gate {
-    /// A gate of these parts.
     #[must_use]
     pub fn new(parts: Parts) -> Self {
         let routes = Index::new(&parts.table);

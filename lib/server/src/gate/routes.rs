@@ -27,7 +27,6 @@ pub enum Need {
     Agent,
     /// Agents, masters and services.
     Machine,
-    /// Masters.
     Master,
 }
 
@@ -49,7 +48,6 @@ pub struct Route {
 /// All routes of a server. The first that fits a request counts.
 #[derive(Debug, Clone)]
 pub struct Table {
-    /// The routes.
     pub routes: Vec<Route>,
     /// Splits the path of a request into its parts, exactly as the server does.
     pub split: fn(&str) -> Vec<String>,

@@ -59,7 +59,6 @@ pub type ErrorPages = fn(RequestedPage, Response) -> BoxFuture<'static, Response
 /// The page that a browser asked for.
 #[derive(Debug, Clone)]
 pub struct RequestedPage {
-    /// Its address.
     pub uri: Uri,
     /// The host and port in the request, if it came from another machine without TLS. Others could read a token then.
     pub plain_host: Option<String>,

@@ -18,7 +18,6 @@ pub struct Figure {
 }
 
 impl Figure {
-    /// A value with its label.
     pub fn new(label: &str, value: impl ToString) -> Self {
         Self { label: Text::name(label), value: Text::name(value.to_string()), ..Self::default() }
     }

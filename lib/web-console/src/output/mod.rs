@@ -38,9 +38,7 @@ pub trait Source: Sync {
 /// The task whose output is wanted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Task {
-    /// Its framework's id.
     pub framework: String,
-    /// Its id.
     pub id: String,
     /// Its agent's id. Empty: the master knows it.
     pub agent: String,
@@ -64,9 +62,6 @@ struct Stream {
 
 impl Task {
     /// The task that a request for `/ui/output` names. Check that the viewer may read its files.
-    ///
-    /// # Errors
-    /// It names none.
     pub fn of(request: &PageRequest) -> Result<Self, Failure> {
         Ok(Self {
             framework: request.query.required("framework", "a framework's id")?,
