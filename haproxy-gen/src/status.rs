@@ -11,7 +11,7 @@ use haproxy_gen_core::{
 };
 use proto_types::problem::Problem;
 use serde::Serialize;
-use std::{collections::BTreeSet, sync::Arc, time::SystemTime};
+use std::{collections::BTreeSet, sync::Arc};
 use tokio::sync::watch;
 
 /// The state of haproxy-gen, as `/status` shows it.
@@ -156,7 +156,7 @@ impl Status {
 
     /// Notes that HAProxy has read its configuration.
     pub(crate) fn note_load(&mut self, because: Vec<String>) {
-        self.loaded_at = Some(humantime::format_rfc3339_seconds(SystemTime::now()).to_string());
+        self.loaded_at = Some(format!("{:.0}", jiff::Timestamp::now()));
         self.loaded_ms = Some(proffer_client::datetime::now());
         self.loaded_because = because;
     }

@@ -119,7 +119,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
 
 async fn schedule(options: Schedule) -> Result<()> {
     let now = SystemTime::now();
-    let planned = plan(now, options.start, options.within, options.duration).map_err(usage)?;
+    let planned = plan(now, options.start, options.within, options.duration)?;
     let mut operator = options.master.operator();
     let agents = find_agents(&mut operator, &options.agents).await?;
     let when = if planned.start_ms > milliseconds(now) { "if the maintenance began now, " } else { "" };
@@ -158,18 +158,18 @@ fn plan(
     start: Option<SystemTime>,
     within: Option<Duration>,
     duration: Option<Duration>,
-) -> Result<v1::Unavailability, String> {
-    let too_far = || "maintenance: the date is too far in the future; choose an earlier one".to_owned();
+) -> Result<v1::Unavailability> {
+    let too_far = || usage("maintenance: the date is too far in the future; choose an earlier one");
     let start = start.or(now.checked_add(within.unwrap_or_default())).ok_or_else(too_far)?;
     let end = duration.map(|duration| start.checked_add(duration).ok_or_else(too_far)).transpose()?;
     if duration.is_some_and(|duration| duration < Duration::from_millis(1)) {
-        return Err("--for: must be at least 1ms; leave it out for maintenance without an end".to_owned());
+        return Err(usage("--for: must be at least 1ms; leave it out for maintenance without an end"));
     }
     if let Some(end) = end.filter(|end| *end <= now) {
-        return Err(format!(
+        return Err(usage(format!(
             "--start: this maintenance is in the past; it would have ended at {}",
             datetime::show(milliseconds(end))
-        ));
+        )));
     }
     Ok(v1::Unavailability { start_ms: milliseconds(start), end_ms: end.map(milliseconds) })
 }
@@ -198,12 +198,12 @@ mod tests {
         let planned = plan(now, None, Some(second), Some(second * 2)).unwrap();
         assert_eq!((planned.start_ms, planned.end_ms), (1_000_001_000, Some(1_000_003_000)));
         assert_eq!(plan(now, Some(now - second), None, None).unwrap().end_ms, None, "it has begun and does not end");
-        let over = plan(now, Some(now - second * 2), None, Some(second)).unwrap_err();
+        let over = plan(now, Some(now - second * 2), None, Some(second)).unwrap_err().to_string();
         assert_eq!(
             over,
             format!("--start: this maintenance is in the past; it would have ended at {}", datetime::show(999_999_000))
         );
-        assert!(plan(now, None, None, Some(Duration::ZERO)).unwrap_err().starts_with("--for: "));
+        assert!(plan(now, None, None, Some(Duration::ZERO)).unwrap_err().to_string().starts_with("--for: "));
     }
 
     #[test]

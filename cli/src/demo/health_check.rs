@@ -61,8 +61,8 @@ enum Stage {
 
 struct DemoScheduler {
     handle: Handle,
-    explained: mpsc::Sender<Result<Explanation, String>>,
-    explanations: mpsc::Receiver<Result<Explanation, String>>,
+    explained: mpsc::Sender<Result<Explanation>>,
+    explanations: mpsc::Receiver<Result<Explanation>>,
     launched: bool,
     stage: Stage,
     health: Part,
@@ -107,8 +107,8 @@ impl DemoScheduler {
         tokio::spawn(async move {
             let subject = TOO_MANY_CPUS.parse().map(|resources| Subject::Shape { resources, role: None });
             let answer = match subject {
-                Ok(subject) => handle.explain(subject).await.map_err(|error| error.to_string()),
-                Err(error) => Err(error.to_string()),
+                Ok(subject) => handle.explain(subject).await.map_err(anyhow::Error::from),
+                Err(error) => Err(error.into()),
             };
             if explained.send(answer).await.is_ok() {
                 handle.wake();
@@ -184,7 +184,7 @@ impl Scheduler for DemoScheduler {
                 !explanation.summary.is_empty() && !explanation.reasons.is_empty()
             }
             Err(error) => {
-                say(error);
+                say(&error.to_string());
                 false
             }
         };

@@ -1,7 +1,7 @@
 //! Checksumming and compressing files over the cluster, and checking every byte.
 
 use super::{files::File, say, summary::Part};
-use anyhow::Result;
+use anyhow::{Context as _, Result, anyhow, ensure};
 use flate2::read::GzDecoder;
 use framework_map::{Environment, Input, Job, Observer, Outcome};
 use proffer_framework::{Explanation, MasterAddress};
@@ -52,14 +52,14 @@ impl Observer for Checker<'_> {
         let verdict = if outcome.ok {
             check(&outcome.stdout, expected)
         } else {
-            Err(format!("{} {}", outcome.message, String::from_utf8_lossy(&outcome.stderr).trim()))
+            Err(anyhow!("{} {}", outcome.message, String::from_utf8_lossy(&outcome.stderr).trim()))
         };
         match verdict {
             Ok(()) => self.right += 1,
             Err(wrong) => {
                 self.complaints += 1;
                 if self.complaints <= COMPLAINTS_MAX {
-                    say(&format!("{}: {wrong}", outcome.input));
+                    say(&format!("{}: {wrong:#}", outcome.input));
                 }
             }
         }
@@ -71,17 +71,17 @@ impl Observer for Checker<'_> {
 }
 
 /// Checks what a task wrote against the file's content.
-fn check(output: &[u8], expected: &[u8]) -> Result<(), String> {
-    let end = output.iter().position(|byte| *byte == b'\n').ok_or("the output has no first line")?;
+fn check(output: &[u8], expected: &[u8]) -> Result<()> {
+    let end = output.iter().position(|byte| *byte == b'\n').context("the output has no first line")?;
     let (line, compressed) = (String::from_utf8_lossy(&output[..end]), &output[end + 1..]);
-    if line.split_whitespace().next() != Some(&hexadecimal(&Sha256::digest(expected))) {
-        return Err(format!("the checksum {line:?} is wrong"));
-    }
+    let checksum = hexadecimal(&Sha256::digest(expected));
+    ensure!(line.split_whitespace().next() == Some(checksum.as_str()), "the checksum {line:?} is wrong");
     let mut content = Vec::with_capacity(expected.len());
     // One byte more than expected shows that there is too much.
     let limit = expected.len() as u64 + 1;
-    GzDecoder::new(compressed).take(limit).read_to_end(&mut content).map_err(|error| format!("gzip: {error}"))?;
-    if content == expected { Ok(()) } else { Err("the compressed file has the wrong content".to_owned()) }
+    GzDecoder::new(compressed).take(limit).read_to_end(&mut content).context("gzip")?;
+    ensure!(content == expected, "the compressed file has the wrong content");
+    Ok(())
 }
 
 fn hexadecimal(bytes: &[u8]) -> String {
@@ -105,7 +105,7 @@ mod tests {
         let compressed = encoder.finish().unwrap();
         let mut output = format!("{}  -\n", hexadecimal(&Sha256::digest(b"hello"))).into_bytes();
         output.extend(&compressed);
-        assert_eq!(check(&output, b"hello"), Ok(()));
+        check(&output, b"hello").unwrap();
         assert!(check(&output, b"hallo").is_err());
         assert!(check(&output[..output.len() - 12], b"hello").is_err());
         assert!(check(b"", b"hello").is_err());

@@ -16,6 +16,7 @@ use proffer_framework::{
     Refusal,
     operator::{Operator, OperatorError, v1},
 };
+use proto_types::wording::span;
 use report::Report;
 use std::{process::ExitCode, time::Duration};
 use tokio::time::timeout;
@@ -55,7 +56,7 @@ pub(crate) async fn warn(operator: &mut Operator, agents: &[v1::AgentRecord], le
     let warnings = match timeout(WARNING_TIMEOUT, Box::pin(report(operator, agents, let_jobs_finish))).await {
         Ok(Ok(report)) => report.warnings(when),
         Ok(Err(error)) => unknown(&format!("{error:#}")),
-        Err(_) => unknown(&format!("no answer within {} s", WARNING_TIMEOUT.as_secs())),
+        Err(_) => unknown(&format!("no answer within {}", span(WARNING_TIMEOUT))),
     };
     warnings.iter().for_each(|warning| eprintln!("warning: {warning}"));
 }

@@ -19,14 +19,14 @@ pub(super) async fn find_job(client: &BatchClient, name: &str) -> Result<Target>
         return Ok(target);
     }
     let jobs: Vec<JobSummary> = client.get(&[], &[("all", true.to_string()), ("name", name.to_owned())]).await?;
-    let job = choose(&jobs, name).map_err(usage)?;
+    let job = choose(&jobs, name)?;
     let missing =
         || usage(format!("there is no job {name}; use a job's name or its number, such as 12, 12_3 or 12_1-5"));
     job.map(|job| Target { job, elements: None }).ok_or_else(missing)
 }
 
 /// Of jobs of this name the only one that is not over, else the newest.
-fn choose(jobs: &[JobSummary], name: &str) -> Result<Option<JobId>, String> {
+fn choose(jobs: &[JobSummary], name: &str) -> Result<Option<JobId>> {
     let named = || jobs.iter().filter(|job| job.name == name);
     let active: Vec<JobId> = named().filter(|job| job.ended_ms.is_none()).map(|job| job.id).collect();
     match active.as_slice() {
@@ -34,7 +34,7 @@ fn choose(jobs: &[JobSummary], name: &str) -> Result<Option<JobId>, String> {
         [job] => Ok(Some(*job)),
         several => {
             let ids = several.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-            Err(format!("several jobs are called {name}: name one of {ids}"))
+            Err(usage(format!("several jobs are called {name}: name one of {ids}")))
         }
     }
 }
@@ -74,11 +74,11 @@ mod tests {
         };
         let jobs =
             [job(1, "a", Some(2)), job(2, "a", None), job(3, "a", Some(2)), job(4, "b", Some(2)), job(5, "b", Some(2))];
-        assert_eq!(choose(&jobs, "a"), Ok(Some(JobId(2))));
-        assert_eq!(choose(&jobs, "b"), Ok(Some(JobId(5))));
-        assert_eq!(choose(&jobs, "c"), Ok(None));
+        assert_eq!(choose(&jobs, "a").unwrap(), Some(JobId(2)));
+        assert_eq!(choose(&jobs, "b").unwrap(), Some(JobId(5)));
+        assert_eq!(choose(&jobs, "c").unwrap(), None);
         let twice = choose(&[job(6, "a", None), job(7, "a", None)], "a");
-        assert_eq!(twice, Err("several jobs are called a: name one of 6, 7".to_owned()));
+        assert_eq!(twice.unwrap_err().to_string(), "several jobs are called a: name one of 6, 7");
     }
 
     #[test]

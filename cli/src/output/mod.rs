@@ -132,21 +132,25 @@ pub(crate) fn amounts(wire: &[proffer_framework::operator::v1::Resource]) -> Str
     resources(&wire)
 }
 
-/// How long ago this was, roughly.
+/// How long ago this was, such as `5m`. It is one word, because scripts split a table's columns at spaces.
 pub(crate) fn ago(since_ms: u64) -> String {
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH).unwrap_or_default();
-    let seconds = now.as_secs().saturating_sub(since_ms / 1000);
-    match seconds {
-        0..=119 => format!("{seconds}s"),
-        120..=7199 => format!("{}m", seconds / 60),
-        7200..=172_799 => format!("{}h", seconds / 3600),
-        _ => format!("{}d", seconds / 86_400),
-    }
+    let words = age(since_ms, proffer_client::datetime::now());
+    words.split_once(' ').map(|(number, unit)| format!("{number}{unit:.1}")).unwrap_or(words)
+}
+
+/// The time between two moments, such as `5 minutes`.
+pub(crate) fn age(since_ms: u64, now_ms: u64) -> String {
+    proto_types::wording::span(std::time::Duration::from_millis(now_ms.saturating_sub(since_ms)))
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn an_age_is_one_word() {
+        assert_eq!(ago(proffer_client::datetime::now() - 5 * 3_600_000), "5h");
+    }
 
     #[test]
     fn tables_are_aligned_and_plain() {

@@ -1,6 +1,7 @@
 //! `FIELD=VALUE`: single fields of a definition on the command line.
 
 use super::apply::parse::json_field;
+use crate::usage;
 use serde_json::{Map, Value};
 use std::str::FromStr;
 
@@ -42,15 +43,15 @@ fn value_of(path: &[String], text: &str) -> Value {
 }
 
 /// What is to be sent to change these fields of a definition: whole top-level fields, for within them nothing is merged.
-pub(crate) fn changes(definition: &Value, fields: &[Field]) -> Result<Map<String, Value>, String> {
+pub(crate) fn changes(definition: &Value, fields: &[Field]) -> anyhow::Result<Map<String, Value>> {
     let mut changed = Map::new();
     for Field { path, value } in fields {
         let first = &path[0];
         if definition.is_null() && value.is_null() && path.len() == 2 && ["env", "labels"].contains(&first.as_str()) {
             let name = path.join(".");
-            return Err(format!(
+            return Err(usage(format!(
                 "{name}: null removes a value, but a new app has none; for the text, write {name}='\"null\"'"
-            ));
+            )));
         }
         let now = || definition.get(first).cloned().unwrap_or(Value::Null);
         let mut place = changed.entry(first.clone()).or_insert_with(now);
@@ -59,9 +60,9 @@ pub(crate) fn changes(definition: &Value, fields: &[Field]) -> Result<Map<String
                 *place = Value::Object(Map::new());
             }
             let whole = path[..index].join(".");
-            let object = place
-                .as_object_mut()
-                .ok_or_else(|| format!("{}: {whole} has no subfields; give its whole value as JSON", path.join(".")))?;
+            let object = place.as_object_mut().ok_or_else(|| {
+                usage(format!("{}: {whole} has no subfields; give its whole value as JSON", path.join(".")))
+            })?;
             place = object.entry(part.clone()).or_insert(Value::Null);
         }
         *place = value.clone();
@@ -87,7 +88,7 @@ mod tests {
 
     fn changed(definition: Value, fields: &[&str]) -> Result<Value, String> {
         let fields = fields.iter().map(|text| text.parse()).collect::<Result<Vec<Field>, _>>()?;
-        changes(&definition, &fields).map(Value::Object)
+        changes(&definition, &fields).map(Value::Object).map_err(|error| error.to_string())
     }
 
     #[test]

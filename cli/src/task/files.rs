@@ -11,6 +11,7 @@ use crate::{
 };
 use anyhow::Result;
 use clap::Args;
+use jiff::Timestamp;
 use proffer_framework::operator::{FileWanted, v1};
 use serde_json::{Value, json};
 use std::process::ExitCode;
@@ -37,10 +38,10 @@ impl Listed for v1::FileEntry {
     const COLUMNS: &'static [&'static str] = &["mode", "#size", "changed", "path"];
 
     fn cells(&self) -> Vec<String> {
-        let changed = std::time::UNIX_EPOCH + std::time::Duration::from_millis(self.modified_ms);
+        let changed = Timestamp::from_second((self.modified_ms / 1000).cast_signed()).unwrap_or(Timestamp::MAX);
         let path = if self.directory { format!("{}/", self.path) } else { self.path.clone() };
         let mode = format!("{:04o}", self.mode & 0o7777);
-        vec![mode, self.size.to_string(), humantime::format_rfc3339_seconds(changed).to_string(), path]
+        vec![mode, self.size.to_string(), format!("{changed:.0}"), path]
     }
 
     fn json(&self) -> Value {

@@ -56,13 +56,13 @@ pub struct Certificate {
 /// Chooses between the version that is served and the file's current content. A certificate outside of its validity
 /// only replaces one that clients reject too.
 #[must_use]
-pub fn choose(file: &str, served: Option<&Version>, found: &Result<Version, String>, now: Wall) -> Certificate {
+pub fn choose(file: &str, served: Option<&Version>, found: Result<&Version, impl ToString>, now: Wall) -> Certificate {
     let still_works = served.is_some_and(|served| served.fault(now).is_none());
-    let fault = match found {
+    let fault = match &found {
         Ok(found) => found.fault(now).filter(|_| still_works),
-        Err(why) => Some(why.clone()),
+        Err(why) => Some(why.to_string()),
     };
-    let served = if fault.is_some() { served } else { found.as_ref().ok() };
+    let served = if fault.is_some() { served } else { found.ok() };
     Certificate { file: file.to_owned(), served: served.cloned(), fault }
 }
 
@@ -77,7 +77,7 @@ mod tests {
 
     /// The copy that is served and the fault.
     fn chosen(served: Option<Version>, found: Result<Version, String>, now_s: u64) -> (String, String) {
-        let Certificate { served, fault, .. } = choose("site.pem", served.as_ref(), &found, Wall(now_s * 1000));
+        let Certificate { served, fault, .. } = choose("site.pem", served.as_ref(), found.as_ref(), Wall(now_s * 1000));
         (served.map(|served| served.copy).unwrap_or_default(), fault.unwrap_or_default())
     }
 

@@ -35,7 +35,7 @@ use haproxy_gen::{
     console::Console,
     source::{self, SourceMetrics},
 };
-use haproxy_gen_dns_core::Zone;
+use haproxy_gen_dns_core::{NameError, Zone};
 use hickory_server::{Server, net::NetError};
 use metrics::Metrics;
 use names::Names;
@@ -64,8 +64,8 @@ pub enum Error {
     #[error(transparent)]
     Listen(#[from] proffer_server::listen::Error),
     /// Names cannot look like that.
-    #[error("--domain, --framework-name: {0}")]
-    Names(String),
+    #[error("--domain, --framework-name")]
+    Names(#[source] NameError),
     /// There can be no such master.
     #[error("--master")]
     Master(#[source] proffer_framework::Error),

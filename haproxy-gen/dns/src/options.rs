@@ -3,7 +3,7 @@
 use super::Forward;
 use clap::Args;
 use haproxy_gen::{join::JoinOptions, source::SourceOptions};
-use haproxy_gen_dns_core::DnsOptions;
+use haproxy_gen_dns_core::{DnsOptions, NameError};
 use proffer_server::origin_check::HostOptions;
 use serde_json::{Value, json};
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
@@ -95,7 +95,7 @@ impl Options {
     ///
     /// # Errors
     /// What is wrong with them.
-    pub(crate) fn names(&self) -> Result<DnsOptions, String> {
+    pub(crate) fn names(&self) -> Result<DnsOptions, NameError> {
         let mut names = DnsOptions::new(&self.domain, &self.framework_name)?;
         names.healthy_only = !self.ignore_health;
         Ok(names)

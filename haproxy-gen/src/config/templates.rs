@@ -41,8 +41,8 @@ pub(crate) enum Error {
     #[error("--templates: HAProxy rejects the result: {0}")]
     Rejected(String),
     /// HAProxy cannot be asked.
-    #[error("--templates: cannot check the result: {0}")]
-    Unchecked(String),
+    #[error("--templates: cannot check the result")]
+    Unchecked(#[source] crate::Cause),
 }
 
 fn names() -> String {
@@ -121,10 +121,8 @@ impl Templates {
             return Err(Error::Empty(name.clone()));
         }
         let rendered = render(texts, model, params)?;
-        let unchecked =
-            |error: &(dyn std::error::Error + 'static)| Error::Unchecked(proffer_client::exit::chain(error));
-        let proposed = self.files.propose(&rendered).map_err(|error| unchecked(&error))?;
-        let complaints = self.program.complaints(&proposed).await.map_err(|error| unchecked(&error))?;
+        let proposed = self.files.propose(&rendered).map_err(|error| Error::Unchecked(error.into()))?;
+        let complaints = self.program.complaints(&proposed).await.map_err(|error| Error::Unchecked(error.into()))?;
         complaints.map_or(Ok(rendered), |said| Err(Error::Rejected(alerts(&said))))
     }
 }

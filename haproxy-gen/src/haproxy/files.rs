@@ -6,7 +6,6 @@ use std::{
     io::{self, Write},
     os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
-    time::SystemTime,
 };
 
 /// Former configurations that are kept.
@@ -169,8 +168,7 @@ impl Files {
         let Some(text) = self.read(CONFIG)? else { return Ok(()) };
         let directory = self.path(PREVIOUS);
         let failed = |source| Error { path: directory.clone(), source };
-        let moment = humantime::format_rfc3339_nanos(SystemTime::now());
-        fill(&directory.join(format!("{moment}.cfg")), &text).map_err(failed)?;
+        fill(&directory.join(format!("{:.9}.cfg", jiff::Timestamp::now())), &text).map_err(failed)?;
         let entries = fs::read_dir(&directory).and_then(Iterator::collect::<io::Result<Vec<_>>>).map_err(failed)?;
         let mut kept: Vec<PathBuf> = entries.into_iter().map(|entry| entry.path()).collect();
         kept.sort();

@@ -7,6 +7,7 @@ use super::{
 use haproxy_gen_core::apply::{
     Process, Processes, RunningServer, ServerKey, Unreadable, parse_processes, parse_servers, parse_stats,
 };
+use proto_types::wording::span;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
@@ -32,7 +33,7 @@ pub(crate) enum Error {
     #[error("HAProxy rejected the configuration and keeps the previous one: {}", why(.0))]
     Refused(String),
     /// It is not done.
-    #[error("HAProxy did not finish reloading within {} s", RELOAD_TIMEOUT.as_secs())]
+    #[error("HAProxy did not finish reloading within {}", span(RELOAD_TIMEOUT))]
     Slow,
 }
 

@@ -1,6 +1,7 @@
 //! Runs the HAProxy executable to get its version or to check a configuration.
 
 use proffer_os::signals::UsualSignals;
+use proto_types::wording::span;
 use std::{
     fmt, io,
     path::{Path, PathBuf},
@@ -38,7 +39,7 @@ pub(crate) enum Error {
         source: io::Error,
     },
     /// It does not end.
-    #[error("{} did not exit within {} s", .0.display(), CHECK_TIMEOUT.as_secs())]
+    #[error("{} did not exit within {}", .0.display(), span(CHECK_TIMEOUT))]
     Hung(PathBuf),
     /// It is no HAProxy.
     #[error("{} does not report a HAProxy version", .0.display())]

@@ -1,5 +1,6 @@
 //! Sends one line to a socket of HAProxy and reads the response.
 
+use proto_types::wording::span;
 use std::{io, path::PathBuf, time::Duration};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -23,7 +24,7 @@ pub(crate) enum Error {
     #[error("no permission to open {}; run haproxy-gen as HAProxy's user, or as root", .0.display())]
     Forbidden(PathBuf),
     /// It takes the question and says nothing.
-    #[error("HAProxy does not answer at {} within {} s", .0.display(), .1.as_secs())]
+    #[error("HAProxy does not answer at {} within {}", .0.display(), span(*.1))]
     Hung(PathBuf, Duration),
     /// The connection broke.
     #[error("the connection to HAProxy at {} broke", path.display())]

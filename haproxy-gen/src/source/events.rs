@@ -6,6 +6,7 @@ use super::{
     sse::{Frame, Frames},
 };
 use haproxy_gen_core::source::{Event, read_event};
+use proto_types::wording::span;
 use reqwest::Response;
 use std::time::Duration;
 use tokio::{
@@ -80,7 +81,7 @@ async fn receive(
     let mut frames = Frames::default();
     loop {
         let piece = match timeout(SILENCE_MAX, api.piece(&mut stream)).await {
-            Err(_) => return format!("the event stream was silent for {} s", SILENCE_MAX.as_secs()),
+            Err(_) => return format!("the event stream was silent for {}", span(SILENCE_MAX)),
             Ok(Err(error)) => return proffer_client::exit::chain(&error),
             Ok(Ok(None)) => return "the event stream ended".to_owned(),
             Ok(Ok(Some(piece))) => piece,

@@ -1,12 +1,13 @@
 //! Formats the status as text.
 
+use crate::output::age;
 use proffer_client::{datetime, printable};
 use proffer_framework::operator::v1;
 use proto_types::{
     resources::{Quantities, ResourceName},
-    wording::{bytes, count, cpus, span},
+    wording::{bytes, count, cpus},
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 /// The most characters of one line. Reasons may quote a task's output.
 const LINE_MAX: usize = 2100;
@@ -106,8 +107,4 @@ fn problem(problem: &v1::Problem, now_ms: u64) -> Vec<String> {
     lines.push(format!("  reason: {}", problem.reason));
     lines.extend((!problem.remedy.is_empty()).then(|| format!("  remedy: {}", problem.remedy)));
     lines
-}
-
-fn age(since_ms: u64, now_ms: u64) -> String {
-    span(Duration::from_millis(now_ms.saturating_sub(since_ms)))
 }

@@ -4,6 +4,7 @@ use super::{fetch, json, text};
 use crate::{master_option::MasterOption, output};
 use anyhow::Result;
 use proffer_framework::operator::{OperatorError, v1};
+use proto_types::wording::span;
 use std::{
     io::{self, IsTerminal},
     process::ExitCode,
@@ -33,7 +34,7 @@ pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode
             }
             Ok(Err(error)) if error.downcast_ref().is_some_and(OperatorError::is_passing) => error.to_string(),
             Ok(Err(error)) => return Err(error),
-            Err(_) => format!("no leader has answered within {} s", TIMEOUT.as_secs()),
+            Err(_) => format!("no leader has answered within {}", span(TIMEOUT)),
         };
         if screen.shown.take().is_some() {
             eprintln!("proffer: the status is outdated: {}; trying again", proffer_client::printable::lines(&why));

@@ -1,13 +1,10 @@
 //! Making, changing and removing apps.
 
 use super::{Described, Named, Scale, Several};
-use crate::{
-    services::{
-        client::{Marathon, Request},
-        fields::changes,
-        refusal::Refusal,
-    },
-    usage,
+use crate::services::{
+    client::{Marathon, Request},
+    fields::changes,
+    refusal::Refusal,
 };
 use anyhow::Result;
 use reqwest::Method;
@@ -27,7 +24,7 @@ async fn check(marathon: &Marathon, app: Value) -> Result<(), Refusal> {
 }
 
 pub(super) async fn add(Described { change, id, fields }: Described) -> Result<ExitCode> {
-    let mut app = changes(&Value::Null, &fields).map_err(usage)?;
+    let mut app = changes(&Value::Null, &fields)?;
     app.insert("id".to_owned(), id.to_string().into());
     check(&change.wait.marathon.client()?, app.clone().into()).await?;
     let request = Request::new(Method::POST, "apps").json(app.into());
@@ -37,7 +34,7 @@ pub(super) async fn add(Described { change, id, fields }: Described) -> Result<E
 pub(super) async fn update(Described { change, id, fields }: Described) -> Result<ExitCode> {
     let marathon = change.wait.marathon.client()?;
     let mut app = marathon.get(format!("apps/{id}")).await?["app"].take();
-    let changed = changes(&app, &fields).map_err(usage)?;
+    let changed = changes(&app, &fields)?;
     changed.iter().for_each(|(key, value)| app[key] = value.clone());
     replace_cmd_or_args(&changed, &mut app);
     check(&marathon, app.clone()).await?;

@@ -96,10 +96,7 @@ const COMMAND_MAX: usize = 50;
 
 /// How long ago a moment of the API was.
 pub(in crate::services) fn since(moment: &Value) -> String {
-    let time = moment.as_str().and_then(|text| humantime::parse_rfc3339_weak(text).ok());
-    let milliseconds =
-        time.and_then(|time| time.duration_since(std::time::UNIX_EPOCH).ok()).map(|time| time.as_millis());
-    milliseconds.map_or_else(|| "-".to_owned(), |ms| ago(u64::try_from(ms).unwrap_or(u64::MAX)))
+    moment.as_str().and_then(proffer_client::datetime::parse).map_or_else(|| "-".to_owned(), ago)
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! Reads JSON and YAML so that values stay as they were typed.
 
+use anyhow::{anyhow, bail};
 use serde::{
     Deserialize, Deserializer,
     de::{DeserializeOwned, DeserializeSeed, Error, MapAccess, SeqAccess, Visitor},
@@ -11,7 +12,7 @@ use std::{fmt, marker::PhantomData};
 const MAPS: [&str; 3] = ["env", "environment", "labels"];
 
 /// The documents of a file with this ending in lower case, which is empty for standard input.
-pub(super) fn documents(text: &str, ending: &str) -> Result<Vec<Value>, String> {
+pub(super) fn documents(text: &str, ending: &str) -> anyhow::Result<Vec<Value>> {
     let text = text.trim_start_matches('\u{feff}');
     if ending != "json" && !["{", "[", "//", "/*"].iter().any(|start| text.trim_start().starts_with(start)) {
         return yaml(text);
@@ -25,17 +26,15 @@ pub(super) fn documents(text: &str, ending: &str) -> Result<Vec<Value>, String> 
     let (before, rest) = line.split_at_checked(error.column().saturating_sub(1)).unwrap_or((line, ""));
     if rest.starts_with("//") || rest.starts_with("/*") || ending == "json" && rest.starts_with('#') {
         let line = error.line();
-        return Err(format!(
-            "line {line} has a comment, but JSON allows none; remove it, or write YAML with # comments"
-        ));
+        bail!("line {line} has a comment, but JSON allows none; remove it, or write YAML with # comments");
     }
     // YAML would read a forgotten value as null.
     let lacks_value = before.trim_end().ends_with("\":") && rest.starts_with([',', '}']);
     match ending {
         "yaml" | "yml" => yaml(text),
-        _ if ending == "json" || lacks_value => Err(error.to_string()),
+        _ if ending == "json" || lacks_value => Err(error.into()),
         // YAML in flow style also starts with a bracket.
-        _ => yaml(text).map_err(|why| format!("it is neither JSON ({error}) nor YAML ({why})")),
+        _ => yaml(text).map_err(|why| anyhow!("it is neither JSON ({error}) nor YAML ({why})")),
     }
 }
 
@@ -47,13 +46,13 @@ pub(in crate::services) fn json_field(name: &str, text: &str) -> serde_json::Res
 }
 
 /// The documents of a text in YAML; empty ones are none. Only `true` and `false` are no texts: commands may be called `yes`.
-fn yaml(text: &str) -> Result<Vec<Value>, String> {
+fn yaml(text: &str) -> anyhow::Result<Vec<Value>> {
     let options = serde_saphyr::options! { strict_booleans: true, with_snippet: false };
     let read = serde_saphyr::from_multiple_with_options::<Typed<YamlPart>>(text, options);
-    let read = read.map_err(|error| error.render_with_formatter(&serde_saphyr::UserMessageFormatter))?;
+    let read = read.map_err(|error| anyhow!(error.render_with_formatter(&serde_saphyr::UserMessageFormatter)))?;
     let documents: Vec<Value> = read.into_iter().map(|typed| typed.0).collect();
     match documents.iter().find_map(without_value) {
-        Some(path) => Err(format!("{path} has no value; write \"\" for an empty one, or remove it")),
+        Some(path) => Err(anyhow!("{path} has no value; write \"\" for an empty one, or remove it")),
         None => Ok(documents),
     }
 }
@@ -251,7 +250,7 @@ mod tests {
             ("{\"id\": \"/a\", # note\n \"cpus\": 1}", &["", "yaml"]),
         ] {
             for ending in endings {
-                assert_eq!(documents(text, ending), Ok(vec![json!({"id": "/a", "cpus": 1})]), "{text} {ending}");
+                assert_eq!(documents(text, ending).unwrap(), [json!({"id": "/a", "cpus": 1})], "{text} {ending}");
             }
         }
     }
@@ -269,7 +268,7 @@ mod tests {
             ("apps:\n- labels:\n    a:\n", "", "/apps(0)/labels/a has no value"),
             ("containers: [{environment: {V: ~}}]", "", "/containers(0)/environment/V has no value"),
         ] {
-            let error = documents(text, ending).unwrap_err();
+            let error = documents(text, ending).unwrap_err().to_string();
             assert!(error.contains(cause), "{text}: {error}");
         }
     }

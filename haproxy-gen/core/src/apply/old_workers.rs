@@ -10,6 +10,7 @@ use crate::{
     model::{Model, Server, ServerState, Service},
     render::{Rendered, add_server, redirect_variable},
 };
+use proto_types::retry::Backoff;
 use std::{collections::BTreeMap, time::Duration};
 
 /// Up to this number of old workers, reloads are not delayed.
@@ -18,14 +19,14 @@ const FEW: usize = 16;
 /// From this number of old workers, the delay is a problem.
 pub const PILED_UP: usize = 20;
 
-const PAUSE_MAX: Duration = Duration::from_secs(3600);
+const PAUSES: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(3600));
 
 /// The time between two reloads. It doubles with each further old worker.
 #[must_use]
 pub fn reload_pause(old_workers: usize) -> Duration {
     match old_workers.saturating_sub(FEW) {
         0 => Duration::ZERO,
-        surplus => Duration::from_secs(1 << surplus.min(32)).min(PAUSE_MAX),
+        surplus => PAUSES.pause_after(u32::try_from(surplus - 1).unwrap_or(u32::MAX)),
     }
 }
 

@@ -38,7 +38,7 @@ impl Paths {
             }
         }
         for word in words {
-            let path = UrlPath::parse(word).map_err(|why| InvalidValue::new(why, remedy))?;
+            let path = UrlPath::parse(word).map_err(|why| InvalidValue::new(why.to_string(), remedy))?;
             if !paths.beginnings.contains(&path) {
                 paths.beginnings.push(path);
             }

@@ -132,22 +132,29 @@ impl fmt::Display for Host {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UrlPath(String);
 
+/// Why a text is no [`UrlPath`].
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum PathError {
+    #[error("\"{}\" is not a path: it must start with \"/\" and contain only letters, digits and \
+             - . _ ~ / @ : + , = &", shown(.0))]
+    Path(String),
+    #[error("\"{}\" has a query with characters that are special to HAProxy", shown(.0))]
+    Query(String),
+}
+
 impl UrlPath {
-    pub(crate) fn parse(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse(text: &str) -> Result<Self, PathError> {
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~/@:+,=&".contains(&byte);
         if !text.starts_with('/') || text.len() > 1_024 || !text.bytes().all(allowed) {
-            return Err(format!(
-                "\"{}\" is not a path: it must start with \"/\" and contain only letters, digits and \
-                 - . _ ~ / @ : + , = &",
-                shown(text)
-            ));
+            return Err(PathError::Path(text.to_owned()));
         }
         Ok(Self(text.to_owned()))
     }
 
     pub(super) fn of_label(text: &str) -> Result<Self, InvalidValue> {
-        Self::parse(text)
-            .map_err(|why| InvalidValue::new(why, "write a path such as /books, without a query or escapes"))
+        Self::parse(text).map_err(|why| {
+            InvalidValue::new(why.to_string(), "write a path such as /books, without a query or escapes")
+        })
     }
 
     /// The path.
@@ -157,14 +164,13 @@ impl UrlPath {
     }
 
     /// A path and, maybe, a query, as health checks have.
-    pub(crate) fn parse_with_query(text: &str) -> Result<Self, String> {
+    pub(crate) fn parse_with_query(text: &str) -> Result<Self, PathError> {
         let (path, query) = text.split_once('?').unwrap_or((text, ""));
         let path = Self::parse(path)?;
         if query.is_empty() {
             return Ok(path);
         }
-        Self::parse(&format!("/{}", query.replace('?', "/")))
-            .map_err(|_| format!("\"{}\" has a query with characters that are special to HAProxy", shown(text)))?;
+        Self::parse(&format!("/{}", query.replace('?', "/"))).map_err(|_| PathError::Query(text.to_owned()))?;
         Ok(Self(text.to_owned()))
     }
 
@@ -207,7 +213,7 @@ impl RedirectTarget {
                 if path.is_empty() { "/" } else { path }
             }
         };
-        UrlPath::parse_with_query(path).map_err(bad)?;
+        UrlPath::parse_with_query(path).map_err(|why| bad(why.to_string()))?;
         Ok(Self(text.to_owned()))
     }
 }

@@ -235,7 +235,8 @@ fn refusal(choice: &Choice<'_>, port: u16, options: &Options) -> Option<(String,
         let why = format!("HAProxy rejects the configuration from these labels: {}", shown(complaint));
         return Some((label("*"), why, "check the labels of this port; haproxy-gen retries when they change"));
     }
-    let certificate = certificates_of(&choice.app().id, choice.index, choice.labels, options).err();
+    let (files, fault) = certificates_of(&choice.app().id, choice.index, choice.labels, options);
+    let certificate = fault.filter(|_| files.is_empty());
     let other = first_fault(&choice.labels.bind_files, &options.unusable_certificates);
     let (name, why) = certificate.map(|why| ("SSL_CERT", why)).or(other.map(|why| ("BIND_OPTIONS", why)))?;
     Some((label(name), why, "put a valid file there"))
@@ -244,7 +245,7 @@ fn refusal(choice: &Choice<'_>, port: u16, options: &Options) -> Option<(String,
 fn serve(choice: &Choice<'_>, port: u16, options: &Options, owners: &mut Owners, reports: &mut Vec<Report>) -> Service {
     let labels = choice.labels.clone();
     let app = choice.app();
-    let (files, fault) = certificates_of(&app.id, choice.index, &labels, options).unwrap_or_default();
+    let (files, fault) = certificates_of(&app.id, choice.index, &labels, options);
     let certificates = copies_of(&files, options);
     owners.note_certificates(&app.id, choice.index, files);
     reports.extend(fault.map(|why| {

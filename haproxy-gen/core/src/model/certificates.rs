@@ -27,30 +27,28 @@ pub fn certificates_named(apps: &Apps, options: &Options) -> BTreeMap<String, Fi
 }
 
 /// The certificate files of a port. While the label names a new file that does not work, the port keeps its previous
-/// files, and the reason comes with them.
-///
-/// # Errors
-/// Why a file cannot be used, if the port had no certificate before.
+/// files, and the reason comes with them. A port that had no certificate before then gets only the reason.
 pub(super) fn certificates_of(
     app: &AppId,
     index: u32,
     labels: &PortLabels,
     options: &Options,
-) -> Result<(Vec<String>, Option<String>), String> {
+) -> (Vec<String>, Option<String>) {
     let named: Vec<String> = labels.certificates.iter().map(ToString::to_string).collect();
     let previous = options.owners.certificates(app, index).iter();
     let previous: Vec<&String> = previous.filter(|file| !options.unusable_certificates.contains_key(*file)).collect();
     if previous.is_empty() {
-        return first_fault(&labels.certificates, &options.unusable_certificates).map_or(Ok((named, None)), Err);
+        let fault = first_fault(&labels.certificates, &options.unusable_certificates);
+        return (if fault.is_some() { Vec::new() } else { named }, fault);
     }
     let fault = |file: &String| {
         let invalid = options.invalid_certificates.get(file).filter(|_| !previous.contains(&file));
         options.unusable_certificates.get(file).or(invalid).map(|why| format!("{file} cannot be used: {why}"))
     };
-    let Some(why) = named.iter().find_map(fault) else { return Ok((named, None)) };
+    let Some(why) = named.iter().find_map(fault) else { return (named, None) };
     let working = named.iter().filter(|file| fault(file).is_none());
     let kept = previous.iter().copied().filter(|file| !named.contains(file));
-    Ok((working.chain(kept).cloned().collect(), Some(why)))
+    (working.chain(kept).cloned().collect(), Some(why))
 }
 
 /// The paths that HAProxy gets for these files.

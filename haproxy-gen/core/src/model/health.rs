@@ -70,7 +70,7 @@ pub(super) fn check_of(
                         app: app.id.clone(),
                         port: Some(index),
                         label: format!("healthChecks[{number}].path"),
-                        why,
+                        why: why.to_string(),
                         remedy: "use a plain path; until then HAProxy runs no health check of its own".to_owned(),
                         effect: Effect::Ignored,
                     });

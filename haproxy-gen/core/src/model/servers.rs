@@ -29,7 +29,7 @@ pub(super) fn servers_of(
                 Ok(Some(place)) => place,
                 Ok(None) => continue,
                 Err(why) => {
-                    reports.push(unreachable(app, task, common.index, why));
+                    reports.push(unreachable(app, task, common.index, why.to_string()));
                     continue;
                 }
             };
@@ -47,6 +47,10 @@ pub(super) fn servers_of(
     number(&mut servers);
     servers
 }
+
+#[derive(Debug, thiserror::Error)]
+#[error("cannot resolve its host \"{}\"", shown(.0))]
+struct UnresolvedHost(String);
 
 /// Where a task is reached.
 struct Endpoint {
@@ -92,17 +96,13 @@ fn name_of(task: &Task, address: IpAddr, port: u16) -> String {
 }
 
 /// Where a port of a task is; nothing if the task has no such port.
-fn place_of(app: &App, task: &Task, common: &ServerSettings<'_>) -> Result<Option<Endpoint>, String> {
+fn place_of(app: &App, task: &Task, common: &ServerSettings<'_>) -> Result<Option<Endpoint>, UnresolvedHost> {
     let own = (app.network == Network::Container).then(|| task.addresses.first().copied()).flatten();
     let address = match own {
         Some(address) => address,
         None => match task.host.parse() {
             Ok(address) => address,
-            Err(_) => *common
-                .options
-                .hosts
-                .get(&task.host)
-                .ok_or_else(|| format!("cannot resolve its host \"{}\"", shown(&task.host)))?,
+            Err(_) => *common.options.hosts.get(&task.host).ok_or_else(|| UnresolvedHost(task.host.clone()))?,
         },
     };
     let port_at = |index: u32| {

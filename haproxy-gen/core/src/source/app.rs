@@ -11,22 +11,28 @@ pub type Apps = OrdMap<AppId, Arc<App>>;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AppId(Arc<str>);
 
+/// Why a text is no app id.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum AppIdError {
+    #[error("is {0} bytes long, and the limit is {limit}", limit = AppId::LONGEST)]
+    TooLong(usize),
+    #[error("is not an app id: segments of a-z, 0-9, \"-\" and \".\", separated by \"/\"")]
+    Syntax,
+}
+
 impl AppId {
     /// The longest id that is taken. Marathon has no limit, but names made of it appear in every line about the app.
     pub const LONGEST: usize = 400;
 
     /// Takes an id, with or without its leading slash.
-    ///
-    /// # Errors
-    /// What is wrong with it: ids consist of segments of lower-case letters, digits, hyphens and dots.
-    pub fn new(text: &str) -> Result<Self, String> {
+    pub fn new(text: &str) -> Result<Self, AppIdError> {
         let path = text.strip_prefix('/').unwrap_or(text);
         if path.len() > Self::LONGEST {
-            return Err(format!("is {} bytes long, and the limit is {}", path.len(), Self::LONGEST));
+            return Err(AppIdError::TooLong(path.len()));
         }
         let allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-' || byte == b'.';
         if path.is_empty() || !path.split('/').all(|segment| !segment.is_empty() && segment.bytes().all(allowed)) {
-            return Err("is not an app id: segments of a-z, 0-9, \"-\" and \".\", separated by \"/\"".to_owned());
+            return Err(AppIdError::Syntax);
         }
         Ok(Self(format!("/{path}").into()))
     }

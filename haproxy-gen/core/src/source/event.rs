@@ -104,7 +104,7 @@ fn deployed(root: &JsonNode<'_>) -> Option<BTreeSet<AppId>> {
 
 fn app_at(root: &JsonNode<'_>) -> Result<AppId, Malformed> {
     let id = root.need("appId")?;
-    AppId::new(id.as_text()?).map_err(|why| id.wrong(why))
+    AppId::new(id.as_text()?).map_err(|why| id.wrong(why.to_string()))
 }
 
 fn task_event(root: &JsonNode<'_>) -> Result<Event, Malformed> {

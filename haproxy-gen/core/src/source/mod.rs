@@ -12,7 +12,7 @@ mod read_ports;
 mod read_task;
 mod task;
 
-pub use app::{App, AppId, AppPort, Apps, CheckProtocol, HealthCheck, Network, Protocol};
+pub use app::{App, AppId, AppIdError, AppPort, Apps, CheckProtocol, HealthCheck, Network, Protocol};
 pub use cache::{AppCache, Merge, Next, verdicts};
 pub use digest::Digest;
 pub use event::{EVENT_TYPES, Event, read_event};

@@ -71,7 +71,7 @@ pub fn read_app(text: &[u8]) -> Result<ParsedApps, InvalidResponse> {
 }
 
 fn read_one(place: &JsonNode<'_>, reading: &mut ParsedApps) {
-    let id = match place.need("id").and_then(|id| AppId::new(id.as_text()?).map_err(|why| id.wrong(why))) {
+    let id = match place.need("id").and_then(|id| AppId::new(id.as_text()?).map_err(|why| id.wrong(why.to_string()))) {
         Ok(id) => id,
         Err(malformed) => return reading.refused.push(SkippedPart { app: None, task: None, malformed }),
     };

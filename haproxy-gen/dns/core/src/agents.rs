@@ -2,7 +2,7 @@
 //!
 //! `agent.proffer` (and Mesos's word for it) has all agents, `<host>.agent.proffer` one.
 
-use super::{DnsOptions, Name, Record, Unnamed, Zone, table::Owner};
+use super::{DnsOptions, Name, NameError, Record, Unnamed, Zone, table::Owner};
 use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 const WORDS: [&str; 2] = ["agent", "slave"];
@@ -74,7 +74,7 @@ impl NamedAgent {
                     (own, address.clone()),
                     (all, address.clone()),
                 ]),
-                (Err(why), ..) => unnamed.push(Unnamed { app: None, why }),
+                (Err(why), ..) => unnamed.push(Unnamed { app: None, why: why.to_string() }),
                 _ => {}
             }
         }
@@ -83,7 +83,7 @@ impl NamedAgent {
 }
 
 /// The name that has the ports of all agents.
-fn service(word: &str, options: &DnsOptions) -> Result<Name, String> {
+fn service(word: &str, options: &DnsOptions) -> Result<Name, NameError> {
     options.machine(&format!("_{word}._tcp"))
 }
 

@@ -15,7 +15,7 @@ mod zone;
 pub use agents::Agent;
 pub use haproxy_gen_core::problems::{Unnamed, UpstreamFault};
 pub use machines::{Master, Scheduler};
-pub use name::Name;
+pub use name::{Name, NameError};
 pub use options::DnsOptions;
 pub use records::{Kind, Record};
 pub use upstreams::{Probe, Upstreams};

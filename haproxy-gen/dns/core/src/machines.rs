@@ -1,6 +1,6 @@
 //! The records of masters, name servers and schedulers.
 
-use super::{DnsOptions, Name, Record};
+use super::{DnsOptions, Name, NameError, Record};
 use std::{collections::BTreeMap, net::IpAddr};
 
 /// A master.
@@ -29,7 +29,7 @@ pub struct Scheduler {
 pub(crate) type Records = BTreeMap<Name, Vec<Record>>;
 
 /// `leader.proffer` has the leading master, `master.proffer` all, `master0.proffer` one.
-pub(crate) fn masters(masters: &[Master], options: &DnsOptions) -> Result<Records, String> {
+pub(crate) fn masters(masters: &[Master], options: &DnsOptions) -> Result<Records, NameError> {
     let mut records = Records::new();
     let mut sorted: Vec<&Master> = masters.iter().collect();
     sorted.sort();

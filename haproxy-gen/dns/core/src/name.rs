@@ -16,25 +16,30 @@ pub(crate) fn fit(text: &str) -> (String, bool) {
     (fitting, is_whole)
 }
 
+/// Why a text is no domain name.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum NameError {
+    #[error("the name \"{}\" is longer than 253 characters", .0.escape_debug())]
+    TooLong(String),
+    #[error("the label \"{}\" must have 1 to 63 letters, digits, hyphens and underscores", .0.escape_debug())]
+    Label(String),
+}
+
 /// A full name in lower case, kept with its last label first, so that all names below one stand together.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Name(Arc<str>);
 
 impl Name {
     /// Takes a name as people write it, with or without the dot at its end, in any case.
-    ///
-    /// # Errors
-    /// What is wrong with it: labels have 1 to 63 letters, digits, hyphens and underscores, a name has at most 253.
-    pub fn new(text: &str) -> Result<Self, String> {
+    pub fn new(text: &str) -> Result<Self, NameError> {
         let text = text.strip_suffix('.').unwrap_or(text);
         if text.len() > 253 {
-            return Err(format!("the name \"{}\" is longer than 253 characters", text.escape_debug()));
+            return Err(NameError::TooLong(text.to_owned()));
         }
         let allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
         let fits = |label: &str| (1..=63).contains(&label.len()) && label.bytes().all(allowed);
         if let Some(label) = text.split('.').find(|label| !fits(label)) {
-            let shown = label.escape_debug();
-            return Err(format!("the label \"{shown}\" must have 1 to 63 letters, digits, hyphens and underscores"));
+            return Err(NameError::Label(label.to_owned()));
         }
         Ok(Self(reversed(&text.to_ascii_lowercase()).into()))
     }

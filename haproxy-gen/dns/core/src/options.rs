@@ -1,6 +1,6 @@
 //! The domain and the other settings that shape the names.
 
-use super::Name;
+use super::{Name, NameError};
 
 /// What the operator wants of names.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +17,7 @@ impl DnsOptions {
     ///
     /// # Errors
     /// What is wrong with the names.
-    pub fn new(domain: &str, framework: &str) -> Result<Self, String> {
+    pub fn new(domain: &str, framework: &str) -> Result<Self, NameError> {
         let domain = Name::new(domain)?;
         let server = Name::new(&format!("ns1.{domain}"))?;
         Name::new(&format!("{framework}.{domain}"))?;
@@ -36,16 +36,16 @@ impl DnsOptions {
         &self.server
     }
 
-    pub(crate) fn machine(&self, name: &str) -> Result<Name, String> {
+    pub(crate) fn machine(&self, name: &str) -> Result<Name, NameError> {
         Name::new(&format!("{name}.{}", self.domain))
     }
 
-    pub(crate) fn task(&self, name: &str) -> Result<Name, String> {
+    pub(crate) fn task(&self, name: &str) -> Result<Name, NameError> {
         Name::new(&format!("{name}.{}.{}", self.framework, self.domain))
     }
 
     /// A name of the agent under a task, whatever address the task has of its own.
-    pub(crate) fn task_agent(&self, name: &str) -> Result<Name, String> {
+    pub(crate) fn task_agent(&self, name: &str) -> Result<Name, NameError> {
         Name::new(&format!("{name}.{}.slave.{}", self.framework, self.domain))
     }
 }

@@ -1,7 +1,7 @@
 //! Computes the records of apps and their tasks.
 
 use super::{
-    DnsOptions, Name, Record, Unnamed,
+    DnsOptions, Name, NameError, Record, Unnamed,
     name::{LABEL_MAX, fit},
     table::Owner,
 };
@@ -67,7 +67,7 @@ impl Layout {
     pub(crate) fn of(app: &App, options: &DnsOptions) -> Self {
         let mut layout = Self::default();
         let named = layout.add_stem(app, &stem(app), &Owner::App(app.id.clone()), options);
-        layout.unnamed = named.err().map(|why| Unnamed { app: Some(app.id.clone()), why });
+        layout.unnamed = named.err().map(|why| Unnamed { app: Some(app.id.clone()), why: why.to_string() });
         if let Some(stem) = plain_stem(app) {
             // Without this name, the app is still found by the other one.
             let _ = layout.add_stem(app, &stem, &Owner::Plain(app.id.clone()), options);
@@ -75,7 +75,7 @@ impl Layout {
         layout
     }
 
-    fn add_stem(&mut self, app: &App, stem: &str, owner: &Owner, options: &DnsOptions) -> Result<(), String> {
+    fn add_stem(&mut self, app: &App, stem: &str, owner: &Owner, options: &DnsOptions) -> Result<(), NameError> {
         options.task(&fit(stem).0)?;
         for side in [Side::Task, Side::Agent] {
             let mut number = |text: &str| {

@@ -1,5 +1,6 @@
 //! Reads a certificate file together with the files that belong to it.
 
+use super::Error;
 use haproxy_gen_core::certificates::Validity;
 use proffer_client::tls::certificate;
 use std::{collections::BTreeSet, fs, io, os::unix::fs::MetadataExt, path::Path};
@@ -36,20 +37,18 @@ pub(super) fn files_in(directory: &str) -> io::Result<BTreeSet<String>> {
 }
 
 impl Content {
-    /// # Errors
-    /// Why the files cannot be read, or are clearly incomplete.
-    pub(super) fn read(file: &str) -> Result<Self, String> {
+    pub(super) fn read(file: &str) -> Result<Self, Error> {
         let mut parts = Vec::new();
         for ending in ENDINGS {
             let path = format!("{file}{ending}");
             match read_file(Path::new(&path)) {
                 Ok(bytes) => parts.push((ending, bytes)),
                 Err(error) if !ending.is_empty() && error.kind() == io::ErrorKind::NotFound => {}
-                Err(error) => return Err(format!("cannot read {path}: {error}")),
+                Err(source) => return Err(Error::Read { path, source }),
             }
         }
         let content = Self(parts);
-        content.fault().map_or(Ok(content), |why| Err(why.to_owned()))
+        content.fault().map_or(Ok(content), |why| Err(Error::Incomplete(why)))
     }
 
     /// The validity of the first certificate. Clients may not need the others, so these do not count.

@@ -7,7 +7,11 @@ mod copies;
 
 pub(crate) use copies::Copies;
 
-use crate::haproxy::{alerts, files::Files, program::Program};
+use crate::haproxy::{
+    alerts,
+    files::{self, Files},
+    program::{self, Program},
+};
 use content::{Content, Stamp, files_in, stamp};
 use haproxy_gen_core::{
     certificates::{Certificate, Version, choose},
@@ -16,9 +20,11 @@ use haproxy_gen_core::{
     render::Rendered,
     source::Digest,
 };
+use proffer_client::exit::chain;
 use proto_types::time::Wall;
 use std::{
     collections::{BTreeMap, BTreeSet},
+    io,
     path::Path,
     time::Duration,
 };
@@ -29,6 +35,28 @@ const REMOVAL_DELAY: Duration = Duration::from_secs(60);
 
 /// The configuration in which HAProxy checks new copies.
 const CHECK: &str = "certificate-check.cfg";
+
+/// Why a certificate file cannot be used.
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("cannot read {path}")]
+    Read { path: String, source: io::Error },
+    #[error("{0}")]
+    Incomplete(&'static str),
+    #[error("cannot copy the file into --dir")]
+    CopyFile(#[source] io::Error),
+    #[error("cannot copy it into --dir")]
+    CopyDirectory(#[source] io::Error),
+    #[error("HAProxy rejects the file: {0}")]
+    Rejected(String),
+    /// None of a name's files has a good version. This is the first one's fault.
+    #[error("{0}")]
+    NoGoodVersion(String),
+    #[error(transparent)]
+    Files(#[from] files::Error),
+    #[error(transparent)]
+    Program(#[from] program::Error),
+}
 
 /// The files that are named.
 #[derive(Debug)]
@@ -48,7 +76,7 @@ struct Seen {
     /// None: the check failed for another reason than the content, and is repeated.
     stamp: Option<Stamp>,
     changed_at: Instant,
-    found: Result<Version, String>,
+    found: Result<Version, Error>,
 }
 
 impl Certificates {
@@ -66,7 +94,9 @@ impl Certificates {
             members.iter().zip(named.values()).flat_map(|(files, kind)| files.iter().map(move |file| (file, *kind)));
         self.read_changed(&kinds.collect()).await;
         let now = Wall(proffer_client::datetime::now());
-        let state = |(file, seen): (&String, &Seen)| choose(file, self.served.get(file), &seen.found, now);
+        let state = |(file, seen): (&String, &Seen)| {
+            choose(file, self.served.get(file), seen.found.as_ref().map_err(|error| chain(error)), now)
+        };
         let mut states: BTreeMap<&String, Certificate> = self.seen.iter().map(|one| (one.0, state(one))).collect();
         self.served = states.values().filter_map(|state| Some((state.file.clone(), state.served.clone()?))).collect();
 
@@ -76,7 +106,7 @@ impl Certificates {
         for (name, files) in named.keys().zip(&members) {
             match self.copy_of(name, files, &states) {
                 Ok(path) => options.certificate_copies.insert(name.clone(), path),
-                Err(why) => options.unusable_certificates.insert(name.clone(), why),
+                Err(why) => options.unusable_certificates.insert(name.clone(), chain(&why)),
             };
             let invalid = self.served.get(name).and_then(|version| version.fault(now));
             options.invalid_certificates.extend(invalid.map(|why| (name.clone(), why)));
@@ -141,7 +171,7 @@ impl Certificates {
             let mut stamp = Some(stamp);
             let found = Content::read(file).and_then(|content| {
                 let copy = self.copies.store(file, &content).inspect_err(|_| stamp = None);
-                let copy = copy.map_err(|error| format!("cannot copy the file into --dir: {error}"))?;
+                let copy = copy.map_err(Error::CopyFile)?;
                 Ok(Version { copy, validity: content.validity().filter(|_| kind == FileKind::Certificate) })
             });
             let new = found.as_ref().ok().filter(|version| self.served.get(file) != Some(version));
@@ -149,7 +179,7 @@ impl Certificates {
             self.seen.insert(file.clone(), Seen { stamp, changed_at: Instant::now(), found });
         }
         // One check for all is much faster, and usually enough.
-        if unchecked.len() > 1 && self.complaints(&unchecked).await == Ok(None) {
+        if unchecked.len() > 1 && matches!(self.complaints(&unchecked).await, Ok(None)) {
             return;
         }
         for one in unchecked.chunks(1) {
@@ -158,14 +188,14 @@ impl Certificates {
             let Some(seen) = self.seen.get_mut(*file) else { continue };
             match verdict {
                 Ok(None) => {}
-                Ok(Some(said)) => seen.found = Err(format!("HAProxy rejects the file: {}", reason(&said, copy, file))),
+                Ok(Some(said)) => seen.found = Err(Error::Rejected(reason(&said, copy, file))),
                 Err(why) => (seen.found, seen.stamp) = (Err(why), None),
             }
         }
     }
 
     /// What HAProxy says against these copies. A check opens no port and no connection.
-    async fn complaints(&self, copies: &[(&String, FileKind, String)]) -> Result<Option<String>, String> {
+    async fn complaints(&self, copies: &[(&String, FileKind, String)]) -> Result<Option<String>, Error> {
         let mut config = "defaults\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\n".to_owned();
         for (number, (_, kind, copy)) in copies.iter().enumerate() {
             let (bind, server) = match kind {
@@ -177,11 +207,8 @@ impl Certificates {
                 format!("listen check{number}\n  bind 127.0.0.1:1 {bind}\n  server none 127.0.0.1:1 {server}\n");
             config.push_str(&lines);
         }
-        self.files.write(CHECK, &config).map_err(|error| proffer_client::exit::chain(&error))?;
-        self.program
-            .complaints(&self.files.directory().join(CHECK))
-            .await
-            .map_err(|error| proffer_client::exit::chain(&error))
+        self.files.write(CHECK, &config)?;
+        Ok(self.program.complaints(&self.files.directory().join(CHECK)).await?)
     }
 
     /// The path that HAProxy gets for a name, or why there is none.
@@ -190,13 +217,15 @@ impl Certificates {
         name: &String,
         files: &BTreeSet<String>,
         states: &BTreeMap<&String, Certificate>,
-    ) -> Result<String, String> {
+    ) -> Result<String, Error> {
         let copy = |file| self.served.get_key_value(file).map(|(file, version)| (file.as_str(), version.copy.as_str()));
         let copies: Vec<(&str, &str)> = files.iter().filter_map(copy).collect();
         match copies[..] {
-            [] => Err(files.iter().find_map(|file| states.get(file)?.fault.clone()).unwrap_or_default()),
+            [] => Err(Error::NoGoodVersion(
+                files.iter().find_map(|file| states.get(file)?.fault.clone()).unwrap_or_default(),
+            )),
             [(file, copy)] if file == name => Ok(self.copies.file(copy)),
-            _ => self.copies.join(name, &copies).map_err(|error| format!("cannot copy it into --dir: {error}")),
+            _ => self.copies.join(name, &copies).map_err(Error::CopyDirectory),
         }
     }
 }
