@@ -15,7 +15,6 @@ const LOCAL_MASTER: &str = "127.0.0.1:5050";
 /// Why a role cannot join.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
-    /// There can be no such master.
     #[error("--master")]
     Master(#[source] InvalidMasters),
     /// The cluster refuses, or a file cannot be used.

@@ -56,7 +56,6 @@ type Cause = Box<dyn std::error::Error + Send + Sync>;
 /// Why haproxy-gen cannot run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It cannot listen.
     #[error(transparent)]
     Listen(#[from] proffer_server::listen::Error),
     /// HAProxy's statistics would be open to others.
@@ -67,17 +66,14 @@ pub enum Error {
     /// The source could not tell it from the others.
     #[error("--balancer: required when --balancers is more than 1")]
     MissingBalancerName,
-    /// HAProxy's files cannot be there.
     #[error("--dir")]
     Directory(#[source] Cause),
-    /// HAProxy could not read its name.
     #[error("--dir: {} contains characters that HAProxy's configuration does not allow; choose a directory without \
              spaces, quotes, # or \\", .0.display())]
     Name(PathBuf),
     /// There is no HAProxy that will do.
     #[error("--haproxy")]
     Program(#[source] Cause),
-    /// It cannot join the cluster.
     #[error(transparent)]
     Join(#[from] JoinError),
     /// There is no place for a configuration that is only looked at.
@@ -86,7 +82,6 @@ pub enum Error {
     /// It cannot be told to look again.
     #[error("cannot listen for signals")]
     Signal(#[source] io::Error),
-    /// The source says nothing.
     #[error("--marathon: {0}")]
     Away(String),
     /// There is no configuration that HAProxy takes.

@@ -21,7 +21,6 @@ struct State {
     state: &'static str,
 }
 
-/// What is measured.
 #[derive(Debug, Clone)]
 pub(crate) struct Metrics {
     rounds: Histogram,
@@ -38,7 +37,6 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    /// Shows them in this registry.
     pub(crate) fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             rounds: Histogram::new(SECONDS),

@@ -55,7 +55,6 @@ impl SavedState {
         serde_json::from_str(&text).unwrap_or_default()
     }
 
-    /// Writes it down.
     pub(crate) fn write(&self, files: &Files) -> Result<(), Error> {
         files.write(FILE, &serde_json::to_string(self).unwrap_or_default())
     }

@@ -71,7 +71,6 @@ pub(crate) struct Report {
     pub(crate) is_left_out: bool,
 }
 
-/// A service.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub(crate) struct Service {
     pub(crate) name: String,

@@ -14,7 +14,6 @@ const NOT_ALLOWED: &str = "error.unknown.enum.literal";
 /// Why something was not done.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Refusal {
-    /// Nobody accepts a connection.
     #[error(
         "no marathon-lite answers at {addresses} ({why}); start it with `proffer up` or `proffer marathon`, or give \
          a master's address with --master, or its own with --marathon"
@@ -25,22 +24,17 @@ pub(crate) enum Refusal {
         /// Why.
         why: String,
     },
-    /// The connection broke in the middle.
     #[error("the connection to marathon-lite broke ({0}); the change may or may not have been made")]
     Broken(String),
-    /// What was sent is wrong.
     #[error("{}", list(.0))]
     Invalid(Vec<Problem>),
-    /// Deployments are in the way.
     #[error(
         "it is being changed by deployment {}; wait until that is done, or add --force to cancel that deployment",
         .0.join(" and ")
     )]
     Locked(Vec<String>),
-    /// It is not there.
     #[error("{0}")]
     NotFound(String),
-    /// Anything else.
     #[error("{message}")]
     Other {
         /// The status of the answer.

@@ -19,13 +19,11 @@ const SOA_TIMERS_S: (i32, i32, i32) = (60, 600, 86_400);
 /// An answer, before it is fitted into a message.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct Reply {
-    /// How it went.
     pub(crate) code: ResponseCode,
     /// Whether it comes from the one who must know.
     pub(crate) authoritative: bool,
     /// Whether signatures were checked on the way.
     pub(crate) authentic: bool,
-    /// The answer itself.
     pub(crate) answers: Vec<Record>,
     /// Whose word it is.
     pub(crate) authorities: Vec<Record>,

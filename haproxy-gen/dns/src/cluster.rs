@@ -34,10 +34,8 @@ pub(crate) struct Cluster {
     pub(crate) schedulers: OrdMap<String, (String, HostPort)>,
 }
 
-/// An agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Agent {
-    /// Its host name.
     pub(crate) host: String,
     /// Where it listens itself, which may be for its own machine alone.
     pub(crate) listens: HostPort,

@@ -59,9 +59,7 @@ pub enum Forward {
     /// The name servers of `/etc/resolv.conf`.
     #[default]
     System,
-    /// These.
     Servers(Vec<SocketAddr>),
-    /// Nobody.
     Disabled,
 }
 
@@ -94,7 +92,6 @@ impl fmt::Display for Forward {
     }
 }
 
-/// Asks others.
 pub(crate) struct Forwarder {
     own: SocketAddr,
     id: String,

@@ -60,19 +60,14 @@ const ANSWERS_WAITING_MAX: usize = 32;
 /// Why names cannot be served.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    /// It cannot listen.
     #[error(transparent)]
     Listen(#[from] proffer_server::listen::Error),
-    /// Names cannot look like that.
     #[error("--domain, --framework-name")]
     Names(#[source] NameError),
-    /// There can be no such master.
     #[error("--master")]
     Master(#[source] proffer_framework::Error),
-    /// It cannot join the cluster.
     #[error(transparent)]
     Join(#[from] JoinError),
-    /// No more questions come.
     #[error("cannot receive DNS queries any more")]
     Receive(#[source] NetError),
 }
@@ -95,9 +90,6 @@ pub struct Bound {
 }
 
 /// Serves names until it is asked to stop. `ready` receives where, before the source has told anything.
-///
-/// # Errors
-/// If it cannot listen or an option is wrong.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(Bound)) -> Result<(), Error> {
     proffer_os::rlimits::raise_open_files();
     let names = options.names().map_err(Error::Names)?;

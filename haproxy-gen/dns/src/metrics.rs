@@ -32,7 +32,6 @@ struct Part {
     names: &'static str,
 }
 
-/// What is measured.
 #[derive(Debug, Clone)]
 pub(crate) struct Metrics {
     answers: Family<Outcome, Counter>,
@@ -45,7 +44,6 @@ pub(crate) struct Metrics {
 }
 
 impl Metrics {
-    /// Shows them in this registry.
     pub(crate) fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
             answers: Family::default(),

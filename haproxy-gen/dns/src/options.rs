@@ -92,9 +92,6 @@ impl Options {
     }
 
     /// What shapes the names.
-    ///
-    /// # Errors
-    /// What is wrong with them.
     pub(crate) fn names(&self) -> Result<DnsOptions, NameError> {
         let mut names = DnsOptions::new(&self.domain, &self.framework_name)?;
         names.healthy_only = !self.ignore_health;

@@ -36,7 +36,6 @@ pub(crate) use haproxy_gen_core::source::Apps;
 pub(crate) struct Generated {
     /// The model, and what was left out of it.
     pub(crate) built: Built,
-    /// Its text.
     pub(crate) rendered: Rendered,
 }
 
@@ -49,7 +48,6 @@ struct Refusal {
     fingerprint: Digest,
 }
 
-/// Makes configurations.
 #[derive(Debug)]
 pub(crate) struct Generator {
     options: model::Options,

@@ -22,9 +22,7 @@ pub(crate) enum Error {
     /// The directory or a file in it cannot be read.
     #[error("--templates: {}", path.display())]
     Read {
-        /// Which.
         path: PathBuf,
-        /// Why.
         #[source]
         source: io::Error,
     },
@@ -37,10 +35,8 @@ pub(crate) enum Error {
     /// One is empty, as it is while it is being written.
     #[error("--templates: {0} is empty; to leave out that part, write {{# none #}} into the file")]
     Empty(String),
-    /// HAProxy does not accept the result.
     #[error("--templates: HAProxy rejects the result: {0}")]
     Rejected(String),
-    /// HAProxy cannot be asked.
     #[error("--templates: cannot check the result")]
     Unchecked(#[source] crate::Cause),
 }

@@ -8,19 +8,15 @@ use crate::{
 /// Why HAProxy cannot be updated. It keeps its current configuration.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum UpdateError {
-    /// There is no configuration.
     #[error(transparent)]
     Generate(#[from] config::Error),
-    /// It cannot be written.
     #[error("cannot write HAProxy's files")]
     Files(#[from] files::Error),
-    /// It cannot be checked.
     #[error(transparent)]
     Program(#[from] program::Error),
     /// HAProxy does not run or does not answer.
     #[error(transparent)]
     Haproxy(#[from] control::Error),
-    /// HAProxy does not take it.
     #[error("HAProxy rejects the configuration, and no app is the cause: {}", alerts(.0))]
     Refused(String),
     /// It did not take it before, and nothing has changed.

@@ -104,7 +104,6 @@ pub(crate) struct Parts {
     pub(crate) announcer: Announcer,
 }
 
-/// The driver.
 pub(crate) struct Driver {
     parts: Parts,
     start: Instant,

@@ -29,20 +29,16 @@ const PAUSE: Duration = Duration::from_millis(10);
 /// Why HAProxy is not as it should be.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// Its workers do not answer.
     #[error(transparent)]
     Socket(#[from] socket::Error),
-    /// They answer something else.
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
     /// It has read its file, and nobody answers.
     #[error("HAProxy has read its configuration but does not answer at {}; check that it uses the haproxy.cfg in \
              --dir", .0.display())]
     Silent(PathBuf),
-    /// Its master is of no help.
     #[error(transparent)]
     Master(#[from] master::Error),
-    /// It does not run.
     #[error(transparent)]
     Process(#[from] process::Error),
 }

@@ -47,7 +47,6 @@ impl Files {
         Ok(Self { directory: directory.canonicalize().map_err(failed)? })
     }
 
-    /// Where it is.
     pub(crate) fn directory(&self) -> &Path {
         &self.directory
     }

@@ -23,16 +23,13 @@ const PAUSE: Duration = Duration::from_millis(20);
 /// Why the master is of no help.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// It does not answer.
     #[error(transparent)]
     Socket(#[from] socket::Error),
-    /// It answers something else.
     #[error(transparent)]
     Unreadable(#[from] Unreadable),
     /// It did not take the file. The workers before go on.
     #[error("HAProxy rejected the configuration and keeps the previous one: {}", why(.0))]
     Refused(String),
-    /// It is not done.
     #[error("HAProxy did not finish reloading within {}", span(RELOAD_TIMEOUT))]
     Slow,
 }
@@ -46,7 +43,6 @@ fn why(said: &str) -> String {
 pub(crate) struct Master(pub(crate) Socket);
 
 impl Master {
-    /// Its processes.
     pub(crate) async fn processes(&self) -> Result<Processes, Error> {
         // It would wait for more commands otherwise.
         Ok(parse_processes(&self.0.ask("show proc;quit").await?)?)

@@ -35,16 +35,12 @@ const LOG_BYTES_MAX: u64 = 1 << 20;
 /// Why it does not run.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// It cannot be started.
     #[error("cannot start {}", program.display())]
     Start {
-        /// Which program.
         program: PathBuf,
-        /// Why.
         #[source]
         source: io::Error,
     },
-    /// It ended at once.
     #[error("HAProxy exited during startup: {}", alerts(.0))]
     Ended(String),
 }

@@ -29,29 +29,18 @@ impl fmt::Display for Version {
 /// Why the program is of no use.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// It cannot be started.
     #[error("cannot run {}; install HAProxy {OLDEST} or later, or pass --haproxy PROGRAM", program.display())]
     Start {
-        /// Which.
         program: PathBuf,
-        /// Why.
         #[source]
         source: io::Error,
     },
-    /// It does not end.
     #[error("{} did not exit within {}", .0.display(), span(CHECK_TIMEOUT))]
     Hung(PathBuf),
-    /// It is no HAProxy.
     #[error("{} does not report a HAProxy version", .0.display())]
     Unknown(PathBuf),
-    /// It lacks what is needed.
     #[error("{} is HAProxy {version}; {OLDEST} or later is needed", program.display())]
-    Old {
-        /// Which.
-        program: PathBuf,
-        /// Its version.
-        version: Version,
-    },
+    Old { program: PathBuf, version: Version },
 }
 
 /// HAProxy as a program.

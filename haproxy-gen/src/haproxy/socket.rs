@@ -17,21 +17,16 @@ const ANSWER_BYTES_MAX: u64 = 256 << 20;
 /// Why HAProxy does not answer.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// Nobody listens there.
     #[error("no HAProxy listens at {}", .0.display())]
     NotListening(PathBuf),
-    /// It may not be opened.
     #[error("no permission to open {}; run haproxy-gen as HAProxy's user, or as root", .0.display())]
     Forbidden(PathBuf),
     /// It takes the question and says nothing.
     #[error("HAProxy does not answer at {} within {}", .0.display(), span(*.1))]
     Hung(PathBuf, Duration),
-    /// The connection broke.
     #[error("the connection to HAProxy at {} broke", path.display())]
     Broken {
-        /// Where.
         path: PathBuf,
-        /// Why.
         #[source]
         source: io::Error,
     },

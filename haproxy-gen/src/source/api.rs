@@ -35,7 +35,6 @@ pub(super) enum Error {
     /// Nobody answers, or not to the end.
     #[error("{address} does not answer")]
     Silent { address: ApiAddress, source: Failure },
-    /// No instance is there.
     #[error("no instance answers at {} ({})", .0.addresses(), .0.why())]
     Missing(NotFound),
     /// It is silent, and another instance leads.
@@ -44,10 +43,8 @@ pub(super) enum Error {
     /// The answer is a refusal; an API says why, whatever else listens there may not.
     #[error("{address} answers with {status}{}", .why.as_ref().map(|why| format!(": {why}")).unwrap_or_default())]
     Refused { address: ApiAddress, status: StatusCode, why: Option<String> },
-    /// The answer is beyond all measure.
     #[error("{address} answers with more than {ANSWER_BYTES_MAX} bytes")]
     TooLong { address: ApiAddress },
-    /// The answer cannot be read.
     #[error("{address} sent an invalid answer")]
     InvalidResponse { address: ApiAddress, source: InvalidResponse },
     /// It sends the question to something that is no address.

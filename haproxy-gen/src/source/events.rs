@@ -28,18 +28,13 @@ pub(super) enum StreamMessage {
         /// Whether the source was asked to go on there; if it cannot, it says so.
         resumed: bool,
     },
-    /// Something happened.
     Event {
         /// Whether the source numbers its events: then they come in order and none is missing.
         numbered: bool,
-        /// What.
         event: Event,
     },
     /// No stream is open.
-    Closed {
-        /// Why.
-        why: String,
-    },
+    Closed { why: String },
 }
 
 /// Reads event streams until the receiver is dropped.

@@ -17,7 +17,6 @@ pub struct SourceMetrics {
 }
 
 impl SourceMetrics {
-    /// Shows them in this registry.
     #[must_use]
     pub fn register(registry: &mut Registry) -> Self {
         let metrics = Self::default();

@@ -8,7 +8,6 @@ const BYTES_MAX: usize = 64 << 20;
 pub(super) struct Frame {
     /// Its id; none if the source does not number its events.
     pub(super) id: Option<String>,
-    /// Its data.
     pub(super) data: Vec<u8>,
 }
 

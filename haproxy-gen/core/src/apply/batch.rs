@@ -12,7 +12,6 @@ pub const LONGEST: usize = 8 * 1024;
 /// One line to HAProxy, and its answer: one connection, one turn. The commands are done in order.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Batch {
-    /// The commands.
     pub commands: Vec<Command>,
 }
 

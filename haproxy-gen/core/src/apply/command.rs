@@ -9,9 +9,7 @@ use std::{fmt, net::IpAddr};
 /// A server in a backend.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ServerKey {
-    /// The backend.
     pub backend: String,
-    /// The server.
     pub server: String,
 }
 
@@ -26,9 +24,7 @@ impl fmt::Display for ServerKey {
 pub enum Command {
     /// Brings a server into a backend, where it waits in maintenance.
     AddServer {
-        /// The backend.
         backend: String,
-        /// The server.
         server: Box<Server>,
         /// The words after its address.
         options: String,
@@ -52,25 +48,20 @@ pub enum Command {
     AddMap {
         /// The map's path.
         map: String,
-        /// The key.
         key: String,
-        /// The value.
         value: String,
     },
     /// Changes the value of an entry.
     SetMap {
         /// The map's path.
         map: String,
-        /// The key.
         key: String,
-        /// The value.
         value: String,
     },
     /// Takes an entry out of a map.
     DeleteMap {
         /// The map's path.
         map: String,
-        /// The key.
         key: String,
     },
 }

@@ -5,20 +5,17 @@ use super::Unreadable;
 /// A process of HAProxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Process {
-    /// Its id.
     pub pid: u32,
     /// Reloads it has lived through.
     pub reloads: u32,
     /// Its uptime, as HAProxy writes it.
     pub uptime: String,
-    /// Its version.
     pub version: String,
 }
 
 /// What `show proc` says.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Processes {
-    /// The master.
     pub master: Option<Process>,
     /// Reloads of the master that failed.
     pub failed_reloads: u32,

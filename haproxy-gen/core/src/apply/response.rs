@@ -8,7 +8,6 @@ use super::{Batch, Command};
 pub struct Failed {
     /// The command's text.
     pub command: String,
-    /// The answer.
     pub answer: String,
     /// Whether it is only too early: the server still has connections. The next plan tries again.
     pub early: bool,

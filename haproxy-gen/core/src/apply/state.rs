@@ -15,7 +15,6 @@ use std::{
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot parse HAProxy's answer to \"{command}\": {why}")]
 pub struct Unreadable {
-    /// The command.
     pub command: &'static str,
     /// What is wrong with the answer.
     pub why: String,
@@ -30,7 +29,6 @@ pub struct Running {
     pub frontends: BTreeSet<String>,
     /// The backends it has.
     pub backends: BTreeSet<String>,
-    /// Their servers.
     pub servers: BTreeMap<ServerKey, RunningServer>,
     /// Its maps. Each key has all its values: HAProxy lets a key come twice, and takes the first.
     pub maps: BTreeMap<Map, BTreeMap<String, Vec<String>>>,
@@ -58,7 +56,6 @@ pub struct RunningServer {
     pub id: u32,
     /// Its address; none if HAProxy knows it by a name it has not resolved.
     pub address: Option<IpAddr>,
-    /// Its port.
     pub port: u16,
     /// Its share as it was set.
     pub weight: u16,
@@ -85,9 +82,6 @@ pub fn state_question(directory: &str) -> String {
 
 impl Running {
     /// Reads the answer to [`state_question`].
-    ///
-    /// # Errors
-    /// If a part of it cannot be read or is missing.
     pub fn read(answer: &str) -> Result<Self, Unreadable> {
         let mut answers = divide(answer);
         let mut next = || answers.next().unwrap_or_default();
@@ -193,9 +187,6 @@ pub struct Stats {
 }
 
 /// Reads the answer to `show stat`.
-///
-/// # Errors
-/// If it is no such table.
 pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
     let mut lines = text.lines().skip_while(|line| line.trim().is_empty());
     if !lines.next().is_some_and(|line| line.starts_with(COLUMNS)) {

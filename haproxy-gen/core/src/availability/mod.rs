@@ -33,9 +33,7 @@ pub type Unreachable = BTreeMap<SocketAddr, String>;
 /// A service of which some or all servers do not work.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outage {
-    /// The app.
     pub app: AppId,
-    /// The service port.
     pub port: u16,
     /// The number of instances that should get traffic.
     pub wanted: usize,

@@ -7,7 +7,6 @@ use super::{fault::InvalidValue, value::shown};
 pub struct Auth {
     /// The realm that browsers show.
     pub realm: String,
-    /// The user's name.
     pub user: String,
     /// The password's hash in the form of crypt(3).
     pub hash: String,

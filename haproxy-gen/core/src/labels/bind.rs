@@ -15,7 +15,6 @@ pub enum BindAddress {
     /// All of them, of both families.
     #[default]
     Any,
-    /// One.
     One(IpAddr),
 }
 

@@ -102,7 +102,6 @@ impl Host {
         Ok(Self(host))
     }
 
-    /// The name.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -157,7 +156,6 @@ impl UrlPath {
         })
     }
 
-    /// The path.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0
@@ -256,7 +254,6 @@ impl CertificatePath {
         Self(path.to_owned())
     }
 
-    /// The path.
     #[must_use]
     pub fn as_str(&self) -> &str {
         &self.0

@@ -36,7 +36,6 @@ pub struct Model {
 /// A model, and what of the apps did not find its way into it.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Built {
-    /// The model.
     pub model: Model,
     /// What was left out or done otherwise, by app.
     pub reports: Vec<Report>,

@@ -9,13 +9,11 @@ use std::fmt;
 /// Something about an app that is not done as it was asked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
-    /// The app.
     pub app: AppId,
     /// The index of its port, if it is about one.
     pub port: Option<u32>,
     /// The label or field, fit to be shown.
     pub label: String,
-    /// What is wrong.
     pub why: String,
     /// What to do about it.
     pub remedy: String,

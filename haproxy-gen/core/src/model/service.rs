@@ -83,13 +83,10 @@ pub struct Check {
 pub struct Server {
     /// Its name, which follows from its host, address and port.
     pub name: String,
-    /// The task.
     pub task: TaskId,
     /// Its number in the backend, which follows from its name: hashes that spread connections are made of it.
     pub id: u32,
-    /// Its address.
     pub address: IpAddr,
-    /// Its port.
     pub port: u16,
     /// The port that is checked, if it is another one.
     pub check_port: Option<u16>,

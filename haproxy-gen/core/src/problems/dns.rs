@@ -10,7 +10,6 @@ use std::{fmt, net::SocketAddr};
 pub struct Unnamed {
     /// The app, if it is one.
     pub app: Option<AppId>,
-    /// What is wrong.
     pub why: String,
 }
 

@@ -17,7 +17,6 @@ pub enum Map {
 }
 
 impl Map {
-    /// All maps.
     pub const ALL: [Self; 4] = [Self::Domains, Self::Paths, Self::AnyCasePaths, Self::Apps];
 
     /// The name of its file. Those that marathon-lb has too have its names.

@@ -33,9 +33,6 @@ pub struct Renderer {
 
 impl Renderer {
     /// Takes the operator's templates in place of our own.
-    ///
-    /// # Errors
-    /// The template that cannot be read, and its line.
     pub fn new(overrides: BTreeMap<Part, String>) -> Result<Self, TemplateError> {
         let text = |part: Part| part.default_text().to_owned();
         let mut texts: BTreeMap<Part, String> = Part::ALL.into_iter().map(|part| (part, text(part))).collect();

@@ -26,7 +26,6 @@ pub enum Part {
 }
 
 impl Part {
-    /// All parts.
     pub const ALL: [Self; 9] = [
         Self::Head,
         Self::Userlist,
@@ -82,11 +81,9 @@ impl fmt::Display for Part {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("template {part}{}: {why}", .line.map(|line| format!(" line {line}")).unwrap_or_default())]
 pub struct TemplateError {
-    /// The template.
     pub part: Part,
     /// The line in it.
     pub line: Option<usize>,
-    /// What is wrong.
     pub why: String,
 }
 

@@ -14,7 +14,6 @@ pub struct Topology {
 pub enum Change {
     /// It was not there.
     New(String),
-    /// It is different.
     Different(String),
     /// It is not there any more.
     Gone(String),

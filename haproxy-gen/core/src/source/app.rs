@@ -64,7 +64,6 @@ impl fmt::Display for AppId {
 /// An app with its tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct App {
-    /// Its id.
     pub id: AppId,
     /// How many tasks are wanted. Blue/green deployments reckon with it.
     pub instances: u32,
@@ -100,7 +99,6 @@ pub enum Protocol {
     Tcp,
     /// UDP alone: HAProxy cannot carry it.
     Udp,
-    /// Both.
     Both,
 }
 

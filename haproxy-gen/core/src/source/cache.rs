@@ -37,9 +37,7 @@ pub struct Merge {
 pub enum Next {
     /// Nothing: the event said it all, or it is of no concern.
     Nothing,
-    /// These apps.
     Apps(BTreeSet<AppId>),
-    /// All apps.
     All,
 }
 

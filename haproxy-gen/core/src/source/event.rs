@@ -28,16 +28,13 @@ pub const EVENT_TYPES: [&str; 11] = [
 pub enum Event {
     /// A task is in a new state: with what it has if it gets traffic in it, else it is out of the way.
     Task {
-        /// Its app.
         app: AppId,
-        /// Its id.
         id: TaskId,
         /// The task as the event tells it.
         task: Option<Task>,
     },
     /// The health of a task changed.
     Health {
-        /// Its app.
         app: AppId,
         /// The instance's id, which is the task's or begins it.
         instance: String,

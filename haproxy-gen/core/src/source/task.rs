@@ -47,7 +47,6 @@ pub enum HealthState {
 /// A task that may get traffic.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Task {
-    /// Its id.
     pub id: TaskId,
     /// The host name or address of its agent.
     pub host: String,

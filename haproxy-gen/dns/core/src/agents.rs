@@ -7,16 +7,12 @@ use std::{collections::BTreeSet, net::IpAddr, sync::Arc};
 
 const WORDS: [&str; 2] = ["agent", "slave"];
 
-/// An agent.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Agent {
-    /// Its id.
     pub id: String,
     /// Its host name, by which tasks name it.
     pub host: String,
-    /// Its address.
     pub address: IpAddr,
-    /// Its port.
     pub port: u16,
 }
 

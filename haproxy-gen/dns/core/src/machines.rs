@@ -3,23 +3,17 @@
 use super::{DnsOptions, Name, NameError, Record};
 use std::{collections::BTreeMap, net::IpAddr};
 
-/// A master.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Master {
-    /// Its address.
     pub address: IpAddr,
-    /// Its port.
     pub port: u16,
-    /// Whether it leads.
     pub leading: bool,
 }
 
 /// Where a framework's scheduler is.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Scheduler {
-    /// The framework's name.
     pub framework: String,
-    /// Its address.
     pub address: IpAddr,
     /// The port at which people find it; none if that is not known.
     pub port: Option<u16>,

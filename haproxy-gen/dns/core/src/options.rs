@@ -14,9 +14,6 @@ pub struct DnsOptions {
 
 impl DnsOptions {
     /// Names below this domain, as in `proffer`, and those of apps below this name in it, as in `marathon`.
-    ///
-    /// # Errors
-    /// What is wrong with the names.
     pub fn new(domain: &str, framework: &str) -> Result<Self, NameError> {
         let domain = Name::new(domain)?;
         let server = Name::new(&format!("ns1.{domain}"))?;

@@ -27,7 +27,6 @@ pub enum Record {
     Aaaa(Ipv6Addr),
     /// A port; all have the priority 0 and the weight 1.
     Srv {
-        /// The port.
         port: u16,
         /// The name that has its address.
         target: Name,

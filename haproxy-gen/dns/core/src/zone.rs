@@ -15,7 +15,6 @@ use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc};
 /// The answer to a question.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// These records.
     Records(Vec<Record>),
     /// The name is there, but has nothing of that kind: now, or never, or there are only names below it.
     NoData,
