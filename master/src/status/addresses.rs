@@ -4,12 +4,10 @@ use super::{StatusMonitor, announcement::MASTER};
 use crate::read_model::Snapshot;
 use proffer_client::datetime;
 use proffer_proto::v1;
+use proto_types::server::FRAMEWORK_ROLES;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::sync::watch;
 use tonic::Status;
-
-/// The roles of the frameworks that clients look for. They are also the frameworks' default names.
-const FRAMEWORKS: [&str; 2] = ["marathon", "batch"];
 
 /// All servers have reported to a new leader within this time.
 const REPORTING_TIME: Duration = Duration::from_secs(10);
@@ -46,14 +44,14 @@ fn list<'a>(status: &'a v1::ClusterStatus, registered: &[(&'a str, &'a str)], no
     servers.sort_by_key(|(is_down, server)| (*is_down, server.is_standby));
     let mut masters = vec![cluster.leader];
     // Clients wait for a registered framework, even if none of its instances has reported.
-    let usual = registered.iter().copied().filter(|(_, name)| FRAMEWORKS.contains(name));
+    let usual = registered.iter().copied().filter(|(_, name)| FRAMEWORK_ROLES.contains(name));
     let mut frameworks: BTreeMap<_, _> = usual.map(|(_, name)| ((name, name), Vec::new())).collect();
     for &(_, server) in &servers {
         // Instances of earlier releases only name the id, and only while they lead.
         let by_id = || registered.iter().copied().find(|(id, _)| *id == server.framework_id).map(|(_, name)| name);
         let list = match server.role.as_str() {
             MASTER => &mut masters,
-            role if FRAMEWORKS.contains(&role) => {
+            role if FRAMEWORK_ROLES.contains(&role) => {
                 let name = Some(server.framework_name.as_str()).filter(|name| !name.is_empty());
                 let Some(name) = name.or_else(by_id) else { continue };
                 let name =

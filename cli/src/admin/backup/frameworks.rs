@@ -10,11 +10,9 @@ use proffer_client::{
 };
 use proffer_framework::operator::{Operator, v1};
 use proffer_proto::v1::status_service_client::StatusServiceClient;
+use proto_types::server::FRAMEWORK_ROLES;
 use reqwest::{Method, StatusCode};
 use std::collections::BTreeSet;
-
-/// The roles of the frameworks that a backup contains. They are also the default names of these frameworks.
-pub(super) const ROLES: [&str; 2] = ["marathon", "batch"];
 
 /// A registered framework that has stored state.
 pub(super) struct Framework {
@@ -32,7 +30,7 @@ pub(super) async fn find(operator: &mut Operator) -> Result<Vec<Framework>> {
     let role_of = |info: &v1::FrameworkInfo| {
         let server = servers.iter().find(|one| one.framework_id == info.id || one.framework_name == info.name);
         let role = server.map_or(&info.name, |server| &server.role);
-        ROLES.into_iter().find(|known| known == role)
+        FRAMEWORK_ROLES.into_iter().find(|known| known == role)
     };
     let records = operator.frameworks().await?.into_iter().filter(|one| !one.removed && is_trusted(&one.principal));
     let infos = records.filter_map(|record| record.info);

@@ -5,7 +5,6 @@
 
 use super::{
     file::Reader,
-    frameworks::ROLES,
     stores::{StoreOptions, show},
 };
 use crate::{output, usage};
@@ -18,6 +17,7 @@ use proffer_proto::{
     v1::BackupCluster,
 };
 use proto_types::release::{Release, VERSION};
+use proto_types::server::FRAMEWORK_ROLES;
 use std::{
     fs::File,
     io::{BufReader, Seek},
@@ -120,7 +120,7 @@ fn choose(mut all: Vec<FrameworkBackup>, options: &Options) -> Result<Vec<(Frame
         return Err(usage(format!("--framework: the backup has no framework {name}")));
     }
     let mut chosen = Vec::new();
-    for role in ROLES {
+    for role in FRAMEWORK_ROLES {
         let mut of_role: Vec<FrameworkBackup> = all.extract_if(.., |one| one.role == role).collect();
         let names = of_role.iter().map(|one| &*one.name).collect::<Vec<_>>().join(", ");
         let Some(place) = options.places.framework(role) else {

@@ -8,16 +8,13 @@ use super::{
 use proto_types::{
     FrameworkId, Now,
     problem::{Problem, ProblemKind, Severity},
-    server::ServerKey,
+    server::{FRAMEWORK_ROLES, ServerKey},
     wording::{count, shell_word, span},
 };
 use std::{collections::BTreeMap, time::Duration};
 
 /// A scheduler that restarts, or looks for a new leader, is back within this time.
 const RETURN_TIMEOUT: Duration = Duration::from_secs(10);
-
-/// The roles whose instances run a framework.
-const FRAMEWORK_ROLES: [&str; 2] = ["marathon", "batch"];
 
 const DNS: &str = "dns";
 

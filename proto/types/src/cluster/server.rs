@@ -2,6 +2,9 @@
 
 use crate::{FrameworkId, time::Wall};
 
+/// The roles whose instances run a framework. They are also the frameworks' default names.
+pub const FRAMEWORK_ROLES: [&str; 2] = ["marathon", "batch"];
+
 /// Identifies a server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ServerKey {
