@@ -1,6 +1,7 @@
 //! The flags of `proffer haproxy-gen`.
 
 use crate::{
+    config::is_taken_only_for_ipv6,
     join::JoinOptions,
     source::{BalancerIdentity, SourceOptions},
 };
@@ -214,11 +215,9 @@ impl Options {
 
     /// Whether `*` can include IPv6. If HAProxy cannot get one of its ports, it serves nothing at all.
     fn can_use_ipv6(&self) -> bool {
-        let (traffic, is_taken) = (&self.traffic, proffer_server::listen::is_taken);
+        let traffic = &self.traffic;
         let ports = [traffic.http_port, traffic.https_port, traffic.appid_port].into_iter().filter_map(chosen);
-        let taken = ports.filter(|_| traffic.bind == BindAddress::Any).find(|port| {
-            is_taken((Ipv6Addr::UNSPECIFIED, *port).into()) && !is_taken((Ipv4Addr::UNSPECIFIED, *port).into())
-        });
+        let taken = ports.filter(|_| traffic.bind == BindAddress::Any).find(|port| is_taken_only_for_ipv6(*port));
         if let Some(port) = taken {
             tracing::warn!("HAProxy listens only on IPv4, because another program has port {port} for IPv6");
         }

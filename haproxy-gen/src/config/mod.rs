@@ -25,11 +25,13 @@ use haproxy_gen_core::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
-    net::{Ipv4Addr, Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 use templates::Templates;
 
 pub(crate) use haproxy_gen_core::source::Apps;
+
+const ALL_IPV6: BindAddress = BindAddress::One(IpAddr::V6(Ipv6Addr::UNSPECIFIED));
 
 /// A configuration, and the model that it says.
 #[derive(Debug, Clone)]
@@ -92,6 +94,7 @@ impl Generator {
         let refused = |(name, refusal): (&String, &Refusal)| (name.clone(), refusal.complaint.clone());
         self.options.refused = self.refusals.iter().map(refused).collect();
         self.options.taken_ports.retain(|(port, address)| is_taken(*address, *port));
+        self.options.taken_ipv6_ports.retain(|port| is_taken(ALL_IPV6, *port));
         self.options.hosts = self.hosts.addresses(&hosts_named(apps)).await;
         let built = build(apps, &self.options);
         self.options.assigned.clone_from(&built.model.assigned);
@@ -175,7 +178,15 @@ impl Generator {
             .map(|service| (service.port, service.address));
         let taken: BTreeSet<(u16, BindAddress)> = taken.collect();
         self.options.taken_ports.extend(&taken);
-        !taken.is_empty()
+        // HAProxy may hold such a port for IPv4 alone, so held ports are checked too.
+        let on_both = model
+            .services
+            .values()
+            .filter(|service| self.params.ipv6 && service.listens && service.address == BindAddress::Any);
+        let ipv6_ports = on_both.map(|service| service.port).filter(|port| is_taken_only_for_ipv6(*port));
+        let ipv6_ports: Vec<u16> = ipv6_ports.collect();
+        self.options.taken_ipv6_ports.extend(&ipv6_ports);
+        !taken.is_empty() || !ipv6_ports.is_empty()
     }
 
     /// What the files without a copy are now: if that changes, HAProxy has to read them anew.
@@ -216,10 +227,15 @@ fn fingerprint(app: &App, files: Digest) -> Digest {
     Digest::of(&(&app.labels, &app.ports, &app.checks, files))
 }
 
+pub(crate) fn is_taken_only_for_ipv6(port: u16) -> bool {
+    is_taken(ALL_IPV6, port) && !is_taken(BindAddress::Any, port)
+}
+
 fn is_taken(address: BindAddress, port: u16) -> bool {
     let is_taken = |address| proffer_server::listen::is_taken(SocketAddr::new(address, port));
     match address {
-        BindAddress::Any => is_taken(Ipv4Addr::UNSPECIFIED.into()) || is_taken(Ipv6Addr::UNSPECIFIED.into()),
+        // A conflict on IPv6 alone only costs the service its IPv6 listener.
+        BindAddress::Any => is_taken(Ipv4Addr::UNSPECIFIED.into()),
         BindAddress::One(address) => is_taken(address),
     }
 }

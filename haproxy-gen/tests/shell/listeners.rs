@@ -3,7 +3,10 @@
 use crate::api::FakeApi;
 use crate::balancer::{Balancer, server};
 use crate::steering::{app, with_all_versions};
-use e2e::{ports::own_port, wait::PATIENCE};
+use e2e::{
+    ports::own_port,
+    wait::{PATIENCE, until},
+};
 use nix::sched::{CloneFlags, unshare};
 use serde_json::json;
 use std::{path::PathBuf, process::Command};
@@ -12,10 +15,38 @@ use tokio::{net::UdpSocket, time::timeout};
 #[test]
 fn all_addresses_are_both_families_and_requests_are_logged() {
     e2e::require!(NetworkNamespaces, Program("ip"));
+    isolated_runtime().block_on(Box::pin(with_all_versions(requests_arrive_and_are_logged)));
+}
+
+#[test]
+fn another_program_on_ipv6_leaves_a_service_its_port_on_ipv4() {
+    e2e::require!(NetworkNamespaces, Program("ip"));
+    isolated_runtime().block_on(Box::pin(with_all_versions(ipv4_is_served_until_ipv6_is_free)));
+}
+
+fn isolated_runtime() -> tokio::runtime::Runtime {
     // Other machines must not reach HAProxy. The runtime's threads inherit the namespace.
     unshare(CloneFlags::CLONE_NEWNET).unwrap();
     assert!(Command::new("ip").args(["link", "set", "lo", "up"]).status().unwrap().success());
-    tokio::runtime::Runtime::new().unwrap().block_on(Box::pin(with_all_versions(requests_arrive_and_are_logged)));
+    tokio::runtime::Runtime::new().unwrap()
+}
+
+async fn ipv4_is_served_until_ipv6_is_free(haproxy: PathBuf) {
+    let directory = tempfile::tempdir().unwrap();
+    let (instance, service) = (server("one").await, own_port().unwrap());
+    let other_program = std::net::TcpListener::bind(("::1", service)).unwrap();
+    let api = FakeApi::start().await;
+    api.has(&[app("web", &[instance], json!({"HAPROXY_0_PORT": service.to_string(), "HAPROXY_0_BIND_ADDR": "*"}))]);
+    let balancer = Balancer::start(&haproxy, directory.path(), &api.address, &[]).await;
+    let get = |host: &'static str| async move {
+        let answer = reqwest::get(format!("http://{host}:{service}/")).await.ok()?;
+        answer.text().await.ok().filter(|text| text == "one")
+    };
+    until("the service port answers over IPv4", || get("127.0.0.1")).await.unwrap();
+    balancer.mentions("/status", "only reachable over IPv4").await;
+    drop(other_program);
+    until("the service port answers over IPv6", || get("[::1]")).await.unwrap();
+    balancer.stop().await;
 }
 
 async fn requests_arrive_and_are_logged(haproxy: PathBuf) {

@@ -11,6 +11,8 @@ pub enum Effect {
     RouteLeftOut,
     /// Nobody listens at the service port; its names lead there all the same.
     ListenerLeftOut,
+    /// HAProxy listens at the service port only on IPv4.
+    Ipv6LeftOut,
     /// The port is left out.
     PortLeftOut,
     /// The whole app is left out.
@@ -25,6 +27,7 @@ impl fmt::Display for Effect {
             Self::Ignored => "the label is ignored",
             Self::RouteLeftOut => "the route is left out",
             Self::ListenerLeftOut => "the service is only reachable by its host names",
+            Self::Ipv6LeftOut => "the service port is only reachable over IPv4",
             Self::PortLeftOut => "the port is left out",
             Self::AppLeftOut => "the app is left out",
             Self::TaskLeftOut => "the task is left out",

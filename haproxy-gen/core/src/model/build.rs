@@ -17,6 +17,7 @@ use crate::{
 };
 use std::{
     collections::{BTreeMap, BTreeSet},
+    net::Ipv4Addr,
     sync::Arc,
 };
 
@@ -102,6 +103,11 @@ fn admit(choice: &Choice<'_>, port: u16, on_port: &[String], options: &Options, 
                 .push(Report { effect: Effect::ListenerLeftOut, ..choice.report(&choice.port_label(), why, remedy) });
         }
     }
+    if service.listens && choice.loses_ipv6(port, options) {
+        let why = format!("another process on the load balancer's machine listens on port {port} for IPv6");
+        let report = choice.report(&choice.port_label(), why, "stop that process, or choose another service port");
+        reports.push(Report { effect: Effect::Ipv6LeftOut, ..report });
+    }
     let name = service.name.clone();
     model.services.insert(name.clone(), service);
     Some(name)
@@ -135,8 +141,16 @@ impl Choice<'_> {
         mode_of(self.app(), self.index, self.labels)
     }
 
-    fn address(&self, options: &Options) -> BindAddress {
-        self.labels.bind_address.unwrap_or(options.address)
+    fn address(&self, port: u16, options: &Options) -> BindAddress {
+        match self.loses_ipv6(port, options) {
+            true => BindAddress::One(Ipv4Addr::UNSPECIFIED.into()),
+            false => self.labels.bind_address.unwrap_or(options.address),
+        }
+    }
+
+    fn loses_ipv6(&self, port: u16, options: &Options) -> bool {
+        let wanted = self.labels.bind_address.unwrap_or(options.address);
+        wanted == BindAddress::Any && options.taken_ipv6_ports.contains(&port)
     }
 
     /// The name of its port among the [`Owners`].
@@ -209,7 +223,7 @@ fn none_left(options: &Options) -> String {
 
 /// Why somebody else has the port, and the remedy. `rivals` have the same port number.
 fn conflict(choice: &Choice<'_>, port: u16, options: &Options, rivals: &[&Service]) -> Option<(String, &'static str)> {
-    let (address, name) = (choice.address(options), choice.name(port));
+    let (address, name) = (choice.address(port, options), choice.name(port));
     if options.taken_ports.contains(&(port, address)) {
         let why = format!("another process on the load balancer's machine listens on port {port}");
         return Some((why, "stop that process, or choose another service port"));
@@ -267,7 +281,7 @@ fn serve(choice: &Choice<'_>, port: u16, options: &Options, owners: &mut Owners,
         index: choice.index,
         port,
         listens: true,
-        address: choice.address(options),
+        address: choice.address(port, options),
         bind_options: with_copies(&labels.bind_options, options),
         certificates,
         mode,

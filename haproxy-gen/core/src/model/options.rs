@@ -42,6 +42,8 @@ pub struct Options {
     pub reserved_ports: BTreeSet<u16>,
     /// Ports at which other processes of this machine listen, at these addresses: HAProxy would not start with them.
     pub taken_ports: BTreeSet<(u16, BindAddress)>,
+    /// Ports that other processes have only for IPv6. Services that listen at all addresses keep them for IPv4.
+    pub taken_ipv6_ports: BTreeSet<u16>,
     /// The ports for services that have none.
     pub service_ports: RangeInclusive<u16>,
     /// The ports that such services had before.
@@ -68,6 +70,7 @@ impl Default for Options {
             address: BindAddress::Any,
             reserved_ports: BTreeSet::from([80, 443, 9090, 9091]),
             taken_ports: BTreeSet::new(),
+            taken_ipv6_ports: BTreeSet::new(),
             service_ports: 10_050..=10_999,
             assigned: BTreeMap::new(),
             owners: Owners::default(),

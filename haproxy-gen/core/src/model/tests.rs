@@ -210,6 +210,15 @@ fn a_port_of_another_process_is_left_to_it() {
 }
 
 #[test]
+fn a_port_that_is_taken_for_ipv6_is_still_served_over_ipv4() {
+    let taken = Options { taken_ipv6_ports: [10_050].into(), ..Options::default() };
+    let built = built(&[app("/a", &[10_050], json!({}))], &taken);
+    let service = &built.model.services["a_10050"];
+    assert_eq!((service.listens, service.address.to_string().as_str()), (true, "0.0.0.0"));
+    assert_eq!((built.reports.len(), built.reports[0].effect), (1, Effect::Ipv6LeftOut));
+}
+
+#[test]
 fn a_service_with_a_name_needs_no_port_of_its_own() {
     let taken = Options { taken_ports: [(10_050, BindAddress::Any)].into(), ..Options::default() };
     let built = built(&[app("/a", &[10_050], json!({"HAPROXY_0_VHOST": "a.org"}))], &taken);

@@ -240,7 +240,9 @@ fn misrouted(reports: &[&Report]) -> Option<Draft> {
         Effect::AppLeftOut => format!("{app} gets no traffic from HAProxy"),
         Effect::PortLeftOut => format!("A port of {app} gets no traffic from HAProxy"),
         Effect::TaskLeftOut => format!("An instance of {app} gets no traffic from HAProxy"),
-        Effect::RouteLeftOut | Effect::ListenerLeftOut => format!("HAProxy serves {app} only in part"),
+        Effect::RouteLeftOut | Effect::ListenerLeftOut | Effect::Ipv6LeftOut => {
+            format!("HAProxy serves {app} only in part")
+        }
         Effect::Ignored => format!("HAProxy ignores a setting of {app}"),
     };
     let more = match reports.len() - 1 {
