@@ -9,6 +9,7 @@ pub mod gate;
 mod handshake;
 pub mod listen;
 pub mod metrics;
+pub mod openapi;
 pub mod origin_check;
 pub mod serve;
 pub mod shutdown;
