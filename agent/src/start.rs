@@ -34,12 +34,12 @@ use agent_executor::{
     host::procfs,
     isolation::{self, Isolation},
     layout::Layout,
-    output::retention::KEEP_OUTPUT,
 };
 use membership::Member;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
 use proto_types::{
     AgentInfo, ResourceName,
+    output::KEEP_OUTPUT,
     resources::{InvalidText, parse_attributes},
 };
 use std::{io, net::SocketAddr, ops::RangeInclusive, path::PathBuf, time::Duration};

@@ -5,10 +5,14 @@ use crate::{
     docker,
     isolation::{self, Choice, ISOLATION},
     layout::Layout,
-    output::retention::{InvalidSize, KEEP_OUTPUT, Rotation},
+    output::retention::Rotation,
 };
 use executor_core::Identity;
-use proto_types::{ExecutorId, FrameworkId, ids::InvalidId};
+use proto_types::{
+    ExecutorId, FrameworkId,
+    ids::InvalidId,
+    output::{InvalidOutputLimit, KEEP_OUTPUT},
+};
 use std::path::PathBuf;
 
 /// The environment variable by which an agent tells its executors where the Docker engine listens.
@@ -56,7 +60,7 @@ pub enum Error {
     #[error(transparent)]
     Isolation(#[from] isolation::Error),
     #[error(transparent)]
-    KeepOutput(#[from] InvalidSize),
+    KeepOutput(#[from] InvalidOutputLimit),
     #[error("cannot use the directory {}", path.display())]
     Directory {
         path: PathBuf,

@@ -5,9 +5,10 @@ use proto_types::{
     container::{Container, Docker, EngineOption, Mount, Network, PortMapping, Protocol},
     health::{HealthCheck, Probe},
     ids::InvalidId,
+    ipc::PrivateIpc,
     resources::{Kind, Ranges, Resource, Value},
     successors::SUCCESSOR_OF,
-    task::{Command, Discovery, Uri},
+    task::{Command, Discovery, JOB_LABEL, OWNER_LABEL, PATH_LABEL, Uri},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -74,6 +75,10 @@ pub struct TaskBuilder {
     labels: Labels,
     data: Vec<u8>,
     discovery: Option<Discovery>,
+    exclusive_cores: bool,
+    report_usage: bool,
+    private_ipc: Option<PrivateIpc>,
+    keep_output_mib: Option<u32>,
     trouble: Option<InvalidTask>,
 }
 
@@ -91,6 +96,10 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
         labels: Labels::new(),
         data: Vec::new(),
         discovery: None,
+        exclusive_cores: false,
+        report_usage: false,
+        private_ipc: None,
+        keep_output_mib: None,
         trouble: None,
     }
 }
@@ -122,7 +131,7 @@ impl TaskBuilder {
         self
     }
 
-    /// Sets an environment variable.
+    /// Sets an environment variable. A method such as [`Self::keep_output`] replaces the variable that is its old form.
     #[must_use]
     pub fn env(mut self, name: impl Into<String>, value: impl Into<String>) -> Self {
         self.command.environment.insert(name.into(), value.into());
@@ -302,6 +311,55 @@ impl TaskBuilder {
         self.label(SUCCESSOR_OF, first.as_str())
     }
 
+    /// Gives the task one core per CPU that no other such task gets. It needs a whole number of CPUs, or all CPUs of its
+    /// agent. Default: it runs on all cores.
+    #[must_use]
+    pub fn exclusive_cores(mut self) -> Self {
+        self.exclusive_cores = true;
+        self
+    }
+
+    /// Requests the task's CPU time and peak memory. [`TaskStatus::usage`](crate::TaskStatus::usage) of its terminal
+    /// update returns them. Default: they are not reported.
+    #[must_use]
+    pub fn report_usage(mut self) -> Self {
+        self.report_usage = true;
+        self
+    }
+
+    /// Gives a task without a container its own IPC namespace and `/dev/shm`. The agent must run as root. Default: it uses
+    /// those of the agent's machine.
+    #[must_use]
+    pub fn private_ipc(mut self, ipc: PrivateIpc) -> Self {
+        self.private_ipc = Some(ipc);
+        self
+    }
+
+    /// Sets how many MiB the agent keeps of each of stdout and stderr, at least 1. Default: the agent's setting.
+    #[must_use]
+    pub fn keep_output(mut self, mebibytes: u32) -> Self {
+        self.keep_output_mib = Some(mebibytes);
+        self
+    }
+
+    /// Names the user for whom the framework runs the task. That user may see it and read its files.
+    #[must_use]
+    pub fn owner(self, user: impl Into<String>) -> Self {
+        self.label(OWNER_LABEL, user)
+    }
+
+    /// Names the task's app or pod, such as `/shop/web`. Whoever may deploy there may see the task and read its files.
+    #[must_use]
+    pub fn app_id(self, id: impl Into<String>) -> Self {
+        self.label(PATH_LABEL, id)
+    }
+
+    /// Sets the number of the task's batch job.
+    #[must_use]
+    pub fn job_id(self, id: u64) -> Self {
+        self.label(JOB_LABEL, id.to_string())
+    }
+
     /// Sets data for a custom executor.
     #[must_use]
     pub fn data(mut self, data: impl Into<Vec<u8>>) -> Self {
@@ -328,11 +386,17 @@ impl TaskBuilder {
         if let Some(mistake) = mistake(&self.resources) {
             return Err(mistake);
         }
+        let shm_size = self.private_ipc.as_ref().map(|ipc| ipc.shm_size);
+        for (name, mebibytes) in [("private_ipc", shm_size), ("keep_output", self.keep_output_mib)] {
+            if mebibytes == Some(0) {
+                return Err(InvalidTask::Amount { name, value: "0 (less than 1 MiB)".to_owned() });
+            }
+        }
         let is_blank = self.command.value.trim().is_empty();
         if is_blank && self.docker.is_none() && self.data.is_empty() && self.labels.is_empty() {
             return Err(InvalidTask::Amount { name: "command", value: String::new() });
         }
-        Ok(TaskInfo {
+        let mut task = TaskInfo {
             name: self.name.unwrap_or_else(|| self.id.clone()),
             id,
             resources: self.resources,
@@ -344,7 +408,20 @@ impl TaskBuilder {
             labels: self.labels,
             data: self.data,
             discovery: self.discovery,
-        })
+        };
+        if self.exclusive_cores {
+            task.set_exclusive_cores(true);
+        }
+        if self.report_usage {
+            task.set_report_usage(true);
+        }
+        if let Some(ipc) = self.private_ipc {
+            ipc.add_to(&mut task.command);
+        }
+        if let Some(mebibytes) = self.keep_output_mib {
+            task.set_keep_output_mib(mebibytes);
+        }
+        Ok(task)
     }
 
     fn amount(mut self, name: &'static str, kind: ResourceName, amount: f64) -> Self {
@@ -383,6 +460,19 @@ mod tests {
         assert_eq!(built.resources.to_string(), "cpus:0.3;mem:64;ports:[80-80]");
         assert_eq!((built.command.value.as_str(), built.command.arguments.len()), ("httpd", 1));
         assert_eq!(built.name, "web");
+    }
+
+    #[test]
+    fn settings_can_be_read_from_the_task() {
+        let (plain, ipc) = (task("a").command(["true"]), PrivateIpc { shm_size: 64, name: Some("pod".to_owned()) });
+        let built = plain.clone().exclusive_cores().report_usage().private_ipc(ipc.clone()).keep_output(16);
+        let built = built.env("PROFFER_KEEP_OUTPUT", "8").owner("ann").app_id("/web").job_id(7).build().unwrap();
+        assert!(built.exclusive_cores() && built.reports_usage());
+        assert_eq!((built.private_ipc(), built.keep_output_mib()), (Ok(Some(ipc)), Ok(Some(16))));
+        assert_eq!((built.owner(), built.app_id(), built.job_id()), (Some("ann"), Some("/web"), Some(7)));
+        assert!(plain.clone().build().unwrap().command.environment.is_empty());
+        let nothing = plain.keep_output(0).build().unwrap_err().to_string();
+        assert_eq!(nothing, "keep_output: 0 (less than 1 MiB) is not an amount");
     }
 
     #[test]

@@ -8,7 +8,6 @@ use proto_types::{
     AgentId, TaskKey, TaskState, TaskStatus,
     status::{Reason, Source},
     subject::{Subject, SubjectKind},
-    task::OWNER_LABEL,
     time::Wall,
     wording::span,
 };
@@ -90,7 +89,7 @@ fn described(kind: &str, moment: Wall, key: &TaskKey, task: &TaskView, ran_ms: O
         Some(Subject::agent(&task.agent, &task.hostname)),
         Some(Subject::new(SubjectKind::Framework, &key.framework)),
     ];
-    let owner = info.and_then(|info| info.labels.get(OWNER_LABEL));
+    let owner = info.and_then(|info| info.owner());
     v1::HistoryEvent {
         id: id(kind, key, &task.agent, moment),
         time_ms: status.timestamp.0.min(proffer_client::datetime::now()),

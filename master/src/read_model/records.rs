@@ -96,6 +96,8 @@ fn without_secrets(task: &TaskInfo) -> v1::TaskInfo {
     if let Some(v1::Container { kind: Some(v1::container::Kind::Docker(docker)) }) = &mut task.container {
         docker.credentials = None;
     }
+    // It comes from the environment, and a task that knows it can join the namespace.
+    task.private_ipc.iter_mut().for_each(|ipc| ipc.name = None);
     task
 }
 

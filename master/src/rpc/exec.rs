@@ -166,7 +166,7 @@ fn missing_for_session(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> P
 fn owns(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> bool {
     let visibility = Visibility::of(caller.identity());
     match snapshot.tasks.get(key).and_then(|task| task.info.as_ref()) {
-        Some(info) if info.labels.contains_key(tasks::PATH_LABEL) => {
+        Some(info) if info.app_id().is_some() => {
             visibility.owns_framework(snapshot, &key.framework) || tasks::is_for(caller, &info.labels)
         }
         _ => visibility.owns_task(snapshot, key),

@@ -1,10 +1,7 @@
 //! Exclusive cores. The assignment is a variable of the task, so the journal and the executor receive it with the task.
 
 use crate::Agent;
-use proto_types::{
-    ResourceName, TaskInfo,
-    metering::{self, CORES, EXCLUSIVE_CORES},
-};
+use proto_types::{ResourceName, TaskInfo};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// The number of pinned tasks on each core that has any.
@@ -13,13 +10,13 @@ pub(crate) struct CoreLoad(BTreeMap<u32, usize>);
 
 impl CoreLoad {
     pub(crate) fn add(&mut self, task: &TaskInfo) {
-        for core in metering::cores(task) {
+        for core in task.assigned_cores() {
             *self.0.entry(core).or_default() += 1;
         }
     }
 
     pub(crate) fn remove(&mut self, task: &TaskInfo) {
-        for core in metering::cores(task) {
+        for core in task.assigned_cores() {
             if let Some(tasks @ 2..) = self.0.remove(&core) {
                 self.0.insert(core, tasks - 1);
             }
@@ -40,16 +37,10 @@ impl Agent {
     /// Assigns cores to the tasks that request them. Tasks share cores only if the agent offers more cpus than it has cores.
     pub(crate) fn assign_cores(&self, tasks: &mut [Arc<TaskInfo>]) {
         let mut load = None;
-        for task in tasks.iter_mut().filter(|task| metering::requests(task, EXCLUSIVE_CORES)) {
+        for task in tasks.iter_mut().filter(|task| task.exclusive_cores()) {
             let load = load.get_or_insert_with(|| self.frameworks.cores.clone());
             let cores = load.least_used(&self.config.cores, self.core_count(task));
-            let environment = &mut Arc::make_mut(task).command.environment;
-            if cores.is_empty() {
-                // A job may have inherited the variable from the job that submitted it.
-                environment.remove(CORES);
-            } else {
-                environment.insert(CORES.to_owned(), metering::core_list(&cores));
-            }
+            Arc::make_mut(task).set_assigned_cores(&cores);
             load.add(task);
         }
     }

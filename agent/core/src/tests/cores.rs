@@ -30,7 +30,7 @@ fn pinned(name: &str, needs: &str) -> Arc<TaskInfo> {
 fn cores<const N: usize>(world: &World, tasks: [&str; N]) -> [String; N] {
     assert_eq!(world.agent.check(), []);
     let infos = tasks.map(|task| world.agent.frameworks.task(&key(task)).unwrap().info.as_ref().unwrap());
-    infos.map(|info| metering::core_list(&metering::cores(info)))
+    infos.map(|info| metering::core_list(&info.assigned_cores()))
 }
 
 #[test]

@@ -9,7 +9,6 @@ use crate::{
 use proto_types::{
     KillPolicy, Labels, Resources, TaskId, TaskInfo, TaskState,
     executor_messages::{TaskLaunch, ToExecutor},
-    ipc::PRIVATE_IPC,
     status::{ContainerStatus, Reason},
     task::Command,
 };
@@ -48,10 +47,10 @@ impl Executor {
                 continue;
             }
             let launch = Arc::new(launch);
-            let Command { uris, directories, environment, .. } = &launch.task.command;
+            let Command { uris, directories, .. } = &launch.task.command;
             // Engines mount directories; processes find them in their sandbox when they begin.
             // A process with private IPC starts as root, so its sandbox must be given to its user before.
-            let is_plain = directories.is_empty() && !environment.contains_key(PRIVATE_IPC);
+            let is_plain = directories.is_empty() && launch.task.private_ipc() == Ok(None);
             let is_ready = uris.is_empty() && (is_plain || launch.task.container.is_some());
             let phase = if launch.adopt {
                 self.effects.push(Effect::Adopt(Arc::clone(&launch)));

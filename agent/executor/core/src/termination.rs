@@ -5,11 +5,7 @@ use crate::{
     status_updates::status,
     task::{Kill, KillReason, Phase, Stage},
 };
-use proto_types::{
-    KillPolicy, TaskId, TaskState, TaskStatus,
-    metering::{self, REPORT_USAGE, Usage},
-    status::Reason,
-};
+use proto_types::{KillPolicy, TaskId, TaskState, TaskStatus, metering::Usage, status::Reason};
 
 impl Executor {
     pub(crate) fn on_tick(&mut self) {
@@ -82,7 +78,7 @@ impl Executor {
     }
 
     pub(crate) fn on_measured(&mut self, id: &TaskId, usage: Usage) {
-        if let Some(task) = self.tasks.get_mut(id).filter(|task| metering::requests(&task.launch.task, REPORT_USAGE)) {
+        if let Some(task) = self.tasks.get_mut(id).filter(|task| task.launch.task.reports_usage()) {
             task.usage = Some(usage);
         }
     }
@@ -168,7 +164,9 @@ impl Executor {
     pub(crate) fn end(&mut self, id: &TaskId, mut status: TaskStatus) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         task.phase = Phase::Ended;
-        status.labels.extend(task.usage.into_iter().flat_map(Usage::labels));
+        if let Some(usage) = task.usage {
+            status.set_usage(usage);
+        }
         let (group, well) = (task.group, status.state == TaskState::Finished);
         self.remember_ended(id.clone());
         self.report(id, status);

@@ -1,28 +1,21 @@
 //! The limit on how much of a task's output is kept.
 
 use super::segments;
-use proto_types::TaskInfo;
+use proto_types::{
+    TaskInfo,
+    output::{InvalidOutputLimit, parse_limit},
+};
 use std::{
     fs::{self, rename},
     io::{self, ErrorKind},
     path::{Path, PathBuf},
 };
 
-/// How many MiB are kept of what a task writes to stdout, and as many of what it writes to stderr. A task says so in its
-/// environment. Agents use this variable to tell their executors what applies to the other tasks.
-pub const KEEP_OUTPUT: &str = "PROFFER_KEEP_OUTPUT";
-
-/// The default, in MiB.
+/// How many MiB are kept of each of stdout and stderr, unless the agent or the task has a setting.
 pub const KEEP_OUTPUT_DEFAULT: u32 = 256;
 
 /// Files that an output is kept in, with the one that is written to. The oldest is removed as a whole.
 const FILES: usize = 4;
-
-#[derive(Debug, thiserror::Error)]
-#[error("{KEEP_OUTPUT} must be a number of MiB from 1 to {max}, not {text:?}", max = u32::MAX)]
-pub struct InvalidSize {
-    text: String,
-}
 
 /// How large files of output grow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,17 +39,14 @@ impl Rotation {
         Self { size: (u64::from(mebibytes) << 20) / FILES as u64, files: FILES }
     }
 
-    /// Reads the value of [`KEEP_OUTPUT`].
-    pub fn parse(text: &str) -> Result<Self, InvalidSize> {
-        match text.trim().parse() {
-            Ok(mebibytes) if mebibytes > 0 => Ok(Self::keeping(mebibytes)),
-            _ => Err(InvalidSize { text: text.to_owned() }),
-        }
+    /// Reads a number of MiB.
+    pub fn parse(text: &str) -> Result<Self, InvalidOutputLimit> {
+        parse_limit(text).map(Self::keeping)
     }
 
     /// The task's own choice, or else this one.
-    pub(crate) fn of(self, task: &TaskInfo) -> Result<Self, InvalidSize> {
-        task.command.environment.get(KEEP_OUTPUT).map_or(Ok(self), |text| Self::parse(text))
+    pub(crate) fn of(self, task: &TaskInfo) -> Result<Self, InvalidOutputLimit> {
+        Ok(task.keep_output_mib()?.map_or(self, Self::keeping))
     }
 
     /// Moves what was put aside of a file earlier one further, the oldest segment over the edge: gives the place that is free

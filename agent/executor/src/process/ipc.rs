@@ -8,11 +8,7 @@ use nix::{
     mount::{MsFlags, mount},
     sched::{CloneFlags, setns, unshare},
 };
-use proto_types::{
-    TaskId, TaskInfo,
-    ipc::PrivateIpc,
-    task::{OWNER_LABEL, PATH_LABEL},
-};
+use proto_types::{TaskId, TaskInfo, ipc::PrivateIpc};
 use std::{collections::BTreeMap, fs::File, io, os::fd::AsRawFd, sync::Arc};
 
 /// The paths through which another process enters the IPC namespace and the mount namespace.
@@ -46,10 +42,9 @@ impl Namespaces {
         if task.container.is_some() {
             return Ok(None);
         }
-        let request = PrivateIpc::of(&task.command).map_err(|error| Error::InvalidIpc(error.into()))?;
-        let Some(PrivateIpc { shm_size, name }) = request else { return Ok(None) };
-        let label = |label: &str| task.labels.get(label).cloned();
-        let name = name.map(|text| Name { text, owner: label(OWNER_LABEL), path: label(PATH_LABEL) });
+        let Some(PrivateIpc { shm_size, name }) = task.private_ipc()? else { return Ok(None) };
+        let (owner, path) = (task.owner().map(str::to_owned), task.app_id().map(str::to_owned));
+        let name = name.map(|text| Name { text, owner, path });
         let namespace = match self.by_task.get(&task.id).or_else(|| self.by_name.get(name.as_ref()?)) {
             Some(known) => Arc::clone(known),
             None => Arc::new(Namespace { name, files: create(shm_size).map_err(Error::CreateIpc)? }),

@@ -27,7 +27,7 @@ pub(crate) enum Error {
     )]
     MissingMountPoint(String),
     #[error(transparent)]
-    InvalidIpc(Box<dyn std::error::Error + Send + Sync>),
+    InvalidIpc(#[from] proto_types::ipc::InvalidIpc),
     #[error(
         "cannot create a private IPC namespace and /dev/shm: {0}. The agent needs root with CAP_SYS_ADMIN for this; \
          otherwise run the task in an image"

@@ -11,12 +11,7 @@ use crate::{
     layout::Layout,
 };
 use proffer_proto::storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser};
-use proto_types::{
-    ResourceName,
-    executor_messages::TaskLaunch,
-    metering::{self, REPORT_USAGE},
-    task::Rlimit,
-};
+use proto_types::{ResourceName, executor_messages::TaskLaunch, task::Rlimit};
 use std::path::Path;
 
 /// What the launcher needs to know, or why the task cannot be started.
@@ -58,9 +53,9 @@ pub(crate) async fn spec(
             .map(|limit| to_process_rlimit(limit, is_confined()))
             .collect::<Result<_, _>>()?,
         cpus_milli: task.resources.scalar(&ResourceName::Cpus).milli(),
-        cores: metering::cores(task),
+        cores: task.assigned_cores(),
         devices: gpus::restriction(&gpus::read(&Layout::around(sandbox)), &launch.gpus),
-        measured: metering::requests(task, REPORT_USAGE),
+        measured: task.reports_usage(),
         pids_max: Some(command.pids_max.unwrap_or(context.pids_max)),
         memory_bytes: task.resources.scalar(&ResourceName::Mem).milli() * (1024 * 1024 / 8) / 125,
     };

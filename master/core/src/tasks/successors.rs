@@ -2,9 +2,7 @@
 //! between.
 
 use crate::{Master, offers::accept::reject, tasks::Task};
-use proto_types::{
-    FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, successors::SUCCESSOR_OF, task::Launch,
-};
+use proto_types::{FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, task::Launch};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// The accepted tasks of one launch that may have successors.
@@ -28,14 +26,14 @@ impl ChainHeads {
 
     /// Checks that a successor can take over the resources of the task `first`.
     pub(crate) fn check(&self, at: &str, successor: &TaskInfo, first: &str) -> Result<(), Rejection> {
-        let label = || format!("{at}.labels[{SUCCESSOR_OF}]");
+        let field = || format!("{at}.successor_of");
         let Some(heads) = &self.0 else {
             let message = "task groups and custom executors cannot have successors".to_owned();
-            return Err(reject(RejectionKind::Invalid, label(), message));
+            return Err(reject(RejectionKind::Invalid, field(), message));
         };
         let Some(first) = heads.get(first) else {
             let message = "must name an accepted task that comes earlier in this launch and is not a successor itself";
-            return Err(reject(RejectionKind::GangAborted, label(), message.to_owned()));
+            return Err(reject(RejectionKind::GangAborted, field(), message.to_owned()));
         };
         if first.resources != successor.resources {
             let message = format!("must equal the resources of task {}, which are {}", first.id, first.resources);

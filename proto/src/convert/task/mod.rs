@@ -3,6 +3,7 @@
 pub(crate) mod command;
 pub(crate) mod container;
 pub(crate) mod health;
+mod old_forms;
 pub(crate) mod status;
 
 use super::{
@@ -39,14 +40,21 @@ pub(crate) fn launch(wire: v1::Launch, group: bool, at: &FieldPath<'_>) -> Resul
 }
 
 /// A task as a framework asks for it, with the built-in executor or its own.
-pub(crate) fn asked_task(wire: v1::TaskInfo, own_executor: bool, at: &FieldPath<'_>) -> Result<Arc<TaskInfo>, Invalid> {
+pub(crate) fn asked_task(
+    mut wire: v1::TaskInfo,
+    own_executor: bool,
+    at: &FieldPath<'_>,
+) -> Result<Arc<TaskInfo>, Invalid> {
+    // The size counts the old forms and not the fields, so that masters and agents of 0.2 and 0.3 measure the same.
+    old_forms::read_task(&mut wire, at)?;
     text::check_size(&wire, MESSAGE_BYTES_MAX, at)?;
     let place = if own_executor { Runner::OwnExecutor } else { Runner::Process };
     task(wire, place, at).map(Arc::new)
 }
 
 /// A task that was launched before; its executor is said elsewhere.
-pub(crate) fn known_task(wire: v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskInfo, Invalid> {
+pub(crate) fn known_task(mut wire: v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskInfo, Invalid> {
+    old_forms::read_task(&mut wire, at)?;
     task(wire, Runner::OwnExecutor, at)
 }
 
@@ -159,6 +167,7 @@ impl From<&TaskInfo> for v1::TaskInfo {
             data: task.data.clone(),
             discovery: task.discovery.as_ref().map(Into::into),
             kill_drain_ms: task.kill_policy.drain.map(to_millis),
+            ..old_forms::task_fields(task)
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Converts status updates.
 
+use super::old_forms;
 use crate::{
     convert::{
         Invalid,
@@ -36,7 +37,8 @@ pub(crate) fn required_status(
     task_status(required(wire, at)?, source, at)
 }
 
-fn task_status(wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> Result<TaskStatus, Invalid> {
+fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> Result<TaskStatus, Invalid> {
+    old_forms::read_status(&mut wire, at)?;
     Ok(TaskStatus {
         task: id(&wire.task_id, &at.field("task_id"))?,
         state: state(wire.state, &at.field("state"))?,
@@ -149,6 +151,7 @@ reasons! {
 impl From<TaskStatus> for v1::TaskStatus {
     fn from(status: TaskStatus) -> Self {
         Self {
+            usage: old_forms::usage_field(&status),
             task_id: status.task.to_string(),
             state: v1::TaskState::from(status.state).into(),
             sequence: status.sequence,

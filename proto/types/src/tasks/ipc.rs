@@ -1,9 +1,9 @@
 //! Private shared memory, semaphores and message queues for process tasks.
 
-use crate::task::Command;
-use std::num::NonZeroU32;
+use crate::{TaskInfo, task::Command};
+use std::{fmt, num::NonZeroU32, str::FromStr};
 
-/// The variable with which a process task asks for a [`PrivateIpc`]: `MIB` or `MIB:NAME`.
+/// The variable that holds [`TaskInfo::private_ipc`]: `MIB` or `MIB:NAME`.
 pub const PRIVATE_IPC: &str = "PROFFER_PRIVATE_IPC";
 
 /// An IPC namespace and a `/dev/shm` apart from those of the agent's machine.
@@ -15,22 +15,45 @@ pub struct PrivateIpc {
     pub name: Option<String>,
 }
 
+/// The value of [`PRIVATE_IPC`] is malformed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{PRIVATE_IPC} must be MIB or MIB:NAME with at least 1 MiB, not {text:?}")]
+pub struct InvalidIpc {
+    text: String,
+}
+
 impl PrivateIpc {
-    /// Reads the request of a command, if it has one.
+    /// Adds this request to the command of a task.
+    pub fn add_to(&self, command: &mut Command) {
+        command.environment.insert(PRIVATE_IPC.to_owned(), self.to_string());
+    }
+}
+
+impl FromStr for PrivateIpc {
+    type Err = InvalidIpc;
+
+    fn from_str(text: &str) -> Result<Self, InvalidIpc> {
+        let (size, name) = text.split_once(':').map_or((text, None), |(size, name)| (size, Some(name)));
+        let size: NonZeroU32 = size.parse().map_err(|_| InvalidIpc { text: text.to_owned() })?;
+        Ok(Self { shm_size: size.get(), name: name.map(str::to_owned) })
+    }
+}
+
+impl fmt::Display for PrivateIpc {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.name {
+            Some(name) => write!(f, "{}:{name}", self.shm_size),
+            None => write!(f, "{}", self.shm_size),
+        }
+    }
+}
+
+impl TaskInfo {
+    /// The private IPC namespace that the task requests. None: it requests none.
     ///
     /// # Errors
-    /// The variable is malformed.
-    pub fn of(command: &Command) -> Result<Option<Self>, String> {
-        let Some(text) = command.environment.get(PRIVATE_IPC) else { return Ok(None) };
-        let (size, name) = text.split_once(':').map_or((text.as_str(), None), |(size, name)| (size, Some(name)));
-        let wrong = |_| format!("{PRIVATE_IPC} must be MIB or MIB:NAME with at least 1 MiB, not {text:?}");
-        let size: NonZeroU32 = size.parse().map_err(wrong)?;
-        Ok(Some(Self { shm_size: size.get(), name: name.map(str::to_owned) }))
-    }
-
-    /// Adds this request to a command.
-    pub fn add_to(&self, command: &mut Command) {
-        let name = self.name.as_ref().map(|name| format!(":{name}")).unwrap_or_default();
-        command.environment.insert(PRIVATE_IPC.to_owned(), format!("{}{name}", self.shm_size));
+    /// The task has a malformed [`PRIVATE_IPC`].
+    pub fn private_ipc(&self) -> Result<Option<PrivateIpc>, InvalidIpc> {
+        self.command.environment.get(PRIVATE_IPC).map(|text| text.parse()).transpose()
     }
 }

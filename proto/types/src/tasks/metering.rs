@@ -1,12 +1,12 @@
-//! Exclusive cores and usage reports, which a task requests through its environment.
+//! Exclusive cores and usage reports.
 
-use crate::{Labels, TaskInfo};
+use crate::{TaskInfo, TaskStatus};
 
-/// Variable of a task. `1` requests one exclusive core per cpu.
+/// The variable that holds [`TaskInfo::exclusive_cores`].
 pub const EXCLUSIVE_CORES: &str = "PROFFER_EXCLUSIVE_CORES";
 /// Variable in which the agent lists a task's exclusive cores, such as `2,3`. Missing: the task got none.
 pub const CORES: &str = "PROFFER_CORES";
-/// Variable of a task. `1` requests its [`Usage`] in the labels of its terminal update.
+/// The variable that holds [`TaskInfo::reports_usage`].
 pub const REPORT_USAGE: &str = "PROFFER_REPORT_USAGE";
 
 /// Label with the CPU time in user mode, in milliseconds.
@@ -19,38 +19,91 @@ pub const MEMORY_PEAK_BYTES: &str = "usage.memory_peak_bytes";
 /// The resources that a task's processes used.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Usage {
-    /// CPU time in user mode.
+    /// CPU time in user mode, in milliseconds.
     pub cpu_user_ms: u64,
-    /// CPU time in the kernel.
+    /// CPU time in the kernel, in milliseconds.
     pub cpu_system_ms: u64,
-    /// Peak memory.
+    /// Peak memory, in bytes.
     pub memory_peak_bytes: u64,
 }
 
-impl Usage {
-    /// The labels that report this usage.
+/// Whether this value of [`EXCLUSIVE_CORES`] or [`REPORT_USAGE`] turns the feature on.
+#[must_use]
+pub fn is_on(value: &str) -> bool {
+    value == "1"
+}
+
+impl TaskInfo {
+    /// Whether the task requests one exclusive core per cpu.
     #[must_use]
-    pub fn labels(self) -> Labels {
-        let values = [
-            (CPU_USER_MS, self.cpu_user_ms),
-            (CPU_SYSTEM_MS, self.cpu_system_ms),
-            (MEMORY_PEAK_BYTES, self.memory_peak_bytes),
-        ];
-        values.map(|(name, value)| (name.to_owned(), value.to_string())).into()
+    pub fn exclusive_cores(&self) -> bool {
+        self.switch(EXCLUSIVE_CORES)
+    }
+
+    /// Sets [`Self::exclusive_cores`].
+    pub fn set_exclusive_cores(&mut self, on: bool) {
+        self.set_switch(EXCLUSIVE_CORES, on);
+    }
+
+    /// The cores that the agent assigned to the task. Empty: the task is not pinned.
+    #[must_use]
+    pub fn assigned_cores(&self) -> Vec<u32> {
+        let list = self.command.environment.get(CORES).filter(|_| self.exclusive_cores());
+        list.and_then(|list| list.split(',').map(|core| core.parse().ok()).collect()).unwrap_or_default()
+    }
+
+    /// Sets [`Self::assigned_cores`]. This is for agents, which replace whatever a framework has set.
+    pub fn set_assigned_cores(&mut self, cores: &[u32]) {
+        if cores.is_empty() {
+            // A job may have inherited the variable from the job that submitted it.
+            self.command.environment.remove(CORES);
+        } else {
+            self.command.environment.insert(CORES.to_owned(), core_list(cores));
+        }
+    }
+
+    /// Whether the task requests [`TaskStatus::usage`] in its terminal update.
+    #[must_use]
+    pub fn reports_usage(&self) -> bool {
+        self.switch(REPORT_USAGE)
+    }
+
+    /// Sets [`Self::reports_usage`].
+    pub fn set_report_usage(&mut self, on: bool) {
+        self.set_switch(REPORT_USAGE, on);
+    }
+
+    fn switch(&self, variable: &str) -> bool {
+        self.command.environment.get(variable).is_some_and(|value| is_on(value))
+    }
+
+    fn set_switch(&mut self, variable: &str, on: bool) {
+        self.command.environment.insert(variable.to_owned(), u8::from(on).to_string());
     }
 }
 
-/// Whether the task sets this variable to `1`.
-#[must_use]
-pub fn requests(task: &TaskInfo, variable: &str) -> bool {
-    task.command.environment.get(variable).is_some_and(|value| value == "1")
-}
+impl TaskStatus {
+    /// What the task used in total. None: this is not the terminal update of a task that requested it, or nothing could be
+    /// measured.
+    #[must_use]
+    pub fn usage(&self) -> Option<Usage> {
+        let number = |label: &str| self.labels.get(label)?.parse::<u64>().ok();
+        Some(Usage {
+            cpu_user_ms: number(CPU_USER_MS)?,
+            cpu_system_ms: number(CPU_SYSTEM_MS)?,
+            memory_peak_bytes: number(MEMORY_PEAK_BYTES)?,
+        })
+    }
 
-/// The cores that the agent assigned to the task. Empty: the task is not pinned.
-#[must_use]
-pub fn cores(task: &TaskInfo) -> Vec<u32> {
-    let list = task.command.environment.get(CORES).filter(|_| requests(task, EXCLUSIVE_CORES));
-    list.and_then(|list| list.split(',').map(|core| core.parse().ok()).collect()).unwrap_or_default()
+    /// Sets [`Self::usage`].
+    pub fn set_usage(&mut self, usage: Usage) {
+        let values = [
+            (CPU_USER_MS, usage.cpu_user_ms),
+            (CPU_SYSTEM_MS, usage.cpu_system_ms),
+            (MEMORY_PEAK_BYTES, usage.memory_peak_bytes),
+        ];
+        self.labels.extend(values.map(|(label, value)| (label.to_owned(), value.to_string())));
+    }
 }
 
 /// Formats cores for [`CORES`] and for cpusets.

@@ -5,6 +5,7 @@ pub mod health;
 pub mod ipc;
 pub(crate) mod kill;
 pub mod metering;
+pub mod output;
 mod secret_file;
 pub mod status;
 pub mod successors;

@@ -5,7 +5,7 @@
 use crate::{TaskId, TaskInfo};
 use std::time::Duration;
 
-/// Label of a successor. Its value is the id of the first task of its chain.
+/// The label that holds [`TaskInfo::successor_of`].
 pub const SUCCESSOR_OF: &str = "proffer.successor_of";
 
 /// How long a successor waits on its agent before it is dropped. A chain cannot keep resources from other frameworks for
@@ -13,7 +13,7 @@ pub const SUCCESSOR_OF: &str = "proffer.successor_of";
 pub const WAIT_MAX: Duration = Duration::from_secs(1);
 
 impl TaskInfo {
-    /// The id of the first task of its chain, as the label gives it. None: it is not a successor.
+    /// The id of the first task of its chain. None: it is not a successor.
     #[must_use]
     pub fn successor_of(&self) -> Option<&str> {
         self.labels.get(SUCCESSOR_OF).map(String::as_str)

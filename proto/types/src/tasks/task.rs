@@ -148,6 +148,9 @@ impl fmt::Display for TaskState {
 }
 
 /// A task as its framework describes it.
+///
+/// Some fields of the protocol are methods here, such as [`Self::successor_of`] and [`Self::exclusive_cores`]. Their
+/// values are kept in the labels and the environment, so that this struct keeps the fields that programs already fill.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskInfo {
     /// Its id, never used before by its framework.
@@ -175,6 +178,24 @@ pub struct TaskInfo {
 }
 
 impl TaskInfo {
+    /// The user for whom the framework runs the task. See [`OWNER_LABEL`].
+    #[must_use]
+    pub fn owner(&self) -> Option<&str> {
+        self.labels.get(OWNER_LABEL).map(String::as_str)
+    }
+
+    /// The id of the task's app or pod. See [`PATH_LABEL`].
+    #[must_use]
+    pub fn app_id(&self) -> Option<&str> {
+        self.labels.get(PATH_LABEL).map(String::as_str)
+    }
+
+    /// The number of the task's batch job.
+    #[must_use]
+    pub fn job_id(&self) -> Option<u64> {
+        self.labels.get(JOB_LABEL)?.parse().ok()
+    }
+
     /// The persistent volumes among the task's resources.
     pub fn own_volumes(&self) -> impl Iterator<Item = &VolumeId> {
         self.resources.iter().filter_map(|resource| resource.kind.volume.as_ref())

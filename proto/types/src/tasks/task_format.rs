@@ -3,7 +3,6 @@
 use crate::{
     TaskInfo,
     container::{Container, EngineOption},
-    ipc::PRIVATE_IPC,
 };
 
 /// Version of the task descriptions that this release's agents can read. Agents of the first release don't report it,
@@ -48,7 +47,7 @@ impl TaskInfo {
                 Some(format!("named seccomp profiles such as {name}"))
             }
             None if own_executor => None,
-            None => self.command.environment.contains_key(PRIVATE_IPC).then(|| "private IPC for processes".to_owned()),
+            None => (self.private_ipc() != Ok(None)).then(|| "private IPC for processes".to_owned()),
         }
     }
 

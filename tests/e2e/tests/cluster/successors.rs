@@ -15,7 +15,9 @@ const ONE_TASK: &str = "cpus:0.1;mem:16";
 /// Launches the first task with the others as its successors.
 async fn launch_line(scheduler: &mut Scheduler, mut tasks: Vec<TaskInfo>) -> Result<()> {
     let first = tasks[0].id.clone();
-    for task in &mut tasks[1..] {
+    // One chain may mix the field with its old form.
+    tasks[1].successor_of.clone_from(&first);
+    for task in &mut tasks[2..] {
         task.labels.insert("proffer.successor_of".to_owned(), first.clone());
     }
     let offer = scheduler.offer().await?;

@@ -9,10 +9,7 @@ mod seccomp;
 mod user;
 
 use super::{Error, Spec, version::EngineKind};
-use crate::{
-    cgroup::PIDS_MAX_DEFAULT, host::safe_path::make_directory, layout::Layout, output::retention::KEEP_OUTPUT,
-    sandbox::volumes,
-};
+use crate::{cgroup::PIDS_MAX_DEFAULT, host::safe_path::make_directory, layout::Layout, sandbox::volumes};
 use bollard::models::{
     ContainerCreateBody, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap, ResourcesUlimits,
 };
@@ -92,7 +89,7 @@ fn host(spec: &Spec, ports: &[container::PortMapping], engine_kind: EngineKind) 
 
 /// The task's exclusive cores. Rootless Podman usually lacks the cpuset controller, and would refuse the container.
 fn cpuset(spec: &Spec, engine_kind: EngineKind) -> Option<String> {
-    let cores = metering::cores(&spec.task);
+    let cores = spec.task.assigned_cores();
     let is_supported = matches!(engine_kind, EngineKind::Docker) || nix::unistd::geteuid().is_root();
     (is_supported && !cores.is_empty()).then(|| metering::core_list(&cores))
 }
@@ -131,8 +128,8 @@ fn labels(spec: &Spec) -> HashMap<String, String> {
     let mut all: HashMap<String, String> = spec.docker.labels.clone().into_iter().collect();
     all.extend(spec.labels.iter().cloned());
     all.insert(SANDBOX_LABEL.to_owned(), spec.sandbox.to_string_lossy().into_owned());
-    let kept = spec.task.command.environment.get(KEEP_OUTPUT);
-    all.extend(kept.map(|kept| (KEEP_OUTPUT_LABEL.to_owned(), kept.clone())));
+    let kept = spec.task.keep_output_mib().ok().flatten();
+    all.extend(kept.map(|kept| (KEEP_OUTPUT_LABEL.to_owned(), kept.to_string())));
     all
 }
 

@@ -19,7 +19,6 @@ use proto_types::{
     FrameworkId, ResourceName, TaskId,
     container::{Container, Docker, Network, OF_TASK},
     executor_messages::TaskLaunch,
-    metering::{self, REPORT_USAGE},
     status::ContainerStatus,
 };
 use sha2::{Digest, Sha256};
@@ -278,7 +277,7 @@ fn name(framework: &FrameworkId, task: &TaskId) -> String {
 }
 
 async fn exited(engine: &Engine, launch: &TaskLaunch, id: &str, events: &mpsc::Sender<Event>) -> Input {
-    let is_measured = metering::requests(&launch.task, REPORT_USAGE);
+    let is_measured = launch.task.reports_usage();
     let kills_before = engine.oom_kills();
     let ended = Box::pin(engine.wait(id));
     let (ended, usage) = if is_measured { engine.measure(id, ended).await } else { (ended.await, None) };

@@ -1,6 +1,6 @@
 //! The cpu time and memory that an attempt has used, as the cgroups of its tasks report them.
 
-use proto_types::{Labels, metering};
+use proto_types::{TaskStatus, metering::Usage};
 use serde::{Deserialize, Serialize};
 
 /// Cpu time and memory.
@@ -15,18 +15,14 @@ pub struct ResourceUsage {
 }
 
 impl ResourceUsage {
-    /// Adds up the labels of the tasks' last updates. None if no task was measured.
-    pub(crate) fn of<'a>(tasks: impl Iterator<Item = &'a Labels>) -> Option<Self> {
-        let read = |labels: &Labels| {
-            let number = |name: &str| labels.get(name)?.parse::<u64>().ok();
-            let peak_bytes = number(metering::MEMORY_PEAK_BYTES).unwrap_or(0);
-            Some(Self {
-                user_ms: number(metering::CPU_USER_MS)?,
-                system_ms: number(metering::CPU_SYSTEM_MS)?,
-                peak_bytes,
-            })
+    /// Adds up the tasks' last updates. None if no task was measured.
+    pub(crate) fn of<'a>(updates: impl Iterator<Item = &'a TaskStatus>) -> Option<Self> {
+        let of_task = |usage: Usage| Self {
+            user_ms: usage.cpu_user_ms,
+            system_ms: usage.cpu_system_ms,
+            peak_bytes: usage.memory_peak_bytes,
         };
-        tasks.filter_map(read).reduce(Self::plus)
+        updates.filter_map(TaskStatus::usage).map(of_task).reduce(Self::plus)
     }
 
     /// The usage of two tasks together.

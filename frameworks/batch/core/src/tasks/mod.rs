@@ -74,14 +74,9 @@ impl Attempt<'_> {
             Some(slurm) => supervised::command(self, slurm, rank),
             None => Command { environment: environment::environment(self, rank), ..command_line::command(self, rank) },
         };
-        for name in [metering::EXCLUSIVE_CORES, metering::REPORT_USAGE] {
-            command
-                .environment
-                .insert(name.to_owned(), spec.environment.get(name).map_or("1", String::as_str).to_owned());
-        }
         command.user.clone_from(&spec.run_as);
         let grace = spec.kill_grace_seconds.map(Duration::from_secs);
-        TaskInfo {
+        let mut task = TaskInfo {
             id: id.task(spec.array.is_some()),
             name: spec.title().to_owned(),
             resources: placement.resources.clone(),
@@ -93,7 +88,12 @@ impl Attempt<'_> {
             labels: self.labels(),
             data: Vec::new(),
             discovery: None,
-        }
+        };
+        // A job has both, unless its own environment turns them off.
+        let is_on = |variable: &str| spec.environment.get(variable).is_none_or(|value| metering::is_on(value));
+        task.set_exclusive_cores(is_on(metering::EXCLUSIVE_CORES));
+        task.set_report_usage(is_on(metering::REPORT_USAGE));
+        task
     }
 
     fn labels(&self) -> BTreeMap<String, String> {

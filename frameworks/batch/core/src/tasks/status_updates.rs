@@ -245,7 +245,7 @@ impl Batch {
         let hint = exit_code.and_then(|code| crate::tasks::explain_exit(&job.spec, code));
         let message = attempt.start_failure.or_else(|| Some(format!("{message}; {}", hint?))).unwrap_or(message);
         element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
-        element.consumed = crate::ResourceUsage::of(attempt.terminal_updates.iter().map(|status| &status.labels));
+        element.consumed = crate::ResourceUsage::of(attempt.terminal_updates.iter());
         if !attempt.is_followed {
             self.free(id, &job.spec, &element);
         }

@@ -1,0 +1,145 @@
+//! Fields and their old forms, which are labels and variables, mean the same.
+
+use proffer_proto::{convert::Invalid, v1};
+use prost::Message;
+use proto_types::{Labels, TaskInfo, TaskStatus, ipc::PrivateIpc, metering::Usage, task::Launch};
+
+const LABELS: [(&str, &str); 4] =
+    [("proffer.successor_of", "first"), ("proffer.owner", "ann"), ("proffer.path", "/web"), ("proffer.job", "7")];
+
+const VARIABLES: [(&str, &str); 4] = [
+    ("PROFFER_EXCLUSIVE_CORES", "1"),
+    ("PROFFER_REPORT_USAGE", "1"),
+    ("PROFFER_PRIVATE_IPC", "64:a:b"),
+    ("PROFFER_KEEP_OUTPUT", "16"),
+];
+
+fn map(pairs: &[(&str, &str)]) -> Labels {
+    pairs.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect()
+}
+
+/// A task as version 0.2 writes it.
+fn old(labels: &[(&str, &str)], variables: &[(&str, &str)]) -> v1::TaskInfo {
+    let value = Some(v1::resource::Value::ScalarMilli(1000));
+    v1::TaskInfo {
+        id: "t".to_owned(),
+        name: "t".to_owned(),
+        resources: vec![v1::Resource { name: "cpus".to_owned(), value, ..Default::default() }],
+        command: Some(v1::Command { value: "true".to_owned(), environment: map(variables), ..Default::default() }),
+        labels: map(labels),
+        ..Default::default()
+    }
+}
+
+/// Adds the fields that mean the same as `LABELS` and `VARIABLES`.
+fn with_fields(task: v1::TaskInfo) -> v1::TaskInfo {
+    v1::TaskInfo {
+        successor_of: "first".to_owned(),
+        exclusive_cores: Some(true),
+        report_usage: Some(true),
+        private_ipc: Some(v1::PrivateIpc { shm_size_mib: 64, name: Some("a:b".to_owned()) }),
+        keep_output_mib: Some(16),
+        owner: "ann".to_owned(),
+        app_id: "/web".to_owned(),
+        job_id: Some(7),
+        ..task
+    }
+}
+
+fn refusal(task: v1::TaskInfo) -> Invalid {
+    TaskInfo::try_from(task).unwrap_err()
+}
+
+#[test]
+fn either_form_of_a_task_is_read_and_both_are_written() {
+    let both = with_fields(old(&LABELS, &VARIABLES));
+    for wire in [old(&LABELS, &VARIABLES), with_fields(old(&[], &[])), both.clone()] {
+        let task = TaskInfo::try_from(wire).unwrap();
+        assert!(task.exclusive_cores() && task.reports_usage());
+        assert_eq!((task.successor_of(), task.keep_output_mib()), (Some("first"), Ok(Some(16))));
+        assert_eq!(task.private_ipc(), Ok(Some(PrivateIpc { shm_size: 64, name: Some("a:b".to_owned()) })));
+        assert_eq!(v1::TaskInfo::from(&task), both);
+    }
+}
+
+#[test]
+fn a_task_that_requests_nothing_gets_neither_form() {
+    let off = v1::TaskInfo { exclusive_cores: Some(false), report_usage: Some(false), ..old(&[], &[]) };
+    assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(off).unwrap()), old(&[], &[]));
+}
+
+#[test]
+fn a_task_without_a_command_can_have_the_fields() {
+    let task = TaskInfo::try_from(with_fields(v1::TaskInfo { command: None, ..old(&[], &[]) })).unwrap();
+    assert_eq!(task.command.environment, map(&VARIABLES));
+}
+
+#[test]
+fn unusual_and_malformed_old_forms_travel_unchanged() {
+    for text in ["", "0", " 16 ", "+5", "007", "5:", "much"] {
+        let wire = old(&LABELS.map(|(name, _)| (name, text)), &VARIABLES.map(|(name, _)| (name, text)));
+        let task = TaskInfo::try_from(wire.clone()).unwrap();
+        let written = v1::TaskInfo::from(&task);
+        assert_eq!((&written.labels, &written.command), (&wire.labels, &wire.command), "{text:?}");
+        assert_eq!(TaskInfo::try_from(written), Ok(task), "{text:?}");
+    }
+}
+
+#[test]
+fn a_field_that_contradicts_its_old_form_is_refused() {
+    for ((label, _), field) in LABELS.into_iter().zip(["successor_of", "owner", "app_id", "job_id"]) {
+        let expected = format!("{field}: contradicts its old form, the label {label}=2; leave out the label");
+        assert_eq!(refusal(with_fields(old(&[(label, "2")], &[]))).to_string(), expected);
+    }
+    let fields = ["exclusive_cores", "report_usage", "private_ipc", "keep_output_mib"];
+    for ((variable, _), field) in VARIABLES.into_iter().zip(fields) {
+        let expected = format!("{field}: contradicts its old form, the variable {variable}=2; leave out the variable");
+        assert_eq!(refusal(with_fields(old(&[], &[(variable, "2")]))).to_string(), expected);
+    }
+    assert_eq!(refusal(v1::TaskInfo { report_usage: Some(false), ..old(&[], &VARIABLES) }).field, "report_usage");
+}
+
+#[test]
+fn an_invalid_field_is_refused_under_its_own_name() {
+    let nothing = refusal(v1::TaskInfo { keep_output_mib: Some(0), ..old(&[], &[]) });
+    assert_eq!(nothing.to_string(), "keep_output_mib: must be at least 1 MiB");
+    for (shm_size_mib, name, field) in [(0, "a", "private_ipc.shm_size_mib"), (1, "\0", "private_ipc.name")] {
+        let private_ipc = Some(v1::PrivateIpc { shm_size_mib, name: Some(name.to_owned()) });
+        assert_eq!(refusal(v1::TaskInfo { private_ipc, ..old(&[], &[]) }).field, field);
+    }
+}
+
+#[test]
+fn the_size_limit_is_that_of_the_old_forms() {
+    use proffer_proto::convert::{MESSAGE_BYTES_MAX, scheduling::check_launch};
+    // The field for the data takes four bytes itself.
+    let room = MESSAGE_BYTES_MAX - old(&LABELS, &VARIABLES).encoded_len() - 4;
+    for (bytes, refused) in [(room, 0), (room + 1, 1)] {
+        let task = TaskInfo::try_from(v1::TaskInfo { data: vec![0; bytes], ..with_fields(old(&[], &[])) }).unwrap();
+        let launch = Launch { executor: None, tasks: vec![task.into()], group: false };
+        assert_eq!(check_launch(&launch).len(), refused);
+    }
+}
+
+#[test]
+fn either_form_of_the_usage_is_read_and_both_are_written() {
+    let status = |labels: &[(&str, &str)], usage| v1::TaskStatus {
+        task_id: "t".to_owned(),
+        state: v1::TaskState::TaskFinished.into(),
+        source: v1::Source::Executor.into(),
+        labels: map(labels),
+        usage,
+        ..Default::default()
+    };
+    let labels = [("usage.cpu_user_ms", "1"), ("usage.cpu_system_ms", "0"), ("usage.memory_peak_bytes", "3")];
+    let usage = Some(v1::TaskUsage { cpu_user_ms: 1, cpu_system_ms: 0, memory_peak_bytes: 3 });
+    for wire in [status(&labels, None), status(&[], usage), status(&labels, usage)] {
+        let read = TaskStatus::try_from(wire).unwrap();
+        assert_eq!(read.usage(), Some(Usage { cpu_user_ms: 1, cpu_system_ms: 0, memory_peak_bytes: 3 }));
+        assert_eq!(v1::TaskStatus::from(read), status(&labels, usage));
+    }
+    let partial = status(&labels[..1], None);
+    assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(partial.clone()).unwrap()), partial);
+    let contradiction = TaskStatus::try_from(status(&[("usage.cpu_system_ms", "2")], usage)).unwrap_err();
+    assert_eq!(contradiction.field, "usage.cpu_system_ms");
+}

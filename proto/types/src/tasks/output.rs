@@ -1,0 +1,40 @@
+//! A task's own limit on how much of its output is kept.
+
+use crate::TaskInfo;
+
+/// The variable that holds [`TaskInfo::keep_output_mib`]. Agents also use it to tell their executors what applies to the
+/// other tasks.
+pub const KEEP_OUTPUT: &str = "PROFFER_KEEP_OUTPUT";
+
+/// The value of [`KEEP_OUTPUT`] is malformed.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{KEEP_OUTPUT} must be a number of MiB from 1 to {max}, not {text:?}", max = u32::MAX)]
+pub struct InvalidOutputLimit {
+    text: String,
+}
+
+/// Reads a value of [`KEEP_OUTPUT`].
+///
+/// # Errors
+/// It is not a positive number.
+pub fn parse_limit(text: &str) -> Result<u32, InvalidOutputLimit> {
+    match text.trim().parse() {
+        Ok(mebibytes) if mebibytes > 0 => Ok(mebibytes),
+        _ => Err(InvalidOutputLimit { text: text.to_owned() }),
+    }
+}
+
+impl TaskInfo {
+    /// How many MiB are kept of each of stdout and stderr. None: the agent's setting.
+    ///
+    /// # Errors
+    /// The task has a malformed [`KEEP_OUTPUT`].
+    pub fn keep_output_mib(&self) -> Result<Option<u32>, InvalidOutputLimit> {
+        self.command.environment.get(KEEP_OUTPUT).map(|text| parse_limit(text)).transpose()
+    }
+
+    /// Sets [`Self::keep_output_mib`].
+    pub fn set_keep_output_mib(&mut self, mebibytes: u32) {
+        self.command.environment.insert(KEEP_OUTPUT.to_owned(), mebibytes.to_string());
+    }
+}
