@@ -33,6 +33,7 @@ mod usage;
 
 pub use adopt::{Adopt, adopt};
 pub use error::Error;
+pub use http::openapi::openapi;
 pub use options::Options;
 pub use restore::{MasterRestore, RestoreError};
 pub use routes::routes;

@@ -99,7 +99,7 @@ const MONITORING: [Route; 17] = [
     call!("Terminal", "Copy", Caller).changes("copy files of task").stream(),
 ];
 
-const OTHERS: [Route; 11] = [
+const OTHERS: [Route; 12] = [
     // It lists addresses only to callers with a credential.
     call!("Discovery", "Discover", Nothing),
     Route::new(GRPC, "/grpc.health.v1.Health/Check", Need::Nothing),
@@ -112,6 +112,7 @@ const OTHERS: [Route; 11] = [
     Route::new("GET", "/api/v1/tasks", Need::Caller),
     Route::new("GET", "/api/v1/offers", Need::Caller),
     Route::new("GET", "/api/v1/roles", Need::Caller),
+    proffer_server::openapi::ROUTE,
 ];
 
 /// Every call and every page of a master, and who may ask for it.

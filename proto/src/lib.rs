@@ -6,6 +6,7 @@
 
 pub mod convert;
 pub mod json;
+pub mod json_schema;
 
 /// The conversations: `proffer.v1`.
 #[expect(clippy::all, clippy::allow_attributes, reason = "generated; the protos document every field")]

@@ -17,7 +17,7 @@ mod problem_detector;
 mod restore;
 mod term;
 
-pub use api::routes;
+pub use api::{openapi, routes};
 pub use batch_steps as step;
 pub use framework_durable::Error;
 pub use options::Options;

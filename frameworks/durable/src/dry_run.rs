@@ -24,6 +24,7 @@ use tokio::{
     time::timeout,
 };
 use tonic::{Status, transport::Channel};
+use utoipa::ToSchema;
 
 pub const PATH: &str = "/v2/dry-run";
 /// The path in 0.2. The commands ask it, because frameworks that were written for 0.2 know no other.
@@ -55,8 +56,8 @@ impl Permit {
     }
 }
 
-/// The body of a request.
-#[derive(Debug, Default, Serialize, Deserialize)]
+/// The question of a dry run.
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 pub struct DryRunRequest {
     /// The ids of the agents that are taken away.
     pub without: Vec<String>,
@@ -68,15 +69,15 @@ pub struct DryRunRequest {
     pub let_jobs_finish: bool,
 }
 
-/// The body of an answer.
-#[derive(Debug, Serialize, Deserialize)]
+/// The answer of a dry run.
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct DryRunResponse {
     /// The affected tasks.
     pub tasks: Vec<Decision>,
 }
 
 /// What a framework would do with a task. Without an agent and a reason, the task needs no replacement.
-#[derive(Debug, Default, Serialize, Deserialize)]
+#[derive(Debug, Default, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Decision {
     /// The task's id.

@@ -20,6 +20,7 @@ pub mod dry_run;
 mod error;
 mod instance;
 mod leadership;
+pub mod openapi;
 mod options;
 pub mod proxy;
 

@@ -1,5 +1,6 @@
 //! The master over plain HTTP: health, metrics and the state as JSON.
 
+pub(crate) mod openapi;
 mod state;
 
 use crate::{
@@ -35,7 +36,7 @@ pub(crate) fn router(handle: &Arc<Handle>, metrics: Arc<Registry>) -> Router {
         .route("/api/v1/roles", get(roles))
         .route_layer(from_fn_with_state(Arc::clone(handle), redirect))
         .with_state(Arc::clone(handle));
-    proffer_server::web::router(metrics).merge(api)
+    proffer_server::web::router(metrics).merge(api).merge(proffer_server::openapi::router(openapi::openapi))
 }
 
 /// A standby sends everybody to the leader. A proxy that names its path gets 503 instead, and can try another master:

@@ -1,7 +1,7 @@
 //! The master for people and Prometheus: lists, pages, metrics and errors over plain HTTP, beside gRPC on one port.
 
 use crate::world::{Agent, Running, Scheduler, framework, get, request};
-use proffer_proto::v1;
+use proffer_proto::{json, v1};
 use serde_json::Value;
 use std::collections::BTreeSet;
 use tonic::Code;
@@ -73,6 +73,71 @@ async fn tasks_are_found_by_framework_agent_and_id() {
     assert_eq!(ids(&state["frameworks"]).len(), 2);
     assert_eq!(state["cluster"]["tasks_active"], 2);
     master.stop().await;
+}
+
+#[tokio::test]
+async fn answers_match_the_description() {
+    let directory = tempfile::tempdir().unwrap();
+    let master = Running::start(directory.path()).await;
+    let api = get(&master.address, "/openapi.json").await.json();
+    let check_all = async || {
+        let paths = api["paths"].as_object().unwrap();
+        for (path, item) in paths.iter().filter(|(path, _)| path.starts_with("/api/")) {
+            let schema = &item["get"]["responses"]["200"]["content"]["application/json"]["schema"];
+            check(&api, schema, &get(&master.address, path).await.json());
+        }
+    };
+    let _agent = Agent::register(&master.channel, "", "one", 2).await;
+    let mut scheduler = Scheduler::subscribe(&master.channel, framework("", "one")).await.unwrap();
+    let offers = scheduler.offered().await;
+    check_all().await;
+    assert!(scheduler.launch(&offers[0], "task").await.rejection.is_none());
+    check_all().await;
+
+    // The optional parts, which this cluster lacks.
+    let agent = v1::AgentRecord {
+        drain: Some(v1::AgentDrain::default()),
+        unavailability: Some(v1::Unavailability::default()),
+        reservations: vec![v1::ReservationInfo::default()],
+        ..Default::default()
+    };
+    let latest = v1::TaskStatus { container: Some(v1::ContainerStatus::default()), ..Default::default() };
+    let task = v1::TaskRecord { latest: Some(latest), ..Default::default() };
+    check(&api, &api["components"]["schemas"]["AgentRecord"], &json::agent(&agent));
+    check(&api, &api["components"]["schemas"]["TaskRecord"], &json::task(&task));
+    master.stop().await;
+}
+
+/// Fails unless a value has the type and exactly the fields of a schema.
+fn check(api: &Value, schema: &Value, value: &Value) {
+    if let Some(path) = schema["$ref"].as_str() {
+        return check(api, api.pointer(&path[1..]).unwrap(), value);
+    }
+    // The second choice is always null.
+    if schema["oneOf"].is_array() {
+        return check(api, &schema["oneOf"][usize::from(value.is_null())], value);
+    }
+    let kinds: &[&str] = match value {
+        Value::Null => &["null"],
+        Value::Bool(_) => &["boolean"],
+        Value::Number(number) if number.is_f64() => &["number"],
+        Value::Number(_) => &["number", "integer"],
+        Value::String(_) => &["string"],
+        Value::Array(_) => &["array"],
+        Value::Object(_) => &["object"],
+    };
+    assert!(kinds.iter().any(|kind| schema["type"].to_string().contains(*kind)), "{value} is not {schema}");
+    assert!(schema["enum"].as_array().is_none_or(|known| known.contains(value)), "{value} is not {schema}");
+    for item in value.as_array().into_iter().flatten() {
+        check(api, &schema["items"], item);
+    }
+    for name in schema["properties"].as_object().into_iter().flat_map(|fields| fields.keys()) {
+        assert!(value.get(name).is_some(), "{value} lacks {name}");
+    }
+    for (name, field) in value.as_object().into_iter().flatten() {
+        let described = schema["properties"].get(name).or(schema.get("additionalProperties"));
+        check(api, described.unwrap_or_else(|| panic!("{name} is not described in {schema}")), field);
+    }
 }
 
 #[tokio::test]

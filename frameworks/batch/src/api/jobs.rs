@@ -14,6 +14,7 @@ use proffer_framework::Subject;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
+use utoipa::IntoParams;
 
 /// The master's code for needs that no agent can ever meet.
 const IMPOSSIBLE: &str = "impossible";
@@ -28,23 +29,26 @@ pub(super) type LeaderTerm = Extension<Arc<Term>>;
 pub(super) type JsonResult = Result<Json<Value>, Failure>;
 
 /// Which jobs are listed.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Filter {
-    /// Those that are over too.
+    /// Whether to include jobs that have ended. Default: false.
     all: bool,
-    /// Only of this user.
+    /// Only jobs of this owner.
     user: Option<String>,
-    /// Only of this name.
+    /// Only jobs with this name.
     name: Option<String>,
-    /// Only those in this state.
+    /// Only jobs in this state, such as `PENDING` or `FAILED`.
     state: Option<String>,
 }
 
 /// Who submits.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Submitter {
+    /// The job's owner. Default: the caller, or `anonymous` if the caller is unknown.
     #[serde(default = "anonymous")]
     pub(super) user: String,
     /// Chosen by the client. A repeated submission with the same id returns the first one's job.
@@ -52,24 +56,29 @@ pub(crate) struct Submitter {
 }
 
 /// How much is shown of a job.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Detail {
-    /// Without its runs as long as it is not over: for those who wait.
+    /// Whether to leave out `runs` until the job has ended, which makes polling cheaper. Default: false.
     brief: bool,
 }
 
 /// Which part of a job is meant.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Part {
-    /// Of its array only these.
+    /// Only these elements of the job's array, such as `1-5`. Default: all.
+    #[param(value_type = Option<String>)]
     elements: Option<Array>,
 }
 
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct Priority {
+    /// The new priority. Higher ones start first.
     value: i32,
 }
 

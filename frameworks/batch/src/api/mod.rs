@@ -10,6 +10,7 @@ mod dry_run;
 mod failure;
 mod jobs;
 mod listing;
+mod openapi;
 mod progress;
 mod routes;
 mod start_estimate;
@@ -17,6 +18,7 @@ mod steps;
 
 pub(crate) use console::Console;
 pub(crate) use failure::Failure;
+pub use openapi::openapi;
 pub use routes::routes;
 
 use crate::term::Term;
@@ -68,6 +70,7 @@ pub(crate) fn router(api: Api) -> Router {
     Router::new()
         .merge(leader_routes)
         .merge(web_console::router())
+        .merge(proffer_server::openapi::router(openapi))
         .route("/v1/caller", get(caller::whoami))
         .route("/health", get(async || "ok\n"))
         .route("/metrics", get(metrics))

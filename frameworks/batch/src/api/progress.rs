@@ -10,6 +10,7 @@ use batch_core::{Job, JobId, Progress, Submitted};
 use serde::Deserialize;
 use std::{sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout, timeout_at};
+use utoipa::{IntoParams, ToSchema};
 
 /// The longest wait, which is shorter than the timeouts of clients and standbys.
 const WAIT_MAX: Duration = Duration::from_secs(20);
@@ -27,13 +28,16 @@ const MASTER_TIMEOUT: Duration = Duration::from_millis(500);
 const HOSTS_MAX: usize = 4;
 
 /// What a client waits for.
-#[derive(Debug, Default, Deserialize)]
+#[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
 pub(crate) struct ProgressQuery {
+    /// The answer waits until the job runs or is over, but at most 20 seconds. Default: `now`.
+    #[param(inline)]
     until: Until,
 }
 
-#[derive(Debug, Clone, Copy, Default, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 enum Until {
     #[default]

@@ -27,6 +27,7 @@ pub fn routes() -> Table {
         Route::new("GET", "/v1/nodes", Need::Caller),
         Route::new("POST", dry_run::PATH, Need::View),
         Route::new("POST", dry_run::OLD_PATH, Need::View),
+        proffer_server::openapi::ROUTE,
     ];
     Table { split, ..Table::new(&[&api[..], &backup::ROUTES, &console::ROUTES, &web_console::ROUTES].concat()) }
 }

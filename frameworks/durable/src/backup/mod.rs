@@ -25,6 +25,7 @@ use proto_types::{problem::Problem, release};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::{io::ErrorKind, ops::Deref, path::PathBuf, sync::Arc};
+use utoipa::ToSchema;
 
 /// Answers with an encoded `FrameworkBackup`.
 pub const PATH: &str = "/v2/backup";
@@ -45,7 +46,7 @@ pub trait Release: Send + Sync + 'static {
 }
 
 /// The answer to a release.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Debug, Serialize, Deserialize, ToSchema)]
 pub struct Released {
     /// What the framework knew about the restore. None: there was nothing to release.
     pub report: Option<String>,

@@ -1,6 +1,7 @@
 //! Real clusters, one binary of tests so that it is linked once.
 
 mod bad_input;
+mod batch_api;
 mod clients;
 mod containers;
 mod custom_executor;

@@ -5,6 +5,7 @@ mod generated;
 mod links;
 mod markdown;
 mod metrics;
+mod openapi;
 mod program;
 mod shell;
 mod variables;

@@ -3,9 +3,10 @@
 use crate::owner;
 use access::{Identity, Kind};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// Whom the framework takes a client for.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", tag = "caller")]
 pub enum CallerIdentity {
     /// It needs no credential.

@@ -12,16 +12,18 @@ use std::{
     num::NonZeroU32,
     sync::Arc,
 };
+use utoipa::ToSchema;
 
 /// New settings of a job. Those that are missing stay as they are.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Update {
     /// The name.
     pub name: Option<String>,
-    /// The time limit. 0 means unlimited.
+    /// The time limit in seconds. 0 means unlimited.
     pub time_limit_seconds: Option<u64>,
     /// The jobs to wait for, which may be later ones.
+    #[schema(value_type = Option<String>)]
     pub dependency: Option<Dependencies>,
     /// The earliest start, in milliseconds since 1970.
     pub begin_ms: Option<u64>,
@@ -29,13 +31,15 @@ pub struct Update {
     pub at_once: Option<u32>,
     /// Whether it may be requeued.
     pub requeue: Option<bool>,
-    /// Elements of its array to hold. This goes without other settings.
+    /// Elements of its array to hold, such as `1-5`. This goes without other settings.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
     pub hold: Option<Array>,
-    /// Elements of its array to release, likewise.
+    /// Elements of its array to release. This goes without other settings.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
     pub release: Option<Array>,
-    /// Texts of [`crate::slurm::Slurm::labels`]. An empty one is removed.
+    /// New texts for `slurm.labels`. An empty one is removed.
     pub labels: BTreeMap<String, String>,
 }
 

@@ -5,6 +5,7 @@ use crate::{
     slurm::{Capacity, StepRecord},
 };
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// One run of a job that was begun at least once, or is over.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -67,7 +68,7 @@ pub enum Phase {
 }
 
 /// Why an element is ended before its time.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
     /// Somebody cancelled it.
@@ -112,24 +113,25 @@ impl Rank {
     }
 }
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct End {
+    /// The kind of end.
     pub outcome: Outcome,
-    /// When, in milliseconds since 1970.
+    /// When it ended, in milliseconds since 1970.
     pub at_ms: u64,
-    /// The exit code of the first task that failed, or 0.
+    /// The exit code of the first task that failed, or 0. Absent if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub exit_code: Option<i32>,
-    /// The signal that ended it.
+    /// The number of the signal that ended it. Absent if none did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub signal: Option<i32>,
-    /// For people.
+    /// The reason, for people. Absent if there is none.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
 }
 
-/// With what an attempt ended. The names are Slurm's.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+/// The outcome of an attempt. The names are Slurm's.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum Outcome {
     /// Every task ended with 0.

@@ -16,6 +16,7 @@ use crate::{
 use imbl::{OrdMap, OrdSet};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
+use utoipa::ToSchema;
 
 #[derive(Debug, Clone, PartialEq)]
 pub struct Job {
@@ -85,19 +86,24 @@ pub struct Requested {
     pub memory_bytes: u64,
 }
 
-/// How many elements stand where.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+/// The number of elements in each state.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ElementCounts {
+    /// All elements, including pending ones. A job without an array has one.
     pub total: u32,
     /// Being launched, or running.
     pub active: u32,
+    /// Ended with exit code 0.
     pub completed: u32,
+    /// Cancelled by a user, or because a dependency cannot be met.
     pub cancelled: u32,
-    /// Over by the loss of their agents.
+    /// Ended because their agent was lost.
     pub lost: u32,
+    /// Stopped at their time limit.
     pub timed_out: u32,
+    /// Killed for using more than their memory.
     pub out_of_memory: u32,
-    /// Over otherwise.
+    /// Failed for another reason.
     pub failed: u32,
 }
 

@@ -2,9 +2,10 @@
 
 use proto_types::{TaskStatus, metering::Usage};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// Cpu time and memory.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ResourceUsage {
     /// Cpu time in the programs, in milliseconds, summed over all tasks.
     pub user_ms: u64,

@@ -4,8 +4,9 @@ use super::{Reason, State};
 use crate::{Ending, JobId, ResourceUsage, slurm::StepRecord};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use utoipa::ToSchema;
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Listing {
     /// The framework's time.
     pub now_ms: u64,
@@ -18,7 +19,7 @@ pub struct Listing {
 }
 
 /// Cpus, memory and GPUs.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Amounts {
     /// Whole cpus.
     pub cpus: u64,
@@ -38,7 +39,7 @@ impl std::iter::Sum for Amounts {
 }
 
 /// The owner of a job, and the resources that each of its elements asks for.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Request {
     pub user: String,
@@ -84,7 +85,7 @@ pub struct Request {
 }
 
 /// The part of a job that a row stands for.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Part {
     /// A job without an array.
@@ -101,13 +102,13 @@ pub enum Part {
 }
 
 /// A job or a part of it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Row {
     pub job: JobId,
     #[serde(default, skip_serializing_if = "is_default")]
     pub part: Part,
     pub name: String,
-    /// The position in [`Listing::requests`].
+    /// The position in the listing's `requests`.
     pub request: usize,
     pub state: State,
     pub reason: Reason,
@@ -128,7 +129,7 @@ pub struct Row {
     pub details: Option<Box<Details>>,
 }
 
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Run {
     /// Its agents' hostnames, with its resources on each. The first agent runs the script.
@@ -142,7 +143,7 @@ pub struct Run {
     /// The signal that ended it, or 0.
     #[serde(skip_serializing_if = "is_default")]
     pub signal: i32,
-    /// The highest [`StepRecord::wait_status`] of its steps.
+    /// The highest wait status of its steps.
     #[serde(skip_serializing_if = "is_default")]
     pub step_status: i32,
     /// Its usage. None until it has ended, and on agents without cgroups.
@@ -154,7 +155,7 @@ pub struct Run {
 }
 
 /// The long texts of a row. Each is empty if the job has none.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Details {
     /// The script's path or the program, with the arguments.
@@ -175,7 +176,7 @@ pub struct Details {
     pub excluded: String,
     /// Why it waits, with numbers, or why it ended.
     pub explanation: String,
-    /// The job's [`crate::slurm::Slurm::labels`].
+    /// The job's `slurm.labels`.
     #[serde(skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
 }

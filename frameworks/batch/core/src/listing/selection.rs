@@ -7,6 +7,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     str::FromStr,
 };
+use utoipa::ToSchema;
 
 /// How long `squeue` shows jobs that have ended. Slurm calls it `MinJobAge`.
 pub const RECENT_SECONDS: u64 = 300;
@@ -15,12 +16,14 @@ pub const RECENT_SECONDS: u64 = 300;
 const LISTED_MAX: usize = 10;
 
 /// Conditions that a row must all meet. An empty list is no condition, except in `states`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Selection {
     /// Jobs or elements.
     pub jobs: Vec<Target>,
+    /// Owners.
     pub users: BTreeSet<String>,
+    /// Names of jobs.
     pub names: BTreeSet<String>,
     /// Values by label, such as `partition` or `account`.
     pub labels: BTreeMap<String, BTreeSet<String>>,
@@ -28,6 +31,7 @@ pub struct Selection {
     pub hosts: BTreeSet<String>,
     /// States. Default: all.
     pub states: Option<Vec<State>>,
+    /// The time in which a row must have existed.
     pub period: Period,
     /// Whether elements that never started get a row each.
     pub expand: bool,
@@ -38,24 +42,25 @@ pub struct Selection {
 }
 
 /// The time in which a row must have existed.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Period {
     #[default]
     Any,
-    /// The last [`RECENT_SECONDS`].
+    /// The last 300 seconds.
     Recent,
-    /// From the first to the second time, in milliseconds since 1970, where none means now. The selected states then refer to
+    /// From the first to the second time, in milliseconds since 1970, where null means now. The selected states then refer to
     /// this period instead of the present.
     Between(Option<u64>, Option<u64>),
 }
 
-/// A job or some of its elements: `12`, `12_3` or `12_[1-5]`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// A job or some of its elements. Commands write it as `12`, `12_3` or `12_[1-5]`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Target {
     /// The number of a job or of one element.
     pub number: JobId,
-    /// Indices in the job's array. Default: all.
+    /// Indices in the job's array, such as `1-5`. Default: all.
+    #[schema(value_type = Option<String>)]
     pub elements: Option<Array>,
 }
 

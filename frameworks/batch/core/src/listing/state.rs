@@ -2,9 +2,10 @@
 
 use crate::{Element, End, Job, Outcome, Phase, dependencies::DependencyState};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The state of a row.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum State {
     Pending,
@@ -64,7 +65,7 @@ impl State {
 }
 
 /// Why a job waits or has failed. The names of the variants are Slurm's, and the commands print them.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub enum Reason {
     JobHeldUser,
     /// The whole queue is held after a restore.

@@ -8,9 +8,10 @@ use crate::{Cluster, Job, JobId, Spec, View};
 use proto_types::{AgentId, AgentInfo, ResourceName, resources::Quantities, time::Wall};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use utoipa::ToSchema;
 
 /// What would become of a job.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", tag = "forecast")]
 pub enum StartEstimate {
     Starts {

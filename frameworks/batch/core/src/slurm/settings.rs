@@ -3,6 +3,7 @@
 use crate::spec::NodeConstraint;
 use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
+use utoipa::ToSchema;
 
 /// The name under which Slurm's commands show the cluster.
 pub const CLUSTER: &str = "proffer";
@@ -12,7 +13,7 @@ pub const PARTITION: &str = "main";
 
 /// The settings of a job that follows Slurm's conventions. Without a script, the job is an allocation that lasts while
 /// `srun` or `salloc` holds it.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Slurm {
     /// Texts that are only shown, by option name: `partition`, `account`, `qos`, `comment`, `wckey`, `constraint` and the
@@ -53,17 +54,17 @@ pub struct Slurm {
 }
 
 /// What is divided among the agents along with a job's GPUs. Each agent has the full amount of the rest.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct GpuSpread {
     /// Whether the job's `cpus` were requested per GPU.
     pub divides_cpus: bool,
-    /// The same for its `mem`.
+    /// Whether the job's `mem` was requested per GPU.
     pub divides_mem: bool,
 }
 
 /// How a job's memory is determined.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum Memory {
     /// Each task has the job's `mem`.
@@ -78,8 +79,9 @@ pub enum Memory {
 }
 
 /// A signal before the time limit.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Warning {
+    /// The signal's number.
     pub signal: i32,
     /// Seconds before the limit.
     pub seconds: u64,
@@ -88,7 +90,7 @@ pub struct Warning {
 }
 
 /// Settings that a process passes on to the processes that it starts on agents.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct Inherited {
     /// The umask. Default: 022.

@@ -2,6 +2,7 @@
 
 use crate::{Answer, Batch, Element, ElementId, JobId, Refused, ResourceUsage, commands::invalid};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// Only so many steps of a job are recorded.
 pub const STEPS_MAX: usize = 100;
@@ -13,7 +14,7 @@ pub const STEP_TEXT_MAX: usize = 100;
 const FAILURE_TEXT_MAX: usize = 1000;
 
 /// One call of `srun`.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct StepRecord {
     /// Its number in the job, from 0.
@@ -43,7 +44,7 @@ impl StepRecord {
     }
 }
 
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct StepResult {
     /// The exit code of `srun`.
@@ -58,7 +59,7 @@ pub struct StepResult {
 }
 
 /// All recorded steps of a running job.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct StepReport {
     /// The key of the attempt, which proves that the report is from there.
     pub key: String,

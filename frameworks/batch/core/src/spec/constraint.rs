@@ -8,11 +8,13 @@ use proto_types::{
 };
 use serde::{Deserialize, Serialize};
 use std::{fmt, str::FromStr};
+use utoipa::ToSchema;
 
 /// What an agent must be like: `rack=r1`, `rack!=r1`, `ssd` (it has that attribute) or `!ssd`. The names `hostname`,
 /// `region` and `zone` mean the agent's own, and a hostname may lack its domain. `|` separates alternatives.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(try_from = "String", into = "String")]
+#[schema(value_type = String)]
 pub struct NodeConstraint(Vec<Constraint>);
 
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -18,6 +18,7 @@ use crate::slurm::{Memory, Slurm};
 use proto_types::{Resource, ResourceName, Resources, Scalar, retry::Backoff, scheduling::ACCEPT_BYTES_MAX, wording};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, time::Duration};
+use utoipa::ToSchema;
 
 /// The most tasks that one element of a job may have: all of them are launched by one call.
 pub const TASKS_MAX: u32 = 5000;
@@ -28,100 +29,108 @@ const TASK_BYTES: usize = 1500;
 /// The most pairs of elements that a job may link with `aftercorr`.
 const AFTERCORR_PAIRS_MAX: usize = 10 * ELEMENTS_MAX;
 
-/// A job as its user describes it. What is left out has the default that stands with it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+/// A job as its user describes it. It needs `command`, `script`, `docker` or `slurm`.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schema(example = json!({"command": ["sleep", "1"], "cpus": 0.5, "array": "1-3"}))]
 pub struct Spec {
-    /// For people. Default: the name of its program, or `job`.
+    /// The name in lists. Default: the name of the program, or `job`.
     pub name: String,
-    /// A program and its arguments; with a script, only the script's arguments.
+    /// A program and its arguments. With a script, only the script's arguments. Default: none.
     pub command: Vec<String>,
-    /// The text of a script, which names its interpreter in its first line.
+    /// The text of a script, whose first line names its interpreter. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub script: Option<String>,
-    /// Where each task runs its command: see [`Starts`]. Default: the script on the first agent, a command in each task.
+    /// Which tasks run the command. Default: `first` with a script, otherwise `all`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub starts: Option<Starts>,
-    /// Variables of its environment.
+    /// Environment variables by name. Default: none.
     pub environment: BTreeMap<String, String>,
-    /// The directory on the agents that it runs in. Default: its sandbox.
+    /// The working directory on the agents. Default: the task's sandbox.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub directory: Option<String>,
-    /// The file on the agents that its standard output goes to, and its errors too unless they have a file of their own.
-    /// `%j` is the job's number, with an array `12_3`, `%a` the index, `%A` the number alone, `%x` the name, `%t` the task's rank,
-    /// `%N` the host. Default: the sandbox, where `proffer job logs` reads it.
+    /// The file on the agents for standard output. `%j` is the job's number, or `12_3` in an array, `%a` the index,
+    /// `%A` the number alone, `%x` the name, `%t` the task's rank and `%N` the host. Default: a file in the sandbox,
+    /// which `proffer job logs` reads.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub output: Option<String>,
-    /// The file on the agents that its standard error goes to.
+    /// The file on the agents for standard error, with the same patterns. Default: the file of `output`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// The Docker image that it runs in. Default: none, it is a process of the agent's machine.
+    /// The Docker image in which the tasks run. Default: none, so they are processes on the agents.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub docker: Option<String>,
-    /// As whom it runs. Default: as the agents.
+    /// The Unix user of the tasks. Default: the caller's Unix user on a secured cluster, otherwise the agent's user.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub run_as: Option<String>,
-    /// Processors of each task. Default: 1.
+    /// Cpus of each task, which may be a fraction. Default: 1.
     pub cpus: f64,
-    /// MiB of memory of each task. Default: 512.
+    /// Memory of each task, in MiB. Default: 512.
     pub mem: f64,
-    /// MiB of disk of each task. Default: 0.
+    /// Disk space of each task, in MiB. Default: 0.
     pub disk: f64,
-    /// Graphics processors of each task. Default: 0.
+    /// Whole GPUs of each task. Default: 0.
     pub gpus: f64,
     /// Amounts of the agents' custom resources by name: for each task, or with `slurm` on each agent. Default: none.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub gres: BTreeMap<String, u64>,
-    /// How many tasks there are, all of which start at once or none. Default: 1, or one on each of `nodes`.
+    /// The number of tasks. They start together or not at all. Default: 1, or with `nodes`, `tasks_per_node` or one on
+    /// each agent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks: Option<u32>,
-    /// Over how many agents they are spread. Default: as few as will do.
+    /// The number of agents over which the tasks are spread. Default: as few as possible.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub nodes: Option<u32>,
-    /// How many tasks may share an agent. Default: as many as fit.
+    /// The most tasks on one agent. Default: as many as fit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub tasks_per_node: Option<u32>,
-    /// Whether nothing else may run on its agents. Default: no.
+    /// Whether nothing else may run on its agents. Default: false.
     pub exclusive: bool,
-    /// The indices by which it is run again and again. Default: it is run once.
+    /// The job runs once for each of these indices: `0-99`, `1,5,7-9` or `0-100:10`. With `%20` at the end, at most 20
+    /// run at a time. Default: it runs once.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
     pub array: Option<Array>,
-    /// What it waits for. Default: nothing.
+    /// The jobs that it waits for, in Slurm's syntax: `afterok:12:13,afterany:14` or `singleton`. Default: none.
     #[serde(skip_serializing_if = "Dependencies::is_empty")]
+    #[schema(value_type = String)]
     pub dependency: Dependencies,
-    /// What its agents must be like, in every respect.
+    /// Conditions that each of its agents must meet. Default: none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub constraints: Vec<NodeConstraint>,
-    /// Higher ones go first. Default: 0.
+    /// Jobs with a higher priority start first. Default: 0.
     pub priority: i32,
-    /// After so long it is ended and counts as timed out. Default: never; but what has a limit finds a place sooner.
+    /// After so many seconds it is stopped and becomes `TIMEOUT`. A job with a limit may start sooner. Default: no
+    /// limit.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub time_limit_seconds: Option<u64>,
-    /// What it has to end when it is asked to. Default: the agents'.
+    /// Seconds between SIGTERM and SIGKILL. Default: the agent's setting.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub kill_grace_seconds: Option<u64>,
-    /// How often it is tried again after it failed. Default: 0.
+    /// How often it is tried again after a failure. Default: 0.
     pub retries: u32,
-    /// How long it waits before that; each time twice as long, an hour at most. Default: 10.
+    /// Seconds before the first retry. The delay doubles each time, up to an hour. Default: 10.
     pub retry_delay_seconds: u64,
-    /// Whether it is run again if its agent is lost with it. Default: yes.
+    /// Whether it runs again if its agent is lost. Default: true.
     pub requeue: bool,
-    /// When it may begin at the earliest, in milliseconds since 1970. Default: at once.
+    /// The earliest start, in milliseconds since 1970. Default: at once.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub begin_ms: Option<u64>,
-    /// Whether it waits until somebody releases it. Default: no.
+    /// Whether it waits until somebody releases it. Default: false.
     pub held: bool,
-    /// The times at which another job like this one is submitted. One is left out while the run before goes on. Default: it
-    /// is run itself, once.
+    /// Submits a copy of the job at these times of cron: `*/5 * * * *`, `@daily` or `CRON_TZ=Europe/Berlin 0 3 * * *`.
+    /// Without a zone they are in UTC. A time is skipped while the previous copy runs. Default: the job itself runs,
+    /// once.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
     pub schedule: Option<Schedule>,
     /// Makes the job follow Slurm's conventions, with these further settings. Default: none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub slurm: Option<Box<Slurm>>,
 }
 
-/// Which tasks run the command.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+/// Which tasks run the command: all, or only the first, which starts the others.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum Starts {
     /// Every task does, and finds its rank in its environment: as with Slurm's `srun`.

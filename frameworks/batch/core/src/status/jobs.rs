@@ -8,72 +8,79 @@ use crate::{
 use proto_types::Now;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
+use utoipa::ToSchema;
 
 /// A job in a list.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct JobSummary {
+    /// The job's number.
     pub id: JobId,
-    /// What people call it.
+    /// Its name, or else that of its program.
     pub name: String,
+    /// Its owner.
     pub user: String,
-    /// `PENDING`, `RUNNING`, `SCHEDULED` if it is run again and again, or with what it is over, such as `COMPLETED`, `FAILED` or `TIMEOUT`.
+    /// `PENDING`, `RUNNING`, `SCHEDULED` if it has a schedule, or its outcome, such as `COMPLETED`, `FAILED` or
+    /// `TIMEOUT`.
     pub state: String,
-    /// Higher ones go first.
+    /// Jobs with a higher priority start first.
     pub priority: i32,
     /// When it was submitted, in milliseconds since 1970.
     pub submitted_ms: u64,
-    /// When it was begun first, in milliseconds since 1970.
+    /// When it first started, in milliseconds since 1970. Absent until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub begun_ms: Option<u64>,
-    /// When all of it was over, in milliseconds since 1970.
+    /// When its last element ended, in milliseconds since 1970. Absent until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ended_ms: Option<u64>,
-    /// How many of its elements stand where.
+    /// The number of its elements in each state.
     pub elements: ElementCounts,
-    /// Why it, or what is left of it, waits; or why it was cancelled.
+    /// Why it or some of its elements wait, or why it was cancelled. Absent otherwise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<String>,
-    /// How many attempts failed of elements that are tried again.
+    /// The number of failed attempts that were followed by a retry. Absent: 0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub failures: u32,
-    /// How the last one of them failed.
+    /// How the last of those attempts failed. Absent if none did.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_failure: Option<End>,
 }
 
 /// A job with everything that is known of it.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct JobDetail {
     /// As in a list.
     #[serde(flatten)]
     pub job: JobSummary,
     /// The framework's id, by which the master knows its tasks.
     pub framework: String,
+    /// The job as it was submitted or updated. `environment` and `script` are left out for callers who may not see
+    /// them.
     pub spec: Spec,
-    /// The `slurm` part of its description. It stands apart because earlier clients reject unknown fields in `spec`.
+    /// The `slurm` part of its description, if it has one. It stands apart because earlier clients reject unknown
+    /// fields in `spec`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slurm: Option<Box<Slurm>>,
-    /// The `gres` of its description, which stands apart for the same reason.
+    /// The `gres` of its description, which stands apart for the same reason. Absent: none.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub gres: BTreeMap<String, u64>,
-    /// Those of its elements that were begun.
+    /// The elements that have started.
     pub runs: Vec<RunDetail>,
 }
 
-/// An element that was begun.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+/// An element that has started.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
 pub struct RunDetail {
     /// Its index in the array; 0 without one.
     pub index: u32,
-    /// `PENDING`, `STARTING`, `RUNNING`, `COMPLETING`, or with what it is over.
+    /// `PENDING`, `STARTING`, `RUNNING`, `COMPLETING`, or its outcome.
     pub state: String,
-    /// How often it was begun.
+    /// How often it was started.
     pub attempt: u32,
     /// The tasks of the last attempt.
     pub tasks: Vec<TaskDetail>,
-    /// When the last attempt was begun, in milliseconds since 1970.
+    /// When the last attempt started, in milliseconds since 1970.
     pub begun_ms: u64,
-    /// How the last attempt ended.
+    /// How the last attempt ended. Absent until then.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<End>,
     /// The file of its standard output, if it follows Slurm's conventions.
@@ -85,10 +92,13 @@ pub struct RunDetail {
 }
 
 /// A task of an attempt.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct TaskDetail {
+    /// The task's id.
     pub id: String,
+    /// The id of its agent.
     pub agent: String,
+    /// The hostname of its agent.
     pub host: String,
 }
 

@@ -5,10 +5,12 @@ use crate::{
     slurm::{STEP_KEY, Variables},
 };
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 
 /// The answer to a submission.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Submitted {
+    /// The new job's number.
     pub id: JobId,
     /// Why it will never start on the present agents.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -19,7 +21,7 @@ pub struct Submitted {
 }
 
 /// How far a job or one of its elements has come.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case", tag = "progress")]
 pub enum Progress {
     /// It does not run yet, or it is a whole array that has not ended.
@@ -27,6 +29,7 @@ pub enum Progress {
     /// All its tasks run.
     Running {
         /// The variables that let a process start steps in it. Empty without Slurm's conventions.
+        #[schema(value_type = std::collections::BTreeMap<String, String>)]
         variables: Variables,
     },
     Over {

@@ -20,8 +20,8 @@ const AGENT: &str = "10.0.0.2";
 /// The ports of the roles on the masters' machine.
 const PORTS: [u16; 5] = [5050, 8080, 8081, 9092, 8123];
 
-/// The user whose work the others are after. The names of their app and job contain this.
-const OWNER: &str = "somebody";
+/// The user whose work the others are after. The names of their app and job contain this, and no fixed text does.
+const OWNER: &str = "ottilie";
 
 /// What the app serves to everybody.
 const GREETING: &str = "welcome";
