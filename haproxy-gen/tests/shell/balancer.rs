@@ -3,7 +3,7 @@
 use clap::Parser;
 use e2e::{
     ports::own_port,
-    wait::{PATIENCE, until},
+    wait::{WAIT_TIMEOUT, until},
 };
 use haproxy_gen::Options;
 use proffer_server::shutdown::CancellationToken;
@@ -51,7 +51,7 @@ pub(crate) struct Balancer {
 impl Drop for Balancer {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            e2e::relatives::kill_all_below(&self.directory);
+            e2e::process::descendants::kill_all_below(&self.directory);
         }
     }
 }
@@ -122,7 +122,7 @@ impl Balancer {
             self.client.get(format!("http://{}/_haproxy_events", self.own)).send().await.expect("a stream");
         let mut received = String::new();
         while !received.contains(wanted) {
-            let piece = timeout(PATIENCE, stream.chunk()).await.expect("news").expect("a stream").expect("no end");
+            let piece = timeout(WAIT_TIMEOUT, stream.chunk()).await.expect("news").expect("a stream").expect("no end");
             received.push_str(&String::from_utf8_lossy(&piece));
         }
         received

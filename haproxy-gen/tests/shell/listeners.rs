@@ -5,7 +5,7 @@ use crate::balancer::{Balancer, server};
 use crate::steering::{app, with_all_versions};
 use e2e::{
     ports::own_port,
-    wait::{PATIENCE, until},
+    wait::{WAIT_TIMEOUT, until},
 };
 use nix::sched::{CloneFlags, unshare};
 use serde_json::json;
@@ -65,7 +65,7 @@ async fn requests_arrive_and_are_logged(haproxy: PathBuf) {
             let mut line = String::new();
             while !line.contains(&format!("GET /?from={port} ")) {
                 let mut datagram = vec![0; 2048];
-                let length = timeout(PATIENCE, syslog.recv(&mut datagram)).await.unwrap().unwrap();
+                let length = timeout(WAIT_TIMEOUT, syslog.recv(&mut datagram)).await.unwrap().unwrap();
                 line = String::from_utf8_lossy(&datagram[..length]).into_owned();
             }
             let parts = [format!("]: {client}:"), format!("/127_0_0_1_{instance} "), " 200 ".to_owned()];

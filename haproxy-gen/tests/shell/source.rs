@@ -1,7 +1,7 @@
 //! What is known of a source that breaks the rules.
 
 use crate::api::FakeApi;
-use e2e::wait::PATIENCE;
+use e2e::wait::WAIT_TIMEOUT;
 use haproxy_gen::source::{Snapshot, SourceMetrics, SourceOptions, follow};
 use proffer_server::shutdown::CancellationToken;
 use serde_json::{Value, json};
@@ -40,7 +40,7 @@ impl Watched {
     }
 
     async fn until(&mut self, what: &str, is_so: impl Fn(&Snapshot) -> bool) -> Arc<Snapshot> {
-        let found = timeout(PATIENCE, self.snapshots.wait_for(|snapshot| is_so(snapshot))).await;
+        let found = timeout(WAIT_TIMEOUT, self.snapshots.wait_for(|snapshot| is_so(snapshot))).await;
         Arc::clone(&found.unwrap_or_else(|_| panic!("still not so: {what}")).expect("it is followed"))
     }
 

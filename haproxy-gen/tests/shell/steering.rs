@@ -4,7 +4,7 @@ use crate::{
     api::FakeApi,
     balancer::{Balancer, SlowServer, options, server},
 };
-use e2e::{haproxies::haproxies, ports::own_port, relatives::is_alive, wait::until};
+use e2e::{external::haproxies::haproxies, ports::own_port, process::descendants::is_alive, wait::until};
 use futures::{FutureExt, future::join_all};
 use nix::{
     sys::signal::{Signal, kill},

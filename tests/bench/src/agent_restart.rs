@@ -7,10 +7,9 @@ use crate::{
 };
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    cluster::Cluster,
-    running::Running,
-    scheduler::{Scheduler, launch, shell},
-    wait::PATIENCE,
+    clients::scheduler::{Scheduler, launch, shell},
+    cluster::{Cluster, running::Running},
+    wait::WAIT_TIMEOUT,
 };
 use proffer_proto::v1::{AgentState, TaskState};
 use std::{
@@ -48,7 +47,7 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
         let start = Instant::now();
         cluster.agents[0] = cluster.start_agent(0)?;
         while known(&cluster).await? < TASKS {
-            ensure!(start.elapsed() < PATIENCE, "the tasks are still not known");
+            ensure!(start.elapsed() < WAIT_TIMEOUT, "the tasks are still not known");
             tokio::time::sleep(PAUSE).await;
         }
         times.push(start.elapsed().as_secs_f64());
@@ -59,7 +58,7 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
 
 /// Waits until the master has noticed.
 async fn disconnected(cluster: &Cluster) -> Result<()> {
-    cluster.stand(AgentState::Disconnected, 1).await.context("the agent is killed")
+    cluster.wait_for_agents(AgentState::Disconnected, 1).await.context("the agent is killed")
 }
 
 /// The tasks that are known to run on an agent that is connected.

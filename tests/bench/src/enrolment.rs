@@ -1,7 +1,7 @@
 //! Certificates for simulated agents.
 
 use anyhow::{Context, Result};
-use e2e::pass::{Pass, Role};
+use e2e::cluster::auth::{Auth, Role};
 use futures::{StreamExt, TryStreamExt, stream};
 use proffer_client::{
     credentials::Credential,
@@ -22,8 +22,8 @@ pub(crate) type Papers = (Vec<String>, String);
 ///
 /// # Errors
 /// If the master refuses.
-pub(crate) async fn enrol(pass: &Pass, agents: usize) -> Result<Vec<Papers>> {
-    let (Some(tokens), Some(token)) = (pass.tokens(), pass.joining(Role::Agent)) else { return Ok(Vec::new()) };
+pub(crate) async fn enrol(auth: &Auth, agents: usize) -> Result<Vec<Papers>> {
+    let (Some(tokens), Some(token)) = (auth.tokens(), auth.joining(Role::Agent)) else { return Ok(Vec::new()) };
     let stranger = Credential::of_keyring(Arc::new(Keyring::trusting(token.fingerprints.clone())), "to join");
     let client = MembershipServiceClient::new(proffer_client::channel::to_master(&tokens.master, &stranger).await?);
     let requests = (0..agents).map(|index| enrol_one(client.clone(), token.reveal(), index));

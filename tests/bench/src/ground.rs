@@ -4,11 +4,14 @@ use crate::figures::Figures;
 use anyhow::{Context, Result};
 use e2e::{
     binary::{Profile, proffer},
-    cluster::{Cluster, Plan, Security, free_port},
-    pass::{Pass, Role, logins_below},
+    cluster::{
+        Cluster, Plan, Security,
+        auth::{Auth, Role, logins_below},
+        free_port,
+    },
+    external::zookeeper::Ensemble,
     process::Process,
     wait::until,
-    zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 use std::path::PathBuf;
@@ -61,7 +64,7 @@ impl Ground {
             plan.master = vec!["--zk".to_owned(), ensemble.address(&format!("/bench{}", self.paths))];
         }
         let cluster = plan.start().await?;
-        cluster.pass.credential().adopt();
+        cluster.auth.credential().adopt();
         Ok(cluster)
     }
 }
@@ -73,7 +76,7 @@ pub(crate) struct Masters {
     /// The address for agents and clients.
     pub(crate) address: String,
     /// The way in.
-    pub(crate) pass: Pass,
+    pub(crate) auth: Auth,
     flags: Vec<String>,
     binary: PathBuf,
     started: usize,
@@ -91,7 +94,7 @@ impl Masters {
         let mut masters = Self {
             running: Vec::new(),
             address: ensemble.address("/proffer"),
-            pass: Pass::Open,
+            auth: Auth::Open,
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
             binary: proffer(PROFILE)?,
             started: 0,
@@ -110,8 +113,8 @@ impl Masters {
     /// If it does not start.
     pub(crate) async fn start_secured(flags: &[&str]) -> Result<Self> {
         let mut masters = Self::start(1, &[flags, &["--secure"]].concat()).await?;
-        masters.pass = Pass::founded(&masters.running[0].0, &masters.newest_directory()).await?;
-        masters.pass.credential().adopt();
+        masters.auth = Auth::founded(&masters.running[0].0, &masters.newest_directory()).await?;
+        masters.auth.credential().adopt();
         Ok(masters)
     }
 
@@ -122,7 +125,7 @@ impl Masters {
     pub(crate) async fn add_standby(&mut self) -> Result<()> {
         self.start_one()?;
         let file = self.newest_directory().join("security/membership.json");
-        until("the master has joined", || async { (self.pass.tokens().is_none() || file.exists()).then_some(()) }).await
+        until("the master has joined", || async { (self.auth.tokens().is_none() || file.exists()).then_some(()) }).await
     }
 
     fn newest_directory(&self) -> PathBuf {
@@ -140,7 +143,7 @@ impl Masters {
         self.started += 1;
         let name = format!("master{}", self.started);
         arguments.push(format!("--dir={}", self.newest_directory().display()));
-        arguments.extend(self.pass.flags(Role::Master));
+        arguments.extend(self.auth.flags(Role::Master));
         let environment = [logins_below(self.directory())];
         let process = Process::start_with(&name, self.directory(), &self.binary, &arguments, &environment)?;
         self.running.push((listen, process));

@@ -4,8 +4,8 @@
 use crate::{figures::Figures, ground};
 use anyhow::{Context, Result};
 use e2e::{
+    clients::scheduler::{Scheduler, shell},
     cluster::Cluster,
-    scheduler::{Scheduler, shell},
 };
 use proffer_proto::v1::TaskState;
 use std::time::{Duration, Instant};

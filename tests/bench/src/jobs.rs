@@ -7,7 +7,7 @@ use crate::{
     ground,
 };
 use anyhow::{Context, Result};
-use e2e::{batch::Batch, marathon::Api};
+use e2e::roles::{batch::Batch, marathon::Api};
 use serde_json::json;
 use std::time::Instant;
 

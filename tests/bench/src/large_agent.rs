@@ -2,7 +2,7 @@
 
 use crate::{figures::Figures, ground};
 use anyhow::{Context, Result};
-use e2e::{large_tasks, relatives, running::Running, scheduler::Scheduler};
+use e2e::{clients::scheduler::Scheduler, cluster::running::Running, process::descendants, workloads::large_tasks};
 use nix::sys::signal::{Signal, kill};
 use proffer_proto::v1::{AgentState, TaskState};
 use std::time::Instant;
@@ -22,13 +22,13 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
     large_tasks::start(&mut scheduler, TASKS).await?;
     lap("launch");
 
-    let executor = relatives::in_role(cluster.directory.path(), "executor").context("no executor runs")?;
+    let executor = descendants::in_role(cluster.directory.path(), "executor").context("no executor runs")?;
     kill(executor, Signal::SIGKILL)?;
     large_tasks::all_report_running(&mut scheduler, TASKS).await?;
     lap("executor_restart");
 
     cluster.kill_agent(0).await?;
-    cluster.stand(AgentState::Disconnected, 1).await?;
+    cluster.wait_for_agents(AgentState::Disconnected, 1).await?;
     cluster.agents[0] = cluster.start_agent(0)?;
     large_tasks::registered(&cluster, TASKS).await?;
     // A kill works only after the executor has reconnected.

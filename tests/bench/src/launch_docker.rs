@@ -7,7 +7,7 @@ use crate::{
     ground,
 };
 use anyhow::Result;
-use e2e::image;
+use e2e::external::image;
 use proffer_framework::{Scalar, task};
 
 /// Containers of a run.

@@ -27,7 +27,7 @@ mod watcher;
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
-use e2e::pass::Pass;
+use e2e::cluster::auth::Auth;
 use figures::Figures;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -95,7 +95,7 @@ async fn main() -> Result<()> {
     let names = if options.names.is_empty() { Name::value_variants().to_vec() } else { options.names };
     for name in names {
         // Neither the user's logins nor the credential of an earlier benchmark are tried.
-        Pass::Open.credential().adopt();
+        Auth::Open.credential().adopt();
         let figures = |name| Figures::new(name, options.json);
         match name {
             Name::LaunchProcess => launch_process::run(&figures("launch-process"), options.zk).await?,

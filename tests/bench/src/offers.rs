@@ -12,9 +12,8 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::{Security, free_port},
+    cluster::{Security, free_port, running::Running},
     process::Process,
-    running::Running,
     wait::until,
 };
 use proffer_framework::{Scalar, task};
@@ -58,10 +57,10 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
 
 async fn rate(ground: &mut Ground, security: Security) -> Result<f64> {
     let cluster = ground.start(security, 0, "").await?;
-    let mut credentials = enrolment::credentials(enrolment::enrol(&cluster.pass, AGENTS).await?)?;
+    let mut credentials = enrolment::credentials(enrolment::enrol(&cluster.auth, AGENTS).await?)?;
     let agents = (0..AGENTS).map(|index| Agent::new(index, CPUS).with_credential(credentials.pop()));
     let _agents = Agents::register(&cluster.address, agents, Lifetime::None).await?;
-    cluster.stand(AgentState::Connected, AGENTS).await?;
+    cluster.wait_for_agents(AgentState::Connected, AGENTS).await?;
     let feeder =
         Feeder::new(TASKS, Scalar::from_units(1), Until::Finished, |index| task(format!("t{index}")).command(["true"]));
     Ok(feeder.run(&cluster.address).await?.rate())

@@ -5,7 +5,7 @@ use crate::{
     ground,
 };
 use anyhow::{Result, ensure};
-use e2e::{batch::Batch, running::Running};
+use e2e::{cluster::running::Running, roles::batch::Batch};
 use serde_json::json;
 use std::path::Path;
 use tokio::process::Command;

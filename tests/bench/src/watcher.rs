@@ -1,7 +1,7 @@
 //! Schedulers that keep what they are offered, and tell when.
 
 use anyhow::{Context as _, Result};
-use e2e::wait::PATIENCE;
+use e2e::wait::WAIT_TIMEOUT;
 use proffer_framework::{Context, Framework, FrameworkId, Offer, ResourceName, Scalar, Scheduler, TaskStatus};
 use std::{collections::BTreeSet, time::Instant};
 use tokio::{
@@ -55,7 +55,7 @@ impl Watchers {
             });
             // One after the other: their ids are in the order of their roles.
             while frameworks.len() <= number {
-                if let Heard::Subscribed(id) = next(&mut heard, Deadline::now() + PATIENCE).await? {
+                if let Heard::Subscribed(id) = next(&mut heard, Deadline::now() + WAIT_TIMEOUT).await? {
                     frameworks.push(id);
                 }
             }
@@ -68,7 +68,7 @@ impl Watchers {
     /// # Errors
     /// If they are not in time, or one is offered with other cpus.
     pub(crate) async fn offered(&mut self, agents: usize, cpus: Scalar) -> Result<(Instant, Instant)> {
-        let deadline = Deadline::now() + PATIENCE;
+        let deadline = Deadline::now() + WAIT_TIMEOUT;
         let (mut seen, mut first) = (BTreeSet::new(), None);
         loop {
             let heard = next(&mut self.heard, deadline).await;

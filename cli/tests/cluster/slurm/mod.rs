@@ -5,9 +5,9 @@ mod scripts;
 
 use assert_cmd::{Command, assert::Assert};
 use e2e::{
-    batch::Batch,
     cluster::{Cluster, Plan, Security},
     ports::Ports,
+    roles::batch::Batch,
 };
 use std::{path::Path, time::Duration};
 use tempfile::TempDir;
@@ -36,7 +36,7 @@ impl Site {
     /// run as another Unix user if the test is root.
     fn secured() -> Self {
         let site = Self::with(Security::Secured);
-        let token = site.cluster.pass.tokens().unwrap().administrator.reveal();
+        let token = site.cluster.auth.tokens().unwrap().administrator.reveal();
         site.output(&format!("proffer login $PROFFER_MASTER --token {token}"));
         if nix::unistd::Uid::effective().is_root() {
             site.output("proffer user change admin --unix-user daemon && chown -R daemon .");
@@ -64,7 +64,7 @@ impl Site {
     fn run(&self, line: &str) -> Assert {
         let programs = self.cluster.binary().parent().unwrap_or(Path::new("."));
         // The test's own directories may be closed to the user of the jobs.
-        let others = if self.cluster.pass.tokens().is_some() {
+        let others = if self.cluster.auth.tokens().is_some() {
             "/usr/bin:/bin".to_owned()
         } else {
             std::env::var("PATH").unwrap()

@@ -1,7 +1,7 @@
 //! What tests of rendered configurations have in common.
 #![allow(dead_code, reason = "each test uses what it needs")]
 
-#[path = "../../../../tests/e2e/src/haproxies.rs"]
+#[path = "../../../../tests/e2e/src/external/haproxies.rs"]
 #[expect(unreachable_pub, reason = "tests of other crates use it too")]
 mod haproxies;
 pub(crate) mod haproxy;

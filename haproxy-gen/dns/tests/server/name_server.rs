@@ -1,7 +1,7 @@
 //! A DNS server in the test's process, and a client for it.
 
 use clap::Parser;
-use e2e::wait::{PATIENCE, until};
+use e2e::wait::{WAIT_TIMEOUT, until};
 use haproxy_gen_dns::{Bound, Error, Options, run};
 use hickory_server::proto::{
     op::{Edns, Message, Query, ResponseCode},
@@ -110,7 +110,7 @@ pub(crate) async fn datagram(server: SocketAddr, sent: &[u8]) -> Vec<u8> {
     socket.connect(server).await.expect("a way");
     socket.send(sent).await.expect("it is sent");
     let mut answer = vec![0; 65_536];
-    let length = timeout(PATIENCE, socket.recv(&mut answer)).await.expect("an answer in time").expect("an answer");
+    let length = timeout(WAIT_TIMEOUT, socket.recv(&mut answer)).await.expect("an answer in time").expect("an answer");
     answer.truncate(length);
     answer
 }
@@ -123,7 +123,7 @@ pub(crate) async fn ask_over_tcp(server: SocketAddr, questions: &[Message]) -> V
         let question = question.to_vec().expect("it can be written");
         stream.write_u16(question.len().try_into().expect("it is short")).await.expect("it is sent");
         stream.write_all(&question).await.expect("it is sent");
-        let length = timeout(PATIENCE, stream.read_u16()).await.expect("an answer in time").expect("an answer");
+        let length = timeout(WAIT_TIMEOUT, stream.read_u16()).await.expect("an answer in time").expect("an answer");
         let mut answer = vec![0; length.into()];
         stream.read_exact(&mut answer).await.expect("a whole answer");
         answers.push(Message::from_vec(&answer).expect("it can be read"));

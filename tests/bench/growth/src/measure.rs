@@ -11,7 +11,7 @@ use std::{
 const FACTOR: usize = 10;
 
 /// Both sizes are measured [`LEAST_RUNS`] times, and again until this time has passed or there are [`MOST_RUNS`].
-const PATIENCE: Duration = Duration::from_secs(1);
+const TIME_BUDGET: Duration = Duration::from_secs(1);
 
 const LEAST_RUNS: usize = 5;
 const MOST_RUNS: usize = 31;
@@ -90,7 +90,7 @@ impl Operation {
         (self.run)(self.usual * FACTOR)?;
         let start = Instant::now();
         let (mut usual, mut ten_times) = (Vec::new(), Vec::new());
-        while usual.len() < LEAST_RUNS || start.elapsed() < PATIENCE && usual.len() < MOST_RUNS {
+        while usual.len() < LEAST_RUNS || start.elapsed() < TIME_BUDGET && usual.len() < MOST_RUNS {
             usual.push((self.run)(self.usual)?);
             ten_times.push((self.run)(self.usual * FACTOR)?);
         }

@@ -2,7 +2,7 @@
 
 use crate::figures::{Figures, median, percentile};
 use anyhow::{Context, Result};
-use e2e::{browser::Browser, cluster::Cluster, scheduler::Scheduler};
+use e2e::{browser::Browser, clients::scheduler::Scheduler, cluster::Cluster};
 use serde_json::json;
 use std::time::Duration;
 
@@ -25,7 +25,7 @@ const AWAIT_END: &str = "const runs = () => [...document.querySelectorAll('tr')]
 
 pub(super) async fn run(figures: &Figures, cluster: &Cluster, scheduler: &mut Scheduler) -> Result<()> {
     let (browser, master) = (Browser::start().await?, &cluster.address);
-    browser.log_in(master, &cluster.pass.tokens().context("the cluster is secured")?.administrator.reveal()).await?;
+    browser.log_in(master, &cluster.auth.tokens().context("the cluster is secured")?.administrator.reveal()).await?;
     for (figure, path) in [("first_page_paint", "/"), ("task_list_paint", "/ui/tasks")] {
         let mut times = Vec::new();
         for _ in 0..SAMPLES {

@@ -15,9 +15,8 @@ use crate::{
 };
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    cluster::{Cluster, Security},
-    running::Running,
-    scheduler::Scheduler,
+    clients::scheduler::Scheduler,
+    cluster::{Cluster, Security, running::Running},
 };
 use proffer_proto::v1::{FrameworkInfo, SubscribeRequest};
 use std::time::{Duration, Instant};
@@ -70,19 +69,19 @@ async fn populate(cluster: &Cluster) -> Result<(Scheduler, Agents)> {
     let request = SubscribeRequest { framework, suppressed_roles: vec![role(0)], ..SubscribeRequest::default() };
     let scheduler = Scheduler::subscribe_with(&cluster.address, request).await?;
     let frameworks = [scheduler.subscribed.framework_id.clone()];
-    let credentials = enrolment::credentials(enrolment::enrol(&cluster.pass, AGENTS).await?)?;
+    let credentials = enrolment::credentials(enrolment::enrol(&cluster.auth, AGENTS).await?)?;
     let agents = credentials.into_iter().enumerate().map(|(index, credential)| {
         let tasks = (0..TASKS_PER_AGENT).map(|number| simulated::task(index, number, &frameworks)).collect();
         Agent::new(index, CPUS).with_tasks(tasks).with_credential(Some(credential))
     });
     let agents = Agents::register(&cluster.address, agents, Lifetime::UntilKilled).await?;
-    cluster.stand(proffer_proto::v1::AgentState::Connected, AGENTS).await?;
+    cluster.wait_for_agents(proffer_proto::v1::AgentState::Connected, AGENTS).await?;
     Ok((scheduler, agents))
 }
 
 /// The median time of a page over an open connection in milliseconds, and its size in bytes.
 async fn page(cluster: &Cluster, path: &str) -> Result<(f64, usize)> {
-    let (http, mut times, mut bytes) = (cluster.pass.http(), Vec::new(), 0);
+    let (http, mut times, mut bytes) = (cluster.auth.http(), Vec::new(), 0);
     for _ in 0..SAMPLES {
         let start = Instant::now();
         let answer = http.get(&cluster.address, path)?.header("accept", "text/html").send().await?;
@@ -95,7 +94,7 @@ async fn page(cluster: &Cluster, path: &str) -> Result<(f64, usize)> {
 /// The median time of a command from its start to its end, in milliseconds.
 async fn command(cluster: &Cluster, word: &str) -> Result<f64> {
     let mut command = Command::new(cluster.binary());
-    command.arg(word).envs(cluster.pass.environment()).env("PROFFER_MASTER", &cluster.address);
+    command.arg(word).envs(cluster.auth.environment()).env("PROFFER_MASTER", &cluster.address);
     let mut times = Vec::new();
     for _ in 0..SAMPLES {
         let start = Instant::now();

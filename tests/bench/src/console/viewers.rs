@@ -2,7 +2,7 @@
 //! never slow down, which makes no difference on a quiet cluster.
 
 use anyhow::{Context, Result};
-use e2e::{cluster::Cluster, pass::Http};
+use e2e::cluster::{Cluster, auth::Http};
 use futures::FutureExt;
 use std::{
     sync::{
@@ -41,7 +41,7 @@ impl Viewers {
         let (mut watching, loads) = (JoinSet::new(), Arc::new(AtomicUsize::new(0)));
         for (number, page) in PAGES.into_iter().cycle().take(count).enumerate() {
             let viewer =
-                Viewer { http: cluster.pass.http(), master: cluster.address.clone(), page, loads: Arc::clone(&loads) };
+                Viewer { http: cluster.auth.http(), master: cluster.address.clone(), page, loads: Arc::clone(&loads) };
             let mut changes = viewer.http.get(&viewer.master, "/ui/changes")?.send().await?.error_for_status()?;
             changes.chunk().await?.context("the stream of changes has no first event")?;
             viewer.load().await?;

@@ -10,7 +10,7 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use coordination::Detector;
-use e2e::wait::PATIENCE;
+use e2e::wait::WAIT_TIMEOUT;
 use nix::sys::signal::Signal;
 use proffer_framework::Scalar;
 use std::time::Instant;
@@ -35,7 +35,7 @@ pub(super) struct Run {
 /// Gives one master a standby and agents, and kills the leader so many times.
 pub(super) async fn run(mut masters: Masters, count: usize) -> Result<Run> {
     masters.add_standby().await?;
-    let papers = serde_json::to_vec(&enrolment::enrol(&masters.pass, AGENTS).await?)?;
+    let papers = serde_json::to_vec(&enrolment::enrol(&masters.auth, AGENTS).await?)?;
     std::fs::write(masters.directory().join(simulated::PAPERS), papers).context("store the agents' certificates")?;
     let detector = Detector::new(masters.address.parse().context("address of ZooKeeper")?);
     let mut watchers = Watchers::subscribe(&masters.address, FRAMEWORKS).await?;
@@ -47,7 +47,7 @@ pub(super) async fn run(mut masters: Masters, count: usize) -> Result<Run> {
     watchers.offered(AGENTS, free).await.context("the agents register")?;
     let (mut firsts, mut lasts) = (Vec::new(), Vec::new());
     for _ in 0..count {
-        let leader = detector.leader(PATIENCE).await.map_err(anyhow::Error::msg)?;
+        let leader = detector.leader(WAIT_TIMEOUT).await.map_err(anyhow::Error::msg)?;
         masters.end(&leader.address, Signal::SIGKILL).await?;
         detector.other_than(&leader.address).await;
         let elected = Instant::now();

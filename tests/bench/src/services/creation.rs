@@ -3,7 +3,7 @@
 use super::{app, run_all};
 use crate::figures::{Figures, median};
 use anyhow::Result;
-use e2e::marathon::Api;
+use e2e::roles::marathon::Api;
 use std::time::Instant;
 
 /// Apps, of one instance each.

@@ -3,7 +3,7 @@
 use super::{creation::APPS, run_all};
 use crate::figures::{Figures, median};
 use anyhow::Result;
-use e2e::marathon::Api;
+use e2e::roles::marathon::Api;
 use serde_json::json;
 use std::time::Instant;
 

@@ -12,9 +12,8 @@ use crate::{
 };
 use anyhow::Result;
 use e2e::{
-    cluster::Cluster,
-    marathon::{Api, Marathon},
-    running::Running,
+    cluster::{Cluster, running::Running},
+    roles::marathon::{Api, Marathon},
 };
 use proffer_proto::v1::AgentState;
 use serde_json::{Value, json};
@@ -47,7 +46,7 @@ impl Stage {
         let cluster = ground::plan(0, "").start().await?;
         let agents = (0..AGENTS).map(|index| Agent::new(index, CPUS).with_ports());
         let agents = Agents::register(&cluster.address, agents, Lifetime::UntilKilled).await?;
-        cluster.stand(AgentState::Connected, AGENTS).await?;
+        cluster.wait_for_agents(AgentState::Connected, AGENTS).await?;
         // Apps are made faster than anybody deploys them.
         let marathon = start_marathon(&cluster, &["--max-running-deployments", "10000"]).await?;
         Ok(Self { marathon, _agents: agents, _cluster: cluster })

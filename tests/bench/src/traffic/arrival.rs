@@ -4,8 +4,8 @@ use super::Stage;
 use crate::figures::{Figures, median, percentile};
 use anyhow::Result;
 use e2e::{
-    balancer::web,
-    events::{Event, Events},
+    clients::events::{Event, Events},
+    roles::balancer::web,
 };
 use serde_json::json;
 use std::time::Instant;

@@ -4,8 +4,8 @@ use super::Stage;
 use crate::figures::Figures;
 use anyhow::{Context, Result};
 use e2e::{
-    balancer::web,
-    load::{Load, Outcome},
+    clients::load::{Load, Outcome},
+    roles::balancer::web,
 };
 use nix::{
     sys::signal::{Signal, kill},

@@ -6,7 +6,10 @@ mod rendering;
 
 use crate::{figures::Figures, ground};
 use anyhow::Result;
-use e2e::{balancer::Balancer, cluster::Cluster, marathon::Marathon, names::NameServer};
+use e2e::{
+    cluster::Cluster,
+    roles::{balancer::Balancer, dns::NameServer, marathon::Marathon},
+};
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
     rendering::measure(figures)?;

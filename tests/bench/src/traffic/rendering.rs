@@ -20,7 +20,7 @@ const APPS: usize = 1_000;
 const TASKS: usize = 5;
 
 /// How long servers may finish what they have.
-const PATIENCE: Duration = Duration::from_secs(60);
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Times that it is done, of which the median is taken.
 const RUNS: usize = 11;
@@ -77,7 +77,7 @@ fn compose(renderer: &Renderer, answer: &str) -> Result<(Model, Rendered)> {
 
 fn planned(running: &Running, model: &Model, rendered: &Rendered) -> Plan {
     let applied = Applied { topology: Some(&rendered.topology), directory: "" };
-    plan(running, model, rendered, applied, &mut Drains::default(), Monotonic::default(), PATIENCE)
+    plan(running, model, rendered, applied, &mut Drains::default(), Monotonic::default(), DRAIN_TIMEOUT)
 }
 
 /// A HAProxy that has read the configuration of this model and lacks all servers.

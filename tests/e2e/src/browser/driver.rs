@@ -2,9 +2,8 @@
 
 use crate::{
     ports::own_port,
-    process::Process,
-    relatives::Remains,
-    wait::{PATIENCE, until},
+    process::{Process, descendants::KillOnDrop},
+    wait::{WAIT_TIMEOUT, until},
 };
 use anyhow::{Context, Result, ensure};
 use reqwest::{Client, Method};
@@ -36,7 +35,7 @@ pub(super) struct Driver {
     http: Client,
     /// The URL below which commands are sent.
     base: String,
-    _browser: Remains,
+    _browser: KillOnDrop,
     process: Process,
     _directory: TempDir,
 }
@@ -52,9 +51,9 @@ impl Driver {
             places.into_iter().chain(buses).map(|(name, value)| (name.to_owned(), value)).collect();
         let arguments = [format!("--port={port}")];
         let process = Process::start_with("chromedriver", &home, Path::new("chromedriver"), &arguments, &environment)?;
-        let http = Client::builder().no_proxy().tls_certs_only([]).timeout(2 * PATIENCE).build()?;
+        let http = Client::builder().no_proxy().tls_certs_only([]).timeout(2 * WAIT_TIMEOUT).build()?;
         let base = format!("http://127.0.0.1:{port}");
-        let mut driver = Self { http, base, _browser: Remains(home), process, _directory: directory };
+        let mut driver = Self { http, base, _browser: KillOnDrop(home), process, _directory: directory };
         let listens = until("chromedriver listens", async || driver.get("/status").await.ok()).await;
         listens.with_context(|| driver.process.printed())?;
         let session = driver.post("/session", capabilities()).await.with_context(|| driver.process.printed())?;
@@ -87,10 +86,10 @@ impl Driver {
 
 /// Each cluster has an authority of its own, so the browser accepts any certificate.
 fn capabilities() -> Value {
-    let patience = PATIENCE.as_secs() * 1000;
+    let timeout_ms = WAIT_TIMEOUT.as_secs() * 1000;
     json!({"capabilities": {"alwaysMatch": {
         "acceptInsecureCerts": true,
-        "timeouts": {"pageLoad": patience, "script": patience},
+        "timeouts": {"pageLoad": timeout_ms, "script": timeout_ms},
         "goog:loggingPrefs": {"browser": "SEVERE"},
         "goog:chromeOptions": {"args": FLAGS},
     }}})

@@ -1,9 +1,9 @@
 //! A real Chromium that a test uses as a person would: with the address bar, the mouse and the keyboard.
 
 mod driver;
-mod looks;
+mod screens;
 
-pub use looks::Screen;
+pub use screens::Screen;
 
 use crate::wait::until;
 use anyhow::{Context, Result, bail, ensure};

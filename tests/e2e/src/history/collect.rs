@@ -1,7 +1,7 @@
 //! A history from a running cluster.
 
 use super::{Amounts, History, Log, TaskKey, check, evidence};
-use crate::{pass::Pass, running::Running};
+use crate::cluster::{auth::Auth, running::Running};
 use anyhow::{Context, Result};
 use proffer_proto::v1::AgentState;
 use std::path::PathBuf;
@@ -23,7 +23,7 @@ pub async fn observe(cluster: &impl Running, log: &Log) -> Result<()> {
         }
         let address = agent.info.map(|info| info.address).unwrap_or_default();
         let state =
-            shown(cluster.pass(), &address).await.with_context(|| format!("ask agent {} at {address}", agent.id))?;
+            shown(cluster.auth(), &address).await.with_context(|| format!("ask agent {} at {address}", agent.id))?;
         log.obeys(&agent.id, state["epoch"].as_u64().context("the agent's epoch")?);
     }
     Ok(())
@@ -33,8 +33,8 @@ pub async fn observe(cluster: &impl Running, log: &Log) -> Result<()> {
 ///
 /// # Errors
 /// If it does not answer.
-pub async fn shown(pass: &Pass, address: &str) -> Result<serde_json::Value> {
-    let answer = pass.http().get(address, "/api/v1/state")?.send().await?;
+pub async fn shown(auth: &Auth, address: &str) -> Result<serde_json::Value> {
+    let answer = auth.http().get(address, "/api/v1/state")?.send().await?;
     let (status, body) = (answer.status(), answer.text().await?);
     anyhow::ensure!(status.is_success(), "{status}: {body}");
     Ok(serde_json::from_str(&body)?)

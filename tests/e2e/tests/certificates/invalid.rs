@@ -2,10 +2,10 @@
 
 use crate::{Small, kill};
 use anyhow::Result;
-use e2e::site::Site;
+use e2e::cluster::manual::ManualCluster;
 
 /// What an agent says that ends as a command does that was asked for wrongly.
-async fn last_words(site: &Site, name: &str, flags: &str) -> Result<String> {
+async fn last_words(site: &ManualCluster, name: &str, flags: &str) -> Result<String> {
     let mut agent = site.agent(name, flags)?;
     assert_eq!(agent.ended().await?.code(), Some(2), "{}", agent.printed());
     Ok(agent.printed().lines().last().unwrap_or_default().to_owned())
@@ -13,7 +13,7 @@ async fn last_words(site: &Site, name: &str, flags: &str) -> Result<String> {
 
 #[tokio::test]
 async fn wrong_tokens_are_explained() -> Result<()> {
-    let (site, other) = (Site::new()?, Site::new()?);
+    let (site, other) = (ManualCluster::new()?, ManualCluster::new()?);
     let _masters = (site.found("").await?, other.found("").await?);
     let once = site.run("token create agent --uses 1 --quiet").await?;
     let _first = site.agent("first", &format!("--join {once}"))?;
@@ -54,7 +54,7 @@ async fn a_certificate_that_is_cut_off_is_named() -> Result<()> {
 
 #[tokio::test]
 async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let _master = site.found("").await?;
     let token = site.run("token create agent --quiet").await?;
     for (name, offset) in [("behind", "-1d"), ("ahead", "+1d")] {
@@ -65,14 +65,14 @@ async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
         let arguments = line.map(str::to_owned);
         let agent =
             e2e::process::Process::start_with(name, site.home(), "faketime".as_ref(), &arguments, &site.environment())?;
-        e2e::site::says(&agent, "set the clocks").await?;
+        e2e::cluster::manual::says(&agent, "set the clocks").await?;
     }
     Ok(())
 }
 
 #[tokio::test]
 async fn unsupported_keys_and_versions_are_named() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let script = r#"
         new() { name=$1; curve=$2; shift 2
             openssl req -newkey ec -pkeyopt ec_paramgen_curve:$curve -nodes -subj /CN=$name -keyout $name.key "$@"; }

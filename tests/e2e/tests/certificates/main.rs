@@ -9,19 +9,19 @@ mod renewal;
 mod users;
 
 use anyhow::{Context, Result};
-use e2e::{process::Process, site::Site};
+use e2e::{cluster::manual::ManualCluster, process::Process};
 use serde_json::Value;
 
 /// A site with a master and one agent.
 struct Small {
     agent: Process,
     master: Process,
-    site: Site,
+    site: ManualCluster,
 }
 
 impl Small {
     async fn start(master_flags: &str) -> Result<Self> {
-        let site = Site::new()?;
+        let site = ManualCluster::new()?;
         let master = site.found(master_flags).await?;
         let agent = join_agent(&site, "agent").await?;
         site.connected(1).await?;
@@ -29,11 +29,11 @@ impl Small {
     }
 }
 
-async fn join_agent(site: &Site, name: &str) -> Result<Process> {
+async fn join_agent(site: &ManualCluster, name: &str) -> Result<Process> {
     site.agent(name, &format!("--join {}", site.run("token create agent --quiet").await?))
 }
 
-async fn json(site: &Site, line: &str) -> Result<Value> {
+async fn json(site: &ManualCluster, line: &str) -> Result<Value> {
     Ok(serde_json::from_str(&site.run(&format!("{line} --json")).await?)?)
 }
 
@@ -45,19 +45,19 @@ fn machine(list: &str, kind: &str) -> Option<Value> {
 
 const MACHINES: &str = "token list --machines --json";
 
-async fn agent_machine(site: &Site) -> Result<Value> {
+async fn agent_machine(site: &ManualCluster) -> Result<Value> {
     machine(&site.run(MACHINES).await?, "agent:").context("no agent has joined")
 }
 
 /// Starts a task that runs as long as the process, and returns its record once it does.
-async fn start_lasting(site: &Site) -> Result<(Process, Value)> {
+async fn start_lasting(site: &ManualCluster) -> Result<(Process, Value)> {
     let arguments = ["run", "--", "tail", "-f", "/dev/null"].map(str::to_owned);
     let run = Process::start_with("run", site.home(), site.binary(), &arguments, &site.environment())?;
     Ok((run, running_task(site).await?))
 }
 
 /// The id and the process of the one task that runs.
-async fn running_task(site: &Site) -> Result<Value> {
+async fn running_task(site: &ManualCluster) -> Result<Value> {
     let tasks: Vec<Value> =
         serde_json::from_str(&site.eventually("tasks --json", |tasks| tasks.contains("RUNNING")).await?)?;
     let task = tasks.iter().find(|task| task.to_string().contains("RUNNING")).context("no task runs")?;

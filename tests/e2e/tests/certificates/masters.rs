@@ -3,14 +3,14 @@
 use crate::{join_agent, json, kill, running_task, start_lasting};
 use anyhow::Result;
 use e2e::{
-    site::{Site, address, says},
-    zookeeper::Ensemble,
+    cluster::manual::{ManualCluster, address, says},
+    external::zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 
 #[tokio::test]
 async fn a_standby_takes_over_with_users_certificates_and_the_audit_log() -> Result<()> {
-    let (ensemble, mut site, second) = (Ensemble::start(1).await?, Site::new()?, address()?);
+    let (ensemble, mut site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
     let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));
     let mut first = site.found(&zk).await?;
     let line = format!("master --secure --listen {second} {zk}");

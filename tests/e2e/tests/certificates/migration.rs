@@ -2,9 +2,9 @@
 
 use anyhow::Result;
 use e2e::{
+    cluster::manual::{ManualCluster, address, says},
+    external::zookeeper::Ensemble,
     process::Process,
-    site::{Site, address, says},
-    zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 use serde_json::Value;
@@ -17,11 +17,11 @@ struct Role {
 }
 
 impl Role {
-    fn start(site: &Site, name: &'static str, line: String) -> Result<Self> {
+    fn start(site: &ManualCluster, name: &'static str, line: String) -> Result<Self> {
         Ok(Self { name, process: site.start(name, &format!("{line} --insecure"))?, line })
     }
 
-    async fn restart(&mut self, site: &Site, flags: &str) -> Result<()> {
+    async fn restart(&mut self, site: &ManualCluster, flags: &str) -> Result<()> {
         self.process.signal(Signal::SIGTERM)?;
         self.process.ended().await?;
         std::fs::remove_file(site.home().join(format!("{}.log", self.name)))?;
@@ -29,14 +29,14 @@ impl Role {
         Ok(())
     }
 
-    async fn join(&mut self, site: &Site, token: &str) -> Result<()> {
+    async fn join(&mut self, site: &ManualCluster, token: &str) -> Result<()> {
         self.restart(site, &format!("--insecure --join {token}")).await?;
         says(&self.process, "has a certificate").await
     }
 }
 
 /// The ids and processes of the two tasks, once both run.
-async fn tasks(site: &Site) -> Result<Vec<(Value, Value)>> {
+async fn tasks(site: &ManualCluster) -> Result<Vec<(Value, Value)>> {
     let tasks: Vec<Value> =
         serde_json::from_str(&site.eventually("tasks --json", |list| list.matches("RUNNING").count() == 2).await?)?;
     Ok(tasks.into_iter().map(|task| (task["id"].clone(), task["container"].clone())).collect())
@@ -44,7 +44,7 @@ async fn tasks(site: &Site) -> Result<Vec<(Value, Value)>> {
 
 #[tokio::test]
 async fn a_running_cluster_is_secured_without_ending_a_task() -> Result<()> {
-    let (ensemble, mut site) = (Ensemble::start(1).await?, Site::new()?);
+    let (ensemble, mut site) = (Ensemble::start(1).await?, ManualCluster::new()?);
     let (own, other, marathon, batch) = (site.masters.clone(), address()?, address()?, address()?);
     site.masters = ensemble.address("/proffer");
     let mut first = Role::start(&site, "first", format!("master --listen {own} --zk {}", site.masters))?;

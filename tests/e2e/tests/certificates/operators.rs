@@ -1,10 +1,10 @@
 //! Certificates from the operator's own authority.
 
 use anyhow::{Result, ensure};
-use e2e::site::{Site, says};
+use e2e::cluster::manual::{ManualCluster, says};
 use std::process::Command;
 
-fn openssl(site: &Site, line: &str) -> Result<()> {
+fn openssl(site: &ManualCluster, line: &str) -> Result<()> {
     let key = "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1";
     let ran = Command::new("openssl").args(format!("{key} {line}").split(' ')).current_dir(site.home()).output()?;
     ensure!(ran.status.success(), "{ran:?}");
@@ -12,7 +12,7 @@ fn openssl(site: &Site, line: &str) -> Result<()> {
 }
 
 /// Writes `NAME.pem` and `NAME.key`, and returns the flags that name them.
-fn issue(site: &Site, authority: &str, name: &str, role: &str, days: u32) -> Result<String> {
+fn issue(site: &ManualCluster, authority: &str, name: &str, role: &str, days: u32) -> Result<String> {
     let files = format!("-CA {authority}.pem -CAkey {authority}.key -out {name}.pem -keyout {name}.key");
     let extensions = "-addext basicConstraints=CA:FALSE -addext subjectAltName=IP:127.0.0.1";
     openssl(site, &format!("{files} {extensions} -days {days} -subj /OU=proffer-{role}/CN={name}"))?;
@@ -21,7 +21,7 @@ fn issue(site: &Site, authority: &str, name: &str, role: &str, days: u32) -> Res
 
 #[tokio::test]
 async fn machines_need_no_token_and_their_files_are_read_again() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     for authority in ["ca", "other"] {
         openssl(&site, &format!("-subj /CN={authority} -out {authority}.pem -keyout {authority}.key"))?;
     }

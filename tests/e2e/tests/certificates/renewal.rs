@@ -2,7 +2,7 @@
 
 use crate::{MACHINES, Small, agent_machine, join_agent, json, kill, machine, running_task, start_lasting};
 use anyhow::{Context, Result};
-use e2e::site::{Site, address, says};
+use e2e::cluster::manual::{ManualCluster, address, says};
 
 #[tokio::test]
 async fn certificates_are_renewed_and_recovered_after_all_have_expired() -> Result<()> {
@@ -101,7 +101,7 @@ async fn an_agent_cannot_register_under_the_id_of_another() -> Result<()> {
 
 #[tokio::test]
 async fn an_agent_with_a_new_address_gets_a_certificate_for_it_and_its_instances_follow() -> Result<()> {
-    let (site, marathon) = (Site::new()?, address()?);
+    let (site, marathon) = (ManualCluster::new()?, address()?);
     let _master = site.found("").await?;
     let token = site.run("token create agent --quiet").await?;
     let mut agent = site.agent("agent", &format!("--hostname 127.0.0.5 --join {token}"))?;

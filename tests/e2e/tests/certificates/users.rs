@@ -3,8 +3,8 @@
 use crate::{Small, json};
 use anyhow::{Context, Result};
 use e2e::{
+    cluster::manual::{ManualCluster, address, says},
     process::Process,
-    site::{Site, address, says},
 };
 use serde_json::Value;
 
@@ -46,7 +46,7 @@ async fn a_user_does_what_they_may_and_is_recorded() -> Result<()> {
 
 #[tokio::test]
 async fn removing_a_user_ends_their_open_streams() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let _master = site.found("").await?;
     let mut environment = site.environment();
     environment
@@ -63,7 +63,7 @@ async fn removing_a_user_ends_their_open_streams() -> Result<()> {
 
 #[tokio::test]
 async fn the_last_administrator_stays_and_gets_a_lost_token_back() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let _master = site.found("").await?;
     assert!(site.refusal("", "user remove admin").await?.contains("admin is the last administrator"));
     assert!(site.refusal("", "user add joe --may deplyo:/shop").await?.contains("is not a permission; use view"));
@@ -79,7 +79,7 @@ async fn the_last_administrator_stays_and_gets_a_lost_token_back() -> Result<()>
 
 #[tokio::test]
 async fn a_cluster_of_one_machine_asks_for_credentials_from_its_first_user_on() -> Result<()> {
-    let (site, marathon, batch) = (Site::new()?, address()?, address()?);
+    let (site, marathon, batch) = (ManualCluster::new()?, address()?, address()?);
     let port = |address: &str| address.rsplit(':').next().unwrap_or_default().to_owned();
     let ports =
         format!("--port {} --marathon-port {} --batch-port {}", port(&site.masters), port(&marathon), port(&batch));
@@ -101,7 +101,7 @@ async fn a_cluster_of_one_machine_asks_for_credentials_from_its_first_user_on() 
     serves_only_users(&site, &lists).await
 }
 
-async fn serves_only_users(site: &Site, lists: &[String]) -> Result<()> {
+async fn serves_only_users(site: &ManualCluster, lists: &[String]) -> Result<()> {
     for list in lists {
         e2e::wait::until(list, || async { site.refusal("none", list).await.ok() }).await?;
         site.run(list).await?;
@@ -112,7 +112,7 @@ async fn serves_only_users(site: &Site, lists: &[String]) -> Result<()> {
 
 #[tokio::test]
 async fn a_token_shows_its_machines_and_can_be_closed_without_disconnecting_them() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let _master = site.found("").await?;
     let token = site.run("token create agent --quiet").await?;
     let _agent = site.agent("agent", &format!("--join {token}"))?;
@@ -141,9 +141,9 @@ async fn a_token_shows_its_machines_and_can_be_closed_without_disconnecting_them
 
 #[tokio::test]
 async fn other_clients_can_use_the_names_in_dns() -> Result<()> {
-    let site = e2e::site::Site::new()?;
+    let site = e2e::cluster::manual::ManualCluster::new()?;
     let _master = site.found("").await?;
-    let (token, marathon) = (site.run("token create service --quiet").await?, e2e::site::address()?);
+    let (token, marathon) = (site.run("token create service --quiet").await?, e2e::cluster::manual::address()?);
     let _marathon = site.start("marathon", &format!("marathon --join {token} --listen {marathon}"))?;
     site.eventually("app list", |_| true).await?;
     std::fs::write(site.home().join("ca.pem"), site.run("ca show").await?)?;

@@ -2,9 +2,8 @@
 
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::{Cluster, Plan, Security},
-    running::Running,
-    scheduler::{Scheduler, launch, scalar, shell},
+    clients::scheduler::{Scheduler, launch, scalar, shell},
+    cluster::{Cluster, Plan, Security, running::Running},
 };
 use proffer_proto::v1::{
     Command, Container, DeclineRequest, Docker, ExecutorInfo, Launch, Operation, Reason, ReconcileQuery,

@@ -1,7 +1,7 @@
 //! Clients of other languages, based on gRPC's C core.
 
 use anyhow::{Context, Result};
-use e2e::{cluster::Plan, python::interpreter};
+use e2e::{cluster::Plan, external::python::interpreter};
 use std::path::Path;
 use tokio::process::Command;
 

@@ -2,9 +2,9 @@
 
 use anyhow::{Context, Result};
 use e2e::{
+    clients::scheduler::{Scheduler, shell},
     cluster::Plan,
-    image,
-    scheduler::{Scheduler, shell},
+    external::image,
 };
 use proffer_proto::v1::{
     Container, Docker, DockerNetwork, DockerOption, KillRequest, Mount, PortMapping, Range, Ranges, Resource, TaskInfo,

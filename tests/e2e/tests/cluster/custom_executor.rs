@@ -69,7 +69,7 @@ async fn the_sample_counts_its_primes_on_two_agents() -> Result<()> {
     let program = cluster.directory.path().join("custom-executor");
     assert!(Program::new("cp").arg(sample("custom-executor")?).arg(&program).status()?.success());
     let mut command = Program::new(program);
-    command.arg(&cluster.address).current_dir(cluster.directory.path()).envs(cluster.pass.environment());
+    command.arg(&cluster.address).current_dir(cluster.directory.path()).envs(cluster.auth.environment());
     // The cluster needs no thread of this one meanwhile.
     let output = command.output()?;
     let printed = String::from_utf8_lossy(&output.stdout);

@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result};
 use e2e::{
+    clients::scheduler::{Scheduler, shell},
     cluster::{Cluster, Plan},
-    scheduler::{Scheduler, shell},
 };
 use proffer_proto::v1::TaskState;
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use tonic_reflection::pb::v1::{
 #[tokio::test]
 async fn reflection_lists_the_services() -> Result<()> {
     let cluster = Plan::agents(0, "").start().await?;
-    let channel = cluster.pass.channel(&cluster.address).await?;
+    let channel = cluster.auth.channel(&cluster.address).await?;
     let request = ServerReflectionRequest {
         host: String::new(),
         message_request: Some(MessageRequest::ListServices(String::new())),
@@ -50,7 +50,7 @@ async fn http_shows_health_metrics_and_state() -> Result<()> {
 
 /// The body of an answer that has to have this status.
 async fn get(cluster: &Cluster, path: &str, status: u16) -> Result<String> {
-    let answer = cluster.pass.http().get(&cluster.address, path)?.send().await.context("ask")?;
+    let answer = cluster.auth.http().get(&cluster.address, path)?.send().await.context("ask")?;
     assert_eq!(answer.status(), status, "{path}");
     answer.text().await.context("read the answer")
 }

@@ -2,9 +2,9 @@
 
 use anyhow::Result;
 use e2e::{
+    clients::scheduler::{Scheduler, shell},
     cluster::{Cluster, Plan},
-    https::Server,
-    scheduler::{Scheduler, shell},
+    external::https::Server,
 };
 use proffer_proto::v1::{Reason, TaskInfo, TaskState, TaskStatus, Uri};
 use sha2::{Digest, Sha256};

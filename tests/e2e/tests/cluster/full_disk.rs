@@ -3,11 +3,10 @@
 use crate::primes::{FOR_EVER, Primes};
 use anyhow::Result;
 use e2e::{
-    cluster::{Cluster, Plan},
-    disk::Filling,
-    relatives,
-    running::Running as _,
-    scheduler::{Scheduler, launch, scalar, shell},
+    clients::scheduler::{Scheduler, launch, scalar, shell},
+    cluster::{Cluster, Plan, running::Running as _},
+    faults::disk::Filling,
+    process::descendants,
     wait::until,
 };
 use nix::fcntl::{Flock, FlockArg};
@@ -196,15 +195,15 @@ async fn a_glutton_fails_alone(line: &str, file: &str, message: &str) -> Result<
     world.scheduler.run(glutton(line)).await?;
     world.scheduler.reaches("glutton", TaskState::TaskRunning).await?;
     let sandbox = world.sandbox("glutton");
-    let ended = || async { relatives::of_task(&sandbox).is_empty().then_some(()) };
+    let ended = || async { descendants::of_task(&sandbox).is_empty().then_some(()) };
     until("the task has filled the disk and ended", ended).await?;
     assert_eq!(world.cluster.disks[0].room()?, 0, "the disk is full");
-    assert!(!relatives::of_task(&world.sandbox("neighbour")).is_empty(), "the neighbour runs on");
+    assert!(!descendants::of_task(&world.sandbox("neighbour")).is_empty(), "the neighbour runs on");
     std::fs::write(sandbox.join(file), "")?;
     let status = world.scheduler.reaches("glutton", TaskState::TaskFailed).await?;
     assert_eq!((status.reason(), status.exit_code), (Reason::CommandExecutorFailed, Some(1)), "{status:?}");
     assert!(status.message.contains(message), "{status:?}");
-    assert!(relatives::is_alive(world.cluster.agents[0].pid()), "the agent lives");
+    assert!(descendants::is_alive(world.cluster.agents[0].pid()), "the agent lives");
     world.open_gate();
     world.scheduler.reaches("neighbour", TaskState::TaskFinished).await?;
     world.still_works().await

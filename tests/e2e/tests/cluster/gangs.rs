@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result};
 use e2e::{
+    clients::scheduler::{Scheduler, launch, scalar, shell},
     cluster::{Cluster, Plan},
-    scheduler::{Scheduler, launch, scalar, shell},
 };
 use proffer_proto::v1::{
     Offer, Operation, ReconcileQuery, ReconcileRequest, RejectionKind, TaskInfo, TaskState, TaskVerdict,

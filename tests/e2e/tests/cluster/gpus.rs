@@ -2,10 +2,9 @@
 
 use anyhow::{Context, Result};
 use e2e::{
+    clients::scheduler::{Scheduler, launch, scalar, shell},
     cluster::{Cluster, Plan},
-    engine::Engine,
-    image,
-    scheduler::{Scheduler, launch, scalar, shell},
+    external::{docker_engine::Engine, image},
 };
 use proffer_proto::v1::{Container, Docker, ExecutorInfo, TaskInfo, TaskState, container, operation};
 use std::{
@@ -241,7 +240,7 @@ async fn gpus_without_device_files_are_a_problem() -> Result<()> {
     let cluster = with_gpu_root(root.path(), &["--usage-interval=1s"]).await?;
     e2e::wait::until("status names the missing file", || async {
         let mut status = tokio::process::Command::new(cluster.binary());
-        status.args(["status", "--master", &cluster.address]).envs(cluster.pass.environment());
+        status.args(["status", "--master", &cluster.address]).envs(cluster.auth.environment());
         let printed = String::from_utf8(status.output().await.ok()?.stdout).ok()?;
         printed.contains("has GPUs without device files").then_some(())
     })

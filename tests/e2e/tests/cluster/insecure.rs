@@ -2,10 +2,9 @@
 
 use anyhow::Result;
 use e2e::{
-    cluster::{Cluster, Plan, Security},
-    marathon::Marathon,
-    pass::own_user,
-    scheduler::{Scheduler, shell},
+    clients::scheduler::{Scheduler, shell},
+    cluster::{Cluster, Plan, Security, auth::own_user},
+    roles::marathon::Marathon,
     wait::until,
 };
 use proffer_proto::v1::TaskState;
@@ -29,7 +28,7 @@ async fn anybody_runs_tasks_as_the_agents_user_and_operators_are_warned() -> Res
     }
     let mut status = Command::new(cluster.binary());
     let output =
-        status.args(["status", "--master", &cluster.address]).envs(cluster.pass.environment()).output().await?;
+        status.args(["status", "--master", &cluster.address]).envs(cluster.auth.environment()).output().await?;
     let said = String::from_utf8([output.stdout, output.stderr].concat())?;
     assert!(said.contains("--insecure"), "{said}");
     Ok(())

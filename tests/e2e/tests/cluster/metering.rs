@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 use e2e::{
+    clients::scheduler::{Scheduler, launch, scalar, shell},
     cluster::Plan,
-    scheduler::{Scheduler, launch, scalar, shell},
 };
 use proffer_proto::v1::{TaskInfo, TaskState};
 

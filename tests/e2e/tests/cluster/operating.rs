@@ -2,10 +2,9 @@
 
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::{Cluster, Plan},
-    relatives,
-    running::Running,
-    scheduler::{Scheduler, shell},
+    clients::scheduler::{Scheduler, shell},
+    cluster::{Cluster, Plan, running::Running},
+    process::descendants,
     wait::until,
 };
 use proffer_proto::v1::{
@@ -67,12 +66,12 @@ async fn an_agent_that_is_gone_ends_its_tasks_and_itself_and_comes_back_as_anoth
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
     let gone = place(&mut scheduler, shell("task", "sleep 1000")).await?;
     let sandbox = cluster.sandbox(0, &scheduler.subscribed.framework_id, "task");
-    assert!(!relatives::of_task(&sandbox).is_empty(), "it runs");
+    assert!(!descendants::of_task(&sandbox).is_empty(), "it runs");
     let request = MarkAgentGoneRequest { agent_id: gone.clone() };
     cluster.operator().await?.mark_agent_gone(request).await.context("mark gone")?;
     let status = scheduler.reaches("task", TaskState::TaskGoneByOperator).await?;
     assert_eq!((status.reason(), status.agent_id.as_str()), (Reason::AgentRemovedByOperator, gone.as_str()));
-    until("nothing of the task runs", || async { relatives::of_task(&sandbox).is_empty().then_some(()) }).await?;
+    until("nothing of the task runs", || async { descendants::of_task(&sandbox).is_empty().then_some(()) }).await?;
     let ended = cluster.agents[0].ended().await?;
     assert_eq!(ended.code(), Some(3), "{}", cluster.agents[0].printed());
     cluster.restart_master().await?;
@@ -81,7 +80,7 @@ async fn an_agent_that_is_gone_ends_its_tasks_and_itself_and_comes_back_as_anoth
     cluster.agent_flags(0).push("--join-anew".to_owned());
     cluster.agents[0] = cluster.start_agent(0)?;
     cluster.connected().await?;
-    cluster.stand(AgentState::Gone, 1).await?;
+    cluster.wait_for_agents(AgentState::Gone, 1).await?;
     let agents = cluster.list_agents().await?;
     let here = agents.iter().find(|agent| agent.state() == AgentState::Connected).context("it is back")?;
     assert_ne!(here.id, gone);

@@ -3,9 +3,9 @@
 use anyhow::Result;
 use e2e::{
     binary::sample,
+    clients::scheduler::{Scheduler, scalar},
     cluster::{Cluster, Plan},
-    relatives,
-    scheduler::{Scheduler, scalar},
+    process::descendants,
 };
 use nix::unistd::Pid;
 use proffer_proto::v1::{
@@ -73,6 +73,6 @@ impl Primes {
 
     /// The executor's process.
     pub(crate) fn pid(&self) -> Option<Pid> {
-        relatives::in_role(self.cluster.directory.path(), "executor")
+        descendants::in_role(self.cluster.directory.path(), "executor")
     }
 }

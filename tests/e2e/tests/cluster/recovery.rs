@@ -2,10 +2,11 @@
 
 use anyhow::{Context, Result};
 use e2e::{
+    clients::scheduler::{Scheduler, shell},
     cluster::{Cluster, Plan},
     history::{self, Run},
-    large_tasks, relatives,
-    scheduler::{Scheduler, shell},
+    process::descendants,
+    workloads::large_tasks,
 };
 use nix::{
     sys::signal::{Signal, kill},
@@ -85,7 +86,7 @@ async fn a_killed_executor_is_replaced_and_its_tasks_are_adopted() -> Result<()>
 
 /// Kills the agent's processes of these roles together.
 fn crash(cluster: &Cluster, roles: &[&str]) -> Result<Vec<Pid>> {
-    let found = roles.iter().map(|role| relatives::in_role(cluster.directory.path(), role).context("it runs"));
+    let found = roles.iter().map(|role| descendants::in_role(cluster.directory.path(), role).context("it runs"));
     let found: Vec<Pid> = found.collect::<Result<_>>()?;
     found.iter().try_for_each(|pid| kill(*pid, Signal::SIGKILL).context("kill it"))?;
     Ok(found)
@@ -106,11 +107,11 @@ async fn tasks_outlive(roles: &[&str]) -> Result<()> {
     let sandboxes = ["ends", "killed"].map(|id| cluster.sandbox(0, &framework, id));
     for (role, killed) in roles.iter().zip(crash(&cluster, roles)?) {
         e2e::wait::until(&format!("there is another {role}"), || async {
-            relatives::in_role(cluster.directory.path(), role).filter(|pid| *pid != killed)
+            descendants::in_role(cluster.directory.path(), role).filter(|pid| *pid != killed)
         })
         .await?;
     }
-    assert!(sandboxes.iter().all(|sandbox| !relatives::of_task(sandbox).is_empty()), "the tasks run on");
+    assert!(sandboxes.iter().all(|sandbox| !descendants::of_task(sandbox).is_empty()), "the tasks run on");
     std::fs::write(&signal, "")?;
     let status = scheduler.reaches("ends", TaskState::TaskFailed).await?;
     assert_eq!((status.reason(), status.exit_code), (Reason::ExecutorTerminated, None));
@@ -118,7 +119,7 @@ async fn tasks_outlive(roles: &[&str]) -> Result<()> {
     scheduler.kill("killed").await?;
     scheduler.reaches("killed", TaskState::TaskKilled).await?;
     for sandbox in &sandboxes {
-        let gone = || async { relatives::of_task(sandbox).is_empty().then_some(()) };
+        let gone = || async { descendants::of_task(sandbox).is_empty().then_some(()) };
         e2e::wait::until(&format!("nothing of {} runs", sandbox.display()), gone).await?;
     }
     assert_eq!(runs(&cluster).len(), 2);

@@ -2,9 +2,8 @@
 
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::{Cluster, Plan},
-    running::Running,
-    scheduler::{Scheduler, launch, scalar, shell},
+    clients::scheduler::{Scheduler, launch, scalar, shell},
+    cluster::{Cluster, Plan, running::Running},
     wait::until,
 };
 use proffer_proto::v1::{

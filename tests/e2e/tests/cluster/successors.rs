@@ -2,9 +2,8 @@
 
 use anyhow::{Result, bail};
 use e2e::{
-    cluster::Plan,
-    running::Running,
-    scheduler::{Scheduler, launch, shell},
+    clients::scheduler::{Scheduler, launch, shell},
+    cluster::{Plan, running::Running},
 };
 use proffer_proto::v1::{TaskInfo, TaskState};
 use std::fs;

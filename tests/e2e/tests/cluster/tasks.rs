@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 use e2e::{
+    clients::scheduler::{Scheduler, shell},
     cluster::Plan,
-    scheduler::{Scheduler, shell},
 };
 use proffer_proto::v1::{
     Command, HealthCheck, KillRequest, Launch, Operation, Reason, Rlimit, TaskInfo, TaskState, TcpProbe, Uri,

@@ -29,7 +29,7 @@ impl Scheduler for Twin {
 async fn of_two_schedulers_with_the_same_incarnation_the_later_one_stays() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:1;mem:256").start().await?;
     // The SDK takes the credential of the process. No other test of this program uses that.
-    cluster.pass.credential().adopt();
+    cluster.auth.credential().adopt();
     let id_file = cluster.directory.path().join("id");
     let start = async || {
         let framework =

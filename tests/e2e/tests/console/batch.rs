@@ -2,10 +2,10 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
+    cluster::manual::{ManualCluster, address},
+    external::zookeeper::Ensemble,
     process::Process,
-    site::{Site, address},
-    wait::{PATIENCE, until},
-    zookeeper::Ensemble,
+    wait::{WAIT_TIMEOUT, until},
 };
 use proffer_client::{credentials::Credential, requests::Sender, tls::Expected};
 use reqwest::{Method, Response, header::CONTENT_TYPE, redirect::Policy};
@@ -27,7 +27,7 @@ impl User {
         Ok(Self { credential, sender: sender.expecting(Expected::Anybody), address: address.to_owned() })
     }
 
-    async fn add(site: &Site, name: &str, permissions: &str, address: &str) -> Result<Self> {
+    async fn add(site: &ManualCluster, name: &str, permissions: &str, address: &str) -> Result<Self> {
         Self::new(&site.run(&format!("user add {name} --may {permissions} --unix-user daemon --quiet")).await?, address)
     }
 
@@ -77,18 +77,18 @@ impl User {
 async fn hears(stream: &mut Response, text: &str) -> Result<()> {
     let mut heard = Vec::new();
     while !String::from_utf8_lossy(&heard).contains(text) {
-        heard.extend(timeout(PATIENCE, stream.chunk()).await??.context("the stream has ended")?);
+        heard.extend(timeout(WAIT_TIMEOUT, stream.chunk()).await??.context("the stream has ended")?);
     }
     Ok(())
 }
 
-async fn agent(site: &Site, name: &str) -> Result<Process> {
+async fn agent(site: &ManualCluster, name: &str) -> Result<Process> {
     let token = site.run("token create agent --quiet").await?;
     site.agent(name, &format!("--join {token} --hostname {name} --docker-socket no-engine"))
 }
 
 /// Starts an instance, and returns it with the administrator as its user once it answers.
-async fn batch(site: &Site, name: &str, flags: &str) -> Result<(Process, User)> {
+async fn batch(site: &ManualCluster, name: &str, flags: &str) -> Result<(Process, User)> {
     let (listen, token) = (address()?, site.run("token create service --quiet").await?);
     let process = site.start(name, &format!("batch --join {token} --listen {listen} {flags}"))?;
     let administrator = std::fs::read_to_string(site.home().join("master/security/administrator.token"))?;
@@ -99,7 +99,7 @@ async fn batch(site: &Site, name: &str, flags: &str) -> Result<(Process, User)> 
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_job_that_can_never_start_is_a_problem_until_it_is_cancelled() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
     let (_batch, administrator) = batch(&site, "batch", "--role hpc").await?;
     site.connected(1).await?;
@@ -131,7 +131,7 @@ async fn a_job_that_can_never_start_is_a_problem_until_it_is_cancelled() -> Resu
 
 #[tokio::test(flavor = "multi_thread")]
 async fn output_is_for_the_owner_and_a_dry_run_knows_who_would_lose_work() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
     let (_batch, administrator) = batch(&site, "batch", "").await?;
     let ann = User::add(&site, "ann", "jobs", &administrator.address).await?;
@@ -166,7 +166,7 @@ async fn output_is_for_the_owner_and_a_dry_run_knows_who_would_lose_work() -> Re
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standby_serves_live_pages_and_repeats_no_event_as_leader() -> Result<()> {
-    let (zookeeper, site) = (Ensemble::start(1).await?, Site::new()?);
+    let (zookeeper, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
     let flags = format!("--zk {}", zookeeper.address("/batch"));
     let (mut leader, _) = batch(&site, "first", &flags).await?;
@@ -191,7 +191,7 @@ async fn a_standby_serves_live_pages_and_repeats_no_event_as_leader() -> Result<
 
 #[tokio::test(flavor = "multi_thread")]
 async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let (_master, agent) = (site.found("--ping-interval 500ms --ping-misses 1000").await?, agent(&site, "n1").await?);
     let (_first, first) = batch(&site, "first", "").await?;
     let (_second, second) = batch(&site, "second", "--framework-name other").await?;

@@ -8,7 +8,7 @@ use e2e::{browser::Browser, cluster::Cluster};
 
 /// The administrator's token.
 fn administrator(cluster: &Cluster) -> Result<String> {
-    Ok(cluster.pass.tokens().context("the cluster is secured")?.administrator.reveal())
+    Ok(cluster.auth.tokens().context("the cluster is secured")?.administrator.reveal())
 }
 
 /// Logs in at each of these servers. Errors of the login itself, such as its first 401, are dropped.

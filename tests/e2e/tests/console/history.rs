@@ -2,10 +2,10 @@
 
 use anyhow::Result;
 use e2e::{
+    cluster::manual::{ManualCluster, address},
+    external::zookeeper::Ensemble,
     process::Process,
-    site::{Site, address},
     wait::until,
-    zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 use serde_json::Value;
@@ -18,14 +18,14 @@ async fn end(process: &mut Process, signal: Signal) -> Result<()> {
     process.ended().await.map(drop)
 }
 
-async fn events(site: &Site, token: &str, arguments: &str) -> Result<Vec<Value>> {
+async fn events(site: &ManualCluster, token: &str, arguments: &str) -> Result<Vec<Value>> {
     let ran = site.run_as(token, &format!("history --json {arguments}")).await?;
     anyhow::ensure!(ran.code == Some(0), "{arguments}: {ran:?}");
     Ok(serde_json::from_str(&ran.output)?)
 }
 
 /// Starts a master with an empty directory, and waits until its files contain these texts.
-async fn standby(site: &Site, name: &str, flags: &str, texts: &[&str]) -> Result<Process> {
+async fn standby(site: &ManualCluster, name: &str, flags: &str, texts: &[&str]) -> Result<Process> {
     let token = site.run("token create master --quiet").await?;
     let master = site.start(name, &format!("master --secure {flags} --join {token}"))?;
     let has_all = async || {
@@ -40,7 +40,7 @@ async fn standby(site: &Site, name: &str, flags: &str, texts: &[&str]) -> Result
 
 #[tokio::test]
 async fn the_history_shows_a_task_that_ended_two_leaders_ago() -> Result<()> {
-    let (ensemble, mut site, addresses) = (Ensemble::start(1).await?, Site::new()?, [address()?, address()?]);
+    let (ensemble, mut site, addresses) = (Ensemble::start(1).await?, ManualCluster::new()?, [address()?, address()?]);
     let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));
     let mut first = site.found(&zk).await?;
     site.masters = format!("{},{}", site.masters, addresses.join(","));

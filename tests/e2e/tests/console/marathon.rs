@@ -2,11 +2,10 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    cluster::{Cluster, Plan},
-    marathon::Marathon,
-    services::Services,
+    cluster::{Cluster, Plan, services::Services},
+    external::zookeeper::Ensemble,
+    roles::marathon::Marathon,
     wait::until,
-    zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 use proffer_client::{credentials::Credential, requests::Sender, tls::Expected};
@@ -76,7 +75,7 @@ fn outcome(response: &Response) -> (u16, String) {
 }
 
 async fn master(cluster: &Cluster) -> Result<Channel> {
-    cluster.pass.channel(&cluster.address).await
+    cluster.auth.channel(&cluster.address).await
 }
 
 fn app(id: &str) -> Value {
@@ -107,7 +106,7 @@ async fn deployment_events(cluster: &Cluster, app: &str, count: usize) -> Result
 async fn a_crash_loop_is_shown_everywhere_until_it_is_rolled_back() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let (api, cluster) = (&services.marathon.api, &services.cluster);
-    let admin = Viewer::new(cluster.pass.credential(), &services.marathon);
+    let admin = Viewer::new(cluster.auth.credential(), &services.marathon);
     let good = api.post("/v2/apps", &app("/shop/web")).await?["version"].as_str().context("a version")?.to_owned();
     admin.sees("/ui/apps/shop/web", &["1 of 1 running", "up 42"]).await?;
     api.settles().await?;
@@ -196,7 +195,7 @@ async fn a_standby_serves_pages_and_a_new_leader_repeats_no_event() -> Result<()
     let (home, zk) = (cluster.directory.path(), ensemble.address("/marathon"));
     let start = async |name| Marathon::start(name, home, cluster.binary(), &cluster.address, &["--zk", &zk]).await;
     let (first, second) = (start("first").await?, start("second").await?);
-    let viewer = Viewer::new(cluster.pass.credential(), &second);
+    let viewer = Viewer::new(cluster.auth.credential(), &second);
     let mut changes = viewer.get("/ui/changes").await?;
     ensure!(changes.chunk().await?.is_some_and(|chunk| chunk.starts_with(b"data: ")), "a standby passes the stream on");
 

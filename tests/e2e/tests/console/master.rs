@@ -1,7 +1,7 @@
 //! The master's pages, over HTTP.
 
 use anyhow::{Context, Result};
-use e2e::{site::Site, wait::until};
+use e2e::{cluster::manual::ManualCluster, wait::until};
 use proffer_client::{credentials::Credential, requests::Sender};
 use reqwest::{Method, StatusCode, header};
 use serde_json::Value;
@@ -14,7 +14,7 @@ struct Visitor {
 }
 
 impl Visitor {
-    async fn new(site: &Site, name: &str, permissions: &str) -> Result<Self> {
+    async fn new(site: &ManualCluster, name: &str, permissions: &str) -> Result<Self> {
         let token = site.run(&format!("user add {name} --may {permissions} --quiet")).await?;
         let sender = Sender::new(|| reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()));
         Ok(Self { master: site.masters.clone(), credential: Credential::of_token(token.parse()?, "in a test"), sender })
@@ -40,7 +40,7 @@ impl Visitor {
 
 #[tokio::test]
 async fn pages_show_each_viewer_what_they_may_see_and_do() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let master = site.found("").await?;
     let token = site.run("token create agent --quiet").await?;
     let _agent = site.agent("agent", &format!("--join {token} --hostname n1"))?;

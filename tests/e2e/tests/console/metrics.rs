@@ -2,10 +2,12 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    all_roles::{AllRoles, add_viewer, crash_loop},
+    cluster::{
+        all_roles::{AllRoles, add_viewer, crash_loop},
+        manual::address,
+        running::Running,
+    },
     process::Process,
-    running::Running,
-    site::address,
     wait::until,
 };
 use regex::Regex;
@@ -49,7 +51,7 @@ impl Prometheus {
         }
         fs::write(home.join("prometheus.yml"), settings)?;
         fs::copy(packaged("prometheus/alerts.yml"), home.join("alerts.yml"))?;
-        fs::write(home.join("proffer-ca.pem"), &cluster.pass.tokens().context("it is secured")?.authorities)?;
+        fs::write(home.join("proffer-ca.pem"), &cluster.auth.tokens().context("it is secured")?.authorities)?;
         fs::write(home.join("proffer.token"), add_viewer(cluster, "prometheus").await?)?;
         let listening = format!("--web.listen-address={listen}");
         let flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=samples", &listening].map(str::to_owned);
@@ -111,7 +113,7 @@ fn promtool(command: &mut Command) -> Result<()> {
 async fn check_names(roles: &AllRoles) -> Result<()> {
     let (cluster, name) = (&roles.services.cluster, Regex::new(r"^(?:# \w+ )?(\w+)")?);
     for (role, address) in roles.servers().await? {
-        let request = cluster.pass.http().get(&address, "/metrics")?.header("accept", "text/plain");
+        let request = cluster.auth.http().get(&address, "/metrics")?.header("accept", "text/plain");
         let text = request.send().await?.error_for_status()?.text().await?;
         let families = text.split("# HELP ").filter(|family| !family.is_empty() && !family.contains(" Old name of "));
         let current: String = families.map(|family| format!("# HELP {family}")).collect();

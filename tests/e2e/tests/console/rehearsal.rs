@@ -2,8 +2,8 @@
 
 use anyhow::{Context, Result};
 use e2e::{
+    cluster::manual::{ManualCluster, address},
     process::Process,
-    site::{Site, address},
     wait::until,
 };
 use nix::sys::signal::Signal;
@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 struct World {
     marathon: Process,
     others: Vec<Process>,
-    site: Site,
+    site: ManualCluster,
     /// The flag that names marathon-lite.
     at: String,
     agent_token: String,
@@ -22,7 +22,7 @@ struct World {
 
 impl World {
     async fn start() -> Result<Self> {
-        let site = Site::new()?;
+        let site = ManualCluster::new()?;
         let master = site.found("").await?;
         let (agent_token, service_token) =
             (site.run("token create agent --quiet").await?, site.run("token create service --quiet").await?);

@@ -2,10 +2,12 @@
 
 use anyhow::{Context, Result};
 use e2e::{
-    pass::Pass,
+    cluster::{
+        auth::Auth,
+        manual::{ManualCluster, address, says},
+    },
+    external::zookeeper::Ensemble,
     process::Process,
-    site::{Site, address, says},
-    zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 use serde_json::Value;
@@ -14,7 +16,7 @@ use serde_json::Value;
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 
 /// Waits until the status has a problem of this kind, and returns the problem.
-async fn problem(site: &Site, kind: &str) -> Result<Value> {
+async fn problem(site: &ManualCluster, kind: &str) -> Result<Value> {
     let find = |output: &str| {
         let status: Value = serde_json::from_str(output).ok()?;
         status["problems"].as_array()?.iter().find(|problem| problem["kind"] == kind).cloned()
@@ -27,14 +29,14 @@ async fn kill(process: &mut Process) -> Result<()> {
     process.ended().await.map(drop)
 }
 
-fn watch(site: &Site) -> Result<Process> {
+fn watch(site: &ManualCluster) -> Result<Process> {
     let arguments = ["status", "-w"].map(str::to_owned);
     Process::start_with("watch", site.home(), site.binary(), &arguments, &site.environment())
 }
 
 #[tokio::test]
 async fn an_unreachable_agent_is_a_problem_until_its_remedy_is_run() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let _master = site.found("--ping-interval 500ms --ping-misses 4").await?;
     let token = site.run("token create agent --quiet").await?;
     let mut agent = site.agent("agent", &format!("--hostname rack2-07 --join {token}"))?;
@@ -60,7 +62,7 @@ async fn an_unreachable_agent_is_a_problem_until_its_remedy_is_run() -> Result<(
 
 #[tokio::test]
 async fn a_service_is_listed_and_is_a_problem_while_it_is_down() -> Result<()> {
-    let (site, listen) = (Site::new()?, address()?);
+    let (site, listen) = (ManualCluster::new()?, address()?);
     let _master = site.found("").await?;
     let line = format!("marathon --listen {listen} --join {}", site.run("token create service --quiet").await?);
     let mut marathon = site.start("marathon", &line)?;
@@ -82,7 +84,7 @@ async fn a_service_is_listed_and_is_a_problem_while_it_is_down() -> Result<()> {
 
 #[tokio::test]
 async fn a_server_that_dies_with_the_master_is_a_problem_until_it_is_removed() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let mut master = site.found("").await?;
     let token = site.run("token create service --quiet").await?;
     let marathon = address()?;
@@ -123,7 +125,7 @@ async fn a_server_that_dies_with_the_master_is_a_problem_until_it_is_removed() -
 
 #[tokio::test]
 async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_leader() -> Result<()> {
-    let (ensemble, site, second) = (Ensemble::start(1).await?, Site::new()?, address()?);
+    let (ensemble, site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
     let stopped = address()?;
     let zk = format!("--zk zk://{},{stopped}/proffer", ensemble.hosts()[0]);
     let mut first = site.found(&zk).await?;
@@ -151,7 +153,7 @@ async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_le
 
 #[tokio::test]
 async fn a_new_process_knows_that_the_leader_changes_often() -> Result<()> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let absent = site.run_as("", "status").await?;
     assert!(absent.code == Some(2) && absent.errors.contains("no master answers"), "{absent:?}");
     let start = || site.start("master", &format!("master --listen {}", site.masters));
@@ -167,7 +169,7 @@ async fn a_new_process_knows_that_the_leader_changes_often() -> Result<()> {
     let remedy = problem["remedy"].as_str().and_then(|remedy| remedy.strip_prefix("proffer ")).context("remedy")?;
     assert!(site.run(remedy).await?.contains(&site.masters));
 
-    let metrics = Pass::Open.http().get(&site.masters, "/metrics")?.send().await?.text().await?;
+    let metrics = Auth::Open.http().get(&site.masters, "/metrics")?.send().await?.text().await?;
     for line in [r#"kind="leader_changes",severity="warning"} 1"#, r#"kind="crash_loop",severity="critical"} 0"#] {
         assert!(metrics.contains(&format!("proffer_problems{{{line}")), "{line}: {metrics}");
     }

@@ -2,10 +2,10 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    image,
+    cluster::manual::ManualCluster,
+    external::image,
     process::Process,
-    site::Site,
-    wait::{PATIENCE, until},
+    wait::{WAIT_TIMEOUT, until},
 };
 use nix::{
     fcntl::OFlag,
@@ -36,12 +36,12 @@ struct Scene {
     agent: Process,
     _master: Process,
     alice: String,
-    site: Site,
+    site: ManualCluster,
 }
 
 impl Scene {
     async fn start(flags: &str) -> Result<Self> {
-        let site = Site::new()?;
+        let site = ManualCluster::new()?;
         let master = site.found("").await?;
         let agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;
         let alice = site.run("user add alice --may framework:* --unix-user daemon --quiet").await?;
@@ -67,7 +67,7 @@ impl Scene {
         let mut client = self.command(&["exec", "t", "--"]).args(command).spawn()?;
         let mut pipe = client.stdin.take().context("standard input")?;
         let writing = async move { pipe.write_all(input).await };
-        Ok(timeout(PATIENCE, async { tokio::join!(writing, client.wait_with_output()).1 }).await??)
+        Ok(timeout(WAIT_TIMEOUT, async { tokio::join!(writing, client.wait_with_output()).1 }).await??)
     }
 
     /// The output of a script that succeeds in the task.
@@ -91,7 +91,7 @@ impl Scene {
         let script = format!("trap '' HUP TERM; (sleep {mark} &); echo ready; exec env -i sleep {mark}\n");
         client.stdin.as_mut().context("standard input")?.write_all(script.as_bytes()).await?;
         let mut output = BufReader::new(client.stdout.as_mut().context("standard output")?);
-        timeout(PATIENCE, output.read_line(&mut String::new())).await??;
+        timeout(WAIT_TIMEOUT, output.read_line(&mut String::new())).await??;
         sleepers(&mark, 2).await?;
         Ok((client, mark))
     }
@@ -167,13 +167,13 @@ async fn a_terminal_has_keys_and_a_size_and_is_restored(scene: &Scene, stty: &st
     screen.enter("sh -c 'echo $((6 * 7))asleep; exec sleep 1000'\n", "42asleep").await?;
     screen.enter("\x03", "^C").await?;
     screen.enter("exit $?\n", "exit").await?;
-    assert_eq!(timeout(PATIENCE, client.wait()).await??.code(), Some(130));
+    assert_eq!(timeout(WAIT_TIMEOUT, client.wait()).await??.code(), Some(130));
     assert!(tcgetattr(&inner)? == before);
 
     let (mut client, pid) = open()?;
     until("the terminal is raw again", is_raw).await?;
     kill(pid, Signal::SIGTERM)?;
-    assert_eq!(timeout(PATIENCE, client.wait()).await??.code(), Some(143));
+    assert_eq!(timeout(WAIT_TIMEOUT, client.wait()).await??.code(), Some(143));
     assert!(tcgetattr(&inner)? == before);
     Ok(())
 }
@@ -233,7 +233,7 @@ async fn a_process_task_is_entered_by_its_owner() -> Result<()> {
     let scene = Scene::start("").await?;
     streams_and_exit_codes_are_passed_on(&scene).await?;
     let sandbox = scene.says("pwd").await?;
-    let task = *e2e::relatives::of_task(Path::new(&sandbox)).first().context("a process in that sandbox")?;
+    let task = *e2e::process::descendants::of_task(Path::new(&sandbox)).first().context("a process in that sandbox")?;
     let facts =
         |pid: &str| format!("cd /proc/{pid}; cat cgroup limits; grep -E '^(Uid|Gid|Groups|Cap|NoNew|Umask)' status");
     let own = scene.says(&facts("$$")).await?;
@@ -247,7 +247,11 @@ async fn a_process_task_is_entered_by_its_owner() -> Result<()> {
 
     let (mut client, mark) = scene.linger().await?;
     scene.site.run("user change alice --unix-user nobody").await?;
-    assert_eq!(timeout(PATIENCE, client.wait()).await??.code(), Some(1), "a user who loses something loses sessions");
+    assert_eq!(
+        timeout(WAIT_TIMEOUT, client.wait()).await??.code(),
+        Some(1),
+        "a user who loses something loses sessions"
+    );
     sleepers(&mark, 0).await?;
     // The framework comes back with the new user, so only the agent knows that the task has another.
     let refusal = async || scene.site.refusal(&scene.alice, "exec t -- true").await.unwrap();
@@ -260,7 +264,7 @@ async fn a_session_ends_with_its_agent_and_with_its_task() -> Result<()> {
     let mut scene = Scene::start("--kill-grace 1h").await?;
     let (mut client, mark) = scene.linger().await?;
     scene.agent.signal(Signal::SIGKILL)?;
-    assert_eq!(timeout(PATIENCE, client.wait()).await??.code(), Some(1));
+    assert_eq!(timeout(WAIT_TIMEOUT, client.wait()).await??.code(), Some(1));
     sleepers(&mark, 0).await?;
 
     scene.agent.ended().await?;
@@ -268,7 +272,7 @@ async fn a_session_ends_with_its_agent_and_with_its_task() -> Result<()> {
     scene.site.eventually("exec t -- echo back", |said| said == "back").await?;
     let (mut client, mark) = scene.linger().await?;
     scene.site.run("kill t").await?;
-    assert_eq!(timeout(PATIENCE, client.wait()).await??.code(), Some(137));
+    assert_eq!(timeout(WAIT_TIMEOUT, client.wait()).await??.code(), Some(137));
     sleepers(&mark, 0).await?;
     scene.run.ended().await?;
     let refusal = scene.site.refusal("", "exec t -- true").await?;

@@ -3,8 +3,8 @@
 use anyhow::{Context, Result, ensure};
 use e2e::{
     cluster::{Cluster, Plan},
-    image::{self, BUSYBOX},
-    marathon::Marathon,
+    external::image::{self, BUSYBOX},
+    roles::marathon::Marathon,
     wait::until,
 };
 use proffer_client::credentials::Credential;
@@ -21,7 +21,7 @@ const BUSY: &str = "head -c 3145728 /dev/urandom > data; held=$(head -c 16777216
 /// Runs a command as the administrator, or with another token.
 async fn run(cluster: &Cluster, token: Option<&str>, line: &str) -> Result<String> {
     let mut command = Command::new(cluster.binary());
-    command.args(line.split_whitespace()).envs(cluster.pass.environment()).env("PROFFER_MASTER", &cluster.address);
+    command.args(line.split_whitespace()).envs(cluster.auth.environment()).env("PROFFER_MASTER", &cluster.address);
     let ended = command.envs(token.map(|token| ("PROFFER_TOKEN", token))).kill_on_drop(true).output().await?;
     ensure!(ended.status.success(), "{line}: {}", String::from_utf8_lossy(&ended.stderr));
     Ok(String::from_utf8(ended.stdout)?.trim().to_owned())
@@ -48,7 +48,7 @@ fn used(row: &Value, amount: &str) -> u64 {
 }
 
 async fn get(cluster: &Cluster, address: &str, path: &str) -> Result<String> {
-    Ok(cluster.pass.http().get(address, path)?.send().await?.error_for_status()?.text().await?)
+    Ok(cluster.auth.http().get(address, path)?.send().await?.error_for_status()?.text().await?)
 }
 
 async fn start(mut plan: Plan) -> Result<(Cluster, Marathon)> {
@@ -122,7 +122,7 @@ async fn series(cluster: &Cluster, token: Option<&str>, task: &Value) -> Result<
             proffer_client::channel::to_master(&cluster.address, &Credential::of_token(token.parse()?, "in a test"))
                 .await?
         }
-        None => cluster.pass.channel(&cluster.address).await?,
+        None => cluster.auth.channel(&cluster.address).await?,
     };
     let text = |field: &str| task[field].as_str().unwrap_or_default().to_owned();
     let subject =

@@ -7,7 +7,7 @@ mod takeover;
 
 use anyhow::{Context, Result, bail};
 use coordination::{Address, Candidate, Detector, Error, Store, Term, TermError, ZooKeeper};
-use e2e::{wait::PATIENCE, zookeeper::Ensemble};
+use e2e::{external::zookeeper::Ensemble, wait::WAIT_TIMEOUT};
 use nix::sys::signal::Signal;
 use proto_types::{
     AgentId, ClusterId, Epoch, Principal,
@@ -34,7 +34,7 @@ fn change(number: u64) -> RegistryChange {
 }
 
 async fn begin(store: &ZooKeeper, name: &str) -> Result<Term> {
-    Ok(timeout(PATIENCE, store.begin(candidate(name))).await.context("no term in time")??)
+    Ok(timeout(WAIT_TIMEOUT, store.begin(candidate(name))).await.context("no term in time")??)
 }
 
 /// A change that is far larger than a node may be.
@@ -72,7 +72,7 @@ async fn a_standby_leads_when_the_leader_goes_and_everybody_finds_it() -> Result
     let (first, second) = (store(&address)?, store(&address)?);
     let detector = Detector::new(address.parse()?);
     let mut leading = begin(&first, "a:1").await?;
-    assert_eq!(detector.leader(PATIENCE).await.map(|leader| leader.address), Ok("a:1".to_owned()));
+    assert_eq!(detector.leader(WAIT_TIMEOUT).await.map(|leader| leader.address), Ok("a:1".to_owned()));
     let waiting = tokio::spawn(async move {
         let term = begin(&second, "b:1").await;
         (second, term)
@@ -81,11 +81,12 @@ async fn a_standby_leads_when_the_leader_goes_and_everybody_finds_it() -> Result
     assert!(!waiting.is_finished(), "there is a leader");
     // A graceful end: nobody waits for the session to expire.
     leading.log.close().await;
-    let (_second, term) = timeout(PATIENCE, waiting).await??;
+    let (_second, term) = timeout(WAIT_TIMEOUT, waiting).await??;
     let term = term?;
     assert_eq!((term.epoch, term.changes), (Epoch(2), vec![change(1)]));
     let mut sightings = detector.subscribe();
-    let seen = timeout(PATIENCE, sightings.wait_for(|seen| seen.leader.as_ref().is_some_and(|l| l.address == "b:1")));
+    let seen =
+        timeout(WAIT_TIMEOUT, sightings.wait_for(|seen| seen.leader.as_ref().is_some_and(|l| l.address == "b:1")));
     assert_eq!(seen.await??.leader.as_ref().map(|leader| leader.epoch), Some(Epoch(2)));
     term.log.close().await;
     Ok(())
@@ -97,7 +98,7 @@ async fn a_leader_that_is_cut_off_steps_down_and_cannot_write_any_more() -> Resu
     let store = store(&ensemble.address("/proffer"))?;
     let mut term = begin(&store, "a:1").await?;
     ensemble.signal(0, Signal::SIGSTOP)?;
-    let fate = timeout(PATIENCE, term.lease.ended()).await?;
+    let fate = timeout(WAIT_TIMEOUT, term.lease.ended()).await?;
     assert!(matches!(fate, TermError::Lost(_)), "{fate}");
     assert!(term.log.append(vec![change(1)]).await.is_err());
     ensemble.signal(0, Signal::SIGCONT)?;
@@ -106,7 +107,7 @@ async fn a_leader_that_is_cut_off_steps_down_and_cannot_write_any_more() -> Resu
     // The same with a server that dies, and comes back with what it stored.
     ensemble.kill_server(0).await?;
     let mut tenure = again.lease;
-    timeout(PATIENCE, tenure.ended()).await?;
+    timeout(WAIT_TIMEOUT, tenure.ended()).await?;
     ensemble.start_server(0)?;
     assert_eq!(begin(&store, "a:1").await?.epoch, Epoch(3));
     Ok(())
@@ -120,7 +121,7 @@ async fn a_server_less_is_no_harm() -> Result<()> {
     for index in 0..3 {
         ensemble.kill_server(index).await?;
         // Whichever it was: the leader of the ensemble, the server of this session, or neither.
-        match timeout(PATIENCE, term.log.append(vec![change(index as u64)])).await? {
+        match timeout(WAIT_TIMEOUT, term.log.append(vec![change(index as u64)])).await? {
             Ok(()) => {}
             // The ensemble needed longer to find a new leader than the session lives.
             Err(_) => {
@@ -148,14 +149,14 @@ async fn another_cluster_and_a_wiped_one_are_refused() -> Result<()> {
     term.log.close().await;
     let other = ClusterId::new("other")?;
     let wrong = Candidate { cluster: Some(other.clone()), ..candidate("a:1") };
-    match timeout(PATIENCE, store.begin(wrong)).await? {
+    match timeout(WAIT_TIMEOUT, store.begin(wrong)).await? {
         Err(Error::WrongCluster { found, wanted, .. }) => assert_eq!((found, wanted), (cluster.clone(), other)),
         Err(error) => bail!("{error}"),
         Ok(_) => bail!("it leads another cluster"),
     }
     ensemble.wipe().await?;
     let wiped = Candidate { cluster: Some(cluster.clone()), ..candidate("a:1") };
-    match timeout(PATIENCE, store.begin(wiped)).await? {
+    match timeout(WAIT_TIMEOUT, store.begin(wiped)).await? {
         Err(Error::Emptied { wanted, .. }) => assert_eq!(wanted, cluster),
         Err(error) => bail!("{error}"),
         Ok(_) => bail!("it leads a wiped cluster"),
@@ -169,7 +170,7 @@ async fn who_has_no_permission_is_told() -> Result<()> {
     let named = |user: &str| ensemble.address("/proffer").replace("zk://", &format!("zk://{user}@"));
     let mut term = begin(&store(&named("ann:secret"))?, "a:1").await?;
     for address in [ensemble.address("/proffer"), named("ann:wrong"), named("bob:secret")] {
-        match timeout(PATIENCE, store(&address)?.begin(candidate("b:1"))).await? {
+        match timeout(WAIT_TIMEOUT, store(&address)?.begin(candidate("b:1"))).await? {
             Err(error @ Error::Refused { .. }) => {
                 assert!(error.to_string().contains("/proffer/election"), "{error}");
                 assert!(error.to_string().contains("no permission"), "{error}");
@@ -180,10 +181,10 @@ async fn who_has_no_permission_is_told() -> Result<()> {
     }
     let stranger = Detector::new(ensemble.address("/proffer").parse()?);
     let mut sightings = stranger.subscribe();
-    let seen = timeout(PATIENCE, sightings.wait_for(|seen| seen.error.is_some())).await??.clone();
+    let seen = timeout(WAIT_TIMEOUT, sightings.wait_for(|seen| seen.error.is_some())).await??.clone();
     assert!(seen.error.is_some_and(|trouble| trouble.contains("no permission")));
     let known = Detector::new(named("ann:secret").parse()?);
-    assert_eq!(known.leader(PATIENCE).await.map(|leader| leader.address), Ok("a:1".to_owned()));
+    assert_eq!(known.leader(WAIT_TIMEOUT).await.map(|leader| leader.address), Ok("a:1".to_owned()));
     term.log.append(vec![change(1)]).await?;
     Ok(())
 }
@@ -194,7 +195,7 @@ async fn servers_that_are_not_there_are_named_and_one_that_is_suffices() -> Resu
     let closed = format!("127.0.0.1:{}", e2e::cluster::free_port()?);
     let lost = Detector::new(format!("zk://{closed}/proffer").parse()?);
     let mut sightings = lost.subscribe();
-    let seen = timeout(PATIENCE, sightings.wait_for(|seen| seen.error.is_some())).await??.clone();
+    let seen = timeout(WAIT_TIMEOUT, sightings.wait_for(|seen| seen.error.is_some())).await??.clone();
     assert!(seen.error.is_some_and(|trouble| trouble.contains(&closed)));
     let half = ensemble.address("/proffer").replace("zk://", &format!("zk://{closed},"));
     let term = begin(&store(&half)?, "a:1").await?;

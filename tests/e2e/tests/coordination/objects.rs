@@ -6,7 +6,7 @@ use coordination::{
     Address, LeaderLease, ObjectChange, Objects, ZooKeeper,
     objects::{Expected, Operation},
 };
-use e2e::{proxy::Proxy, wait::PATIENCE, zookeeper::Ensemble};
+use e2e::{external::zookeeper::Ensemble, faults::proxy::Proxy, wait::WAIT_TIMEOUT};
 use proto_types::Epoch;
 use tokio::time::timeout;
 
@@ -18,7 +18,7 @@ fn store(address: &str) -> Result<ZooKeeper<ObjectChange>> {
 }
 
 async fn begin(store: &ZooKeeper<ObjectChange>, name: &str) -> Result<(Objects, LeaderLease)> {
-    Ok(timeout(PATIENCE, Objects::begin(store, candidate(name))).await.context("no term in time")??)
+    Ok(timeout(WAIT_TIMEOUT, Objects::begin(store, candidate(name))).await.context("no term in time")??)
 }
 
 fn put(key: &str, expected: Expected, value: Vec<u8>) -> Operation {
@@ -39,7 +39,7 @@ async fn objects_outlive_their_leader_and_one_that_was_cut_off_changes_none() ->
     assert_eq!(second.cluster(), first.cluster());
     assert!(second.get("large").is_some_and(|large| *large.value == *vec![7; LARGE]));
     second.commit(vec![put("small", Expected::Version(1), vec![2])]).await?;
-    timeout(PATIENCE, tenure.ended()).await?;
+    timeout(WAIT_TIMEOUT, tenure.ended()).await?;
     link.heal();
     assert!(first.commit(vec![put("small", Expected::Version(1), vec![3])]).await.is_err());
     second.close().await;
@@ -56,7 +56,7 @@ async fn a_registry_is_not_taken_for_objects() -> Result<()> {
     let mut term = crate::begin(&crate::store(&address)?, "a:1").await?;
     term.log.append(vec![crate::change(1)]).await?;
     term.log.close().await;
-    let refused = timeout(PATIENCE, Objects::begin(&store(&address)?, candidate("b:1"))).await?;
+    let refused = timeout(WAIT_TIMEOUT, Objects::begin(&store(&address)?, candidate("b:1"))).await?;
     let Err(coordination::Error::Damaged { source, .. }) = refused else { anyhow::bail!("{refused:?}") };
     assert!(source.to_string().contains("another kind of log"), "{source}");
     Ok(())

@@ -4,10 +4,10 @@ use crate::{begin, candidate, change, store};
 use anyhow::{Context, Result, bail, ensure};
 use coordination::{Detector, Error, Store, zookeeper::examine_servers};
 use e2e::{
+    cluster::manual::ManualCluster,
     ports::own_port,
     process::Process,
-    site::Site,
-    wait::{PATIENCE, until},
+    wait::{WAIT_TIMEOUT, until},
 };
 use nix::sys::signal::Signal;
 use std::{fs, process::Command};
@@ -22,15 +22,15 @@ const CERTIFICATES: &str = r#"
 
 const AUTHENTICATION: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n";
 
-fn prepare() -> Result<Site> {
-    let site = Site::new()?;
+fn prepare() -> Result<ManualCluster> {
+    let site = ManualCluster::new()?;
     let made = Command::new("sh").args(["-ec", CERTIFICATES]).current_dir(site.home()).output()?;
     ensure!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));
     Ok(site)
 }
 
 /// Configures server `id` of these hosts, and returns the address that the command prints for the masters.
-async fn generate(site: &Site, hosts: &str, id: usize) -> Result<String> {
+async fn generate(site: &ManualCluster, hosts: &str, id: usize) -> Result<String> {
     let directory = site.home().join(format!("zk{id}"));
     fs::create_dir(&directory)?;
     fs::write(directory.join("environment"), "CLASSPATH=/usr/share/java/zookeeper.jar")?;
@@ -40,7 +40,7 @@ async fn generate(site: &Site, hosts: &str, id: usize) -> Result<String> {
 }
 
 /// Starts a server as Debian does, but only on loopback, and with these ports in place of the fixed ones.
-fn start(site: &Site, id: usize, ports: [u16; 3], further: &str) -> Result<Process> {
+fn start(site: &ManualCluster, id: usize, ports: [u16; 3], further: &str) -> Result<Process> {
     let directory = site.home().join(format!("zk{id}"));
     let [clients, followers, election] = ports;
     let settings = fs::read_to_string(directory.join("zoo.cfg"))?
@@ -64,7 +64,7 @@ async fn is_told(address: &str, cause: &str) -> Result<()> {
     let detector = Detector::new(address.parse()?);
     let mut sightings = detector.subscribe();
     let told = sightings.wait_for(|seen| seen.error.as_ref().is_some_and(|trouble| trouble.contains(cause)));
-    let is_told = timeout(PATIENCE, told).await.is_ok();
+    let is_told = timeout(WAIT_TIMEOUT, told).await.is_ok();
     ensure!(is_told, "{address} lacks {cause:?}: {:?}", sightings.borrow().error);
     Ok(())
 }
@@ -128,7 +128,7 @@ async fn sasl_logs_in_again_when_the_server_restarts() -> Result<()> {
     term.log.append(vec![change(1)]).await?;
     term.log.close().await;
     for refused in [address("ann:wrong", "guest", "sasl"), address("ann:secret", "guest", "digest")] {
-        match timeout(PATIENCE, store(&refused)?.begin(candidate("b:1"))).await? {
+        match timeout(WAIT_TIMEOUT, store(&refused)?.begin(candidate("b:1"))).await? {
             Err(error @ Error::Refused { .. }) => assert!(error.to_string().contains("auth=sasl"), "{error}"),
             Err(error) => bail!("{error}"),
             Ok(_) => bail!("{refused} leads"),
@@ -143,7 +143,7 @@ async fn sasl_logs_in_again_when_the_server_restarts() -> Result<()> {
     let term = begin(&store(&own)?, "c:1").await?;
     assert_eq!(term.changes, [change(1)]);
     let seen = sightings.wait_for(|seen| seen.leader.as_ref().is_some_and(|leader| leader.address == "c:1"));
-    drop(timeout(PATIENCE, seen).await??);
+    drop(timeout(WAIT_TIMEOUT, seen).await??);
     term.log.close().await;
     Ok(())
 }

@@ -4,8 +4,8 @@ use crate::{begin, candidate, change, store};
 use anyhow::{Context, Result, bail};
 use coordination::{Detector, Error, LeaderState, Node, Store, ZooKeeper};
 use e2e::{
-    wait::{PATIENCE, until},
-    zookeeper::Ensemble,
+    external::zookeeper::Ensemble,
+    wait::{WAIT_TIMEOUT, until},
 };
 use futures::future::try_join_all;
 use nix::sys::signal::Signal;
@@ -14,7 +14,7 @@ use zookeeper_client::{Acls, Client, CreateMode};
 
 /// A client that does what operators do.
 async fn operator(ensemble: &Ensemble) -> Result<Client> {
-    Ok(timeout(PATIENCE, Client::connect(&ensemble.hosts().join(","))).await??)
+    Ok(timeout(WAIT_TIMEOUT, Client::connect(&ensemble.hosts().join(","))).await??)
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -28,7 +28,7 @@ async fn a_server_that_hangs_costs_nobody_the_leadership() -> Result<()> {
     let mut term = begin(&store, "a:1").await?;
     for index in followers {
         ensemble.signal(index, Signal::SIGSTOP)?;
-        timeout(PATIENCE, term.log.append(vec![change(index as u64)])).await??;
+        timeout(WAIT_TIMEOUT, term.log.append(vec![change(index as u64)])).await??;
         assert!(term.lease.holds());
         ensemble.signal(index, Signal::SIGCONT)?;
         ensemble.serves().await?;
@@ -54,7 +54,7 @@ async fn a_path_that_was_prepared_below_a_read_only_node_is_used() -> Result<()>
     let node = Node::new(ensemble.address("/prepared/id/framework").parse()?);
     node.write(vec![7]).await?;
     assert_eq!(node.read().await?, Some(vec![7]));
-    match timeout(PATIENCE, crate::store(&ensemble.address("/prepared/other"))?.begin(candidate("a:1"))).await? {
+    match timeout(WAIT_TIMEOUT, crate::store(&ensemble.address("/prepared/other"))?.begin(candidate("a:1"))).await? {
         Err(error @ Error::Refused { .. }) => assert!(error.to_string().contains("/prepared/other"), "{error}"),
         Err(error) => bail!("{error}"),
         Ok(_) => bail!("it leads below a read-only node"),
@@ -88,7 +88,7 @@ async fn a_leader_waits_until_its_quota_is_raised() -> Result<()> {
     }
     assert!(!appending.is_finished(), "it waits");
     operator.set_data(limits, b"count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=-1", None).await?;
-    let (term, appended) = timeout(PATIENCE, appending).await??;
+    let (term, appended) = timeout(WAIT_TIMEOUT, appending).await??;
     appended?;
     assert!(term.lease.holds());
     term.log.close().await;
@@ -99,7 +99,7 @@ async fn a_leader_waits_until_its_quota_is_raised() -> Result<()> {
 async fn a_server_with_local_sessions_only_is_named() -> Result<()> {
     let settings = "localSessionsEnabled=true\nlocalSessionsUpgradingEnabled=false";
     let ensemble = Ensemble::start_with(3, settings).await?;
-    match timeout(PATIENCE, store(&ensemble.address("/proffer"))?.begin(candidate("a:1"))).await? {
+    match timeout(WAIT_TIMEOUT, store(&ensemble.address("/proffer"))?.begin(candidate("a:1"))).await? {
         Err(error) => assert!(error.to_string().contains("localSessionsUpgradingEnabled"), "{error}"),
         Ok(_) => bail!("a local session cannot own its place in line"),
     }
@@ -112,7 +112,7 @@ async fn many_programs_find_the_leader_although_few_may_be_connected() -> Result
     let address = ensemble.address("/proffer");
     let term = begin(&store(&address)?, "a:1").await?;
     let detectors: Vec<Detector> = (0..20).map(|_| Ok(Detector::on_demand(address.parse()?))).collect::<Result<_>>()?;
-    let found = detectors.iter().map(|detector| detector.leader(PATIENCE));
+    let found = detectors.iter().map(|detector| detector.leader(WAIT_TIMEOUT));
     let found = try_join_all(found).await.map_err(anyhow::Error::msg)?;
     assert!(found.iter().all(|leader| leader.address == "a:1"));
     // They are all still there, and need no connection. Others have room until the limit is reached.
@@ -122,7 +122,7 @@ async fn many_programs_find_the_leader_although_few_may_be_connected() -> Result
         others.extend(TcpStream::connect(&ensemble.hosts()[0]).await);
         let detector = Detector::on_demand(address.parse()?);
         let mut sightings = detector.subscribe();
-        let seen = timeout(PATIENCE, sightings.wait_for(|seen| *seen != LeaderState::default())).await??.clone();
+        let seen = timeout(WAIT_TIMEOUT, sightings.wait_for(|seen| *seen != LeaderState::default())).await??.clone();
         // An earlier connection may close between the refusal and the search for its cause. Then it takes more of them.
         if let Some(trouble) = seen.error.filter(|trouble| trouble.contains("maxClientCnxns") || others.len() > 20) {
             break (detector, trouble);
@@ -130,7 +130,7 @@ async fn many_programs_find_the_leader_although_few_may_be_connected() -> Result
     };
     assert!(trouble.contains("maxClientCnxns"), "{trouble}");
     drop(others);
-    assert_eq!(late.leader(PATIENCE).await.map(|leader| leader.address), Ok("a:1".to_owned()));
+    assert_eq!(late.leader(WAIT_TIMEOUT).await.map(|leader| leader.address), Ok("a:1".to_owned()));
     term.log.close().await;
     Ok(())
 }

@@ -4,9 +4,9 @@ use super::{SESSION, begin, candidate, change, store};
 use anyhow::{Context, Result};
 use coordination::{Log, Store, Term, TermError};
 use e2e::{
-    proxy::Proxy,
-    wait::{PATIENCE, until},
-    zookeeper::Ensemble,
+    external::zookeeper::Ensemble,
+    faults::proxy::Proxy,
+    wait::{WAIT_TIMEOUT, until},
 };
 use proto_types::{Epoch, registry::RegistryChange};
 use std::time::{Duration, Instant};
@@ -47,7 +47,7 @@ async fn the_lease_ends_first(session: Duration) -> Result<()> {
     let Term { mut log, lease: mut tenure, .. } = begin(&cut_off, "a:1").await?;
     let next = store(&ensemble.address("/proffer"))?;
     let waiting = tokio::spawn(async move {
-        let term = timeout(PATIENCE, next.begin(candidate("b:1"))).await;
+        let term = timeout(WAIT_TIMEOUT, next.begin(candidate("b:1"))).await;
         (Instant::now(), term)
     });
     // Nothing moves while the leader's session lives.
@@ -57,7 +57,7 @@ async fn the_lease_ends_first(session: Duration) -> Result<()> {
     link.cut();
     let lease = tokio::spawn(async move {
         let ended = until("the lease is over", || async { (!tenure.holds()).then(Instant::now) }).await;
-        (ended, timeout(PATIENCE, tenure.ended()).await)
+        (ended, timeout(WAIT_TIMEOUT, tenure.ended()).await)
     });
     let (ended, fate) = lease.await?;
     let ended = ended?;
@@ -74,7 +74,7 @@ async fn the_lease_ends_first(session: Duration) -> Result<()> {
     lead(&mut term.log).await?;
     assert!(!again.is_finished(), "there is a leader");
     term.log.close().await;
-    let term = timeout(PATIENCE, again).await???;
+    let term = timeout(WAIT_TIMEOUT, again).await???;
     assert_eq!((term.epoch, term.changes), (Epoch(3), written(2)));
     Ok(())
 }

@@ -2,7 +2,11 @@
 
 use crate::plans::{plan, start};
 use anyhow::{Context, Result};
-use e2e::{cluster::Plan, history, running::Running, wait::until};
+use e2e::{
+    cluster::{Plan, running::Running},
+    history,
+    wait::until,
+};
 use nix::sys::signal::Signal;
 use proffer_proto::v1::{AgentState, TaskState};
 use std::collections::BTreeSet;
@@ -49,7 +53,7 @@ async fn a_stopped_agent_becomes_unreachable_and_tells_its_tasks_when_it_goes_on
     world.all_reach(&BTreeSet::from(["ends".to_owned()]), TaskState::TaskRunning).await?;
     world.cluster.agents[0].signal(Signal::SIGSTOP)?;
     world.all_reach(&ids, TaskState::TaskUnreachable).await?;
-    world.cluster.stand(AgentState::Unreachable, 1).await?;
+    world.cluster.wait_for_agents(AgentState::Unreachable, 1).await?;
     until("a task ends meanwhile", || async {
         let written = std::fs::read_to_string(history::file(&world.cluster)).ok()?;
         history::read(&written).iter().any(|run| run.key.task == "ends" && run.end.is_some()).then_some(())
@@ -66,7 +70,7 @@ async fn a_stopped_agent_becomes_unreachable_and_tells_its_tasks_when_it_goes_on
             _ => {}
         }
     }
-    world.cluster.stand(AgentState::Connected, 1).await?;
+    world.cluster.wait_for_agents(AgentState::Connected, 1).await?;
     world.ends(&ids).await
 }
 

@@ -2,9 +2,9 @@
 
 use anyhow::{Result, ensure};
 use e2e::{
+    cluster::manual::{ManualCluster, address, says},
+    external::zookeeper::Ensemble,
     process::Process,
-    site::{Site, address, says},
-    zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 use serde_json::Value;
@@ -22,7 +22,7 @@ struct Servers {
 }
 
 impl Servers {
-    fn new(site: &Site, flags: impl Fn(&str) -> String) -> Result<Self> {
+    fn new(site: &ManualCluster, flags: impl Fn(&str) -> String) -> Result<Self> {
         let (marathon, batch) = (address()?, address()?);
         let line = |role, listen: &str| (role, format!("{role} --listen {listen} {}", flags(role)));
         let lines = [line("master", &site.masters), line("marathon", &marathon), line("batch", &batch)];
@@ -30,7 +30,7 @@ impl Servers {
         Ok(Self { running: Vec::new(), lines, marathon, batch })
     }
 
-    fn start(&mut self, site: &Site) -> Result<()> {
+    fn start(&mut self, site: &ManualCluster) -> Result<()> {
         for (role, line) in &self.lines[self.running.len()..] {
             self.running.push(site.start(role, line)?);
         }
@@ -46,32 +46,32 @@ impl Servers {
     }
 
     /// Submits a job that notes each run in the file `runs`, and ends once the file `go` exists.
-    async fn submit(&self, site: &Site, flags: &str) -> Result<u64> {
+    async fn submit(&self, site: &ManualCluster, flags: &str) -> Result<u64> {
         let home = site.home().display();
         let script = format!("echo ran >> {home}/runs; until [ -e {home}/go ]; do sleep 0.1; done");
         let line = format!("job submit {} -c 0.1 --mem 32 {flags} -- {script}", self.batch);
         Ok(site.eventually(&line, |output| !output.is_empty()).await?.parse()?)
     }
 
-    async fn job_is(&self, site: &Site, job: u64, state: &str) -> Result<()> {
+    async fn job_is(&self, site: &ManualCluster, job: u64, state: &str) -> Result<()> {
         let is_so = |output: &str| output.lines().next().is_some_and(|line| line.contains(state));
         site.eventually(&format!("job show {} {job}", self.batch), is_so).await.map(drop)
     }
 }
 
-fn site() -> Result<Site> {
-    let site = Site::new()?;
+fn site() -> Result<ManualCluster> {
+    let site = ManualCluster::new()?;
     let runs = site.home().join("runs");
     fs::write(&runs, "")?;
     fs::set_permissions(runs, fs::Permissions::from_mode(0o666))?;
     Ok(site)
 }
 
-fn runs(site: &Site) -> Result<usize> {
+fn runs(site: &ManualCluster) -> Result<usize> {
     Ok(fs::read_to_string(site.home().join("runs"))?.lines().count())
 }
 
-fn shell(site: &Site, line: &str) -> Result<()> {
+fn shell(site: &ManualCluster, line: &str) -> Result<()> {
     ensure!(Command::new("sh").args(["-ec", line]).current_dir(site.home()).status()?.success(), "{line}");
     Ok(())
 }

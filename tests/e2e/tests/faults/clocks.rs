@@ -2,7 +2,7 @@
 
 use crate::plans::{World, plan, start};
 use anyhow::{Context, Result};
-use e2e::{history, running::Running, wait::until};
+use e2e::{cluster::running::Running, history, wait::until};
 use proffer_proto::v1::{AgentState, FrameworkInfo, SubscribeRequest, TaskState};
 use std::{
     collections::BTreeSet,
@@ -63,14 +63,14 @@ async fn a_master_whose_clock_jumps_removes_nothing() -> Result<()> {
     let framework =
         FrameworkInfo { name: "away".to_owned(), failover_timeout_ms: Some(3_600_000), ..FrameworkInfo::default() };
     let request = SubscribeRequest { framework: Some(framework.clone()), ..Default::default() };
-    let away = e2e::scheduler::Scheduler::subscribe_with(&world.cluster.address, request).await?;
+    let away = e2e::clients::scheduler::Scheduler::subscribe_with(&world.cluster.address, request).await?;
     let away = away.subscribed.framework_id.clone();
     for (round, offset) in ["+2h", "-3h", "+0"].into_iter().enumerate() {
         clock.set(offset)?;
         let more = BTreeSet::from([format!("m{round}")]);
         world.launch(vec![world.task(&format!("m{round}"), "sleep 0.5")]).await?;
         world.all_reach(&more, TaskState::TaskFinished).await?;
-        world.cluster.stand(AgentState::Connected, 2).await?;
+        world.cluster.wait_for_agents(AgentState::Connected, 2).await?;
     }
     clock.set("+2h")?;
     world.cluster.restart_master().await?;
@@ -79,7 +79,7 @@ async fn a_master_whose_clock_jumps_removes_nothing() -> Result<()> {
     ids.extend(world.launch_waiting("u", 1).await?);
     let known = FrameworkInfo { id: away.clone(), ..framework };
     let request = SubscribeRequest { framework: Some(known), incarnation: 1, ..Default::default() };
-    let back = e2e::scheduler::Scheduler::subscribe_with(&world.cluster.address, request).await?;
+    let back = e2e::clients::scheduler::Scheduler::subscribe_with(&world.cluster.address, request).await?;
     assert_eq!(back.subscribed.framework_id, away);
     drop(back);
     let seen = world.log.history().seen;

@@ -2,7 +2,10 @@
 
 use crate::plans::{World, plan, start};
 use anyhow::{Context, Result};
-use e2e::{process::Process, relatives, wait::until};
+use e2e::{
+    process::{Process, descendants},
+    wait::until,
+};
 use nix::sys::signal::{Signal, kill};
 use proffer_proto::v1::TaskState;
 use std::{collections::BTreeSet, fs, path::PathBuf};
@@ -38,7 +41,7 @@ async fn a_harmed_journal(harm: impl FnOnce(&mut Vec<u8>), aside: &str, said: &s
     let framework = world.scheduler.subscribed.framework_id.clone();
     for id in &ids {
         let sandbox = world.cluster.sandbox(0, &framework, id);
-        let gone = || async { relatives::of_task(&sandbox).is_empty().then_some(()) };
+        let gone = || async { descendants::of_task(&sandbox).is_empty().then_some(()) };
         until(&format!("nothing of {id} runs"), gone).await?;
     }
     world.ends(&BTreeSet::new()).await
@@ -66,10 +69,10 @@ async fn a_task_whose_sandbox_is_removed_harms_nobody() -> Result<()> {
     fs::remove_dir_all(world.cluster.sandbox(0, &framework, "t1"))?;
     world.cluster.restart_agent(0).await?;
     world.observe().await?;
-    let executor = relatives::in_role(world.cluster.directory.path(), "executor").context("an executor runs")?;
+    let executor = descendants::in_role(world.cluster.directory.path(), "executor").context("an executor runs")?;
     kill(executor, Signal::SIGKILL)?;
     until("another executor takes its place", || async {
-        relatives::in_role(world.cluster.directory.path(), "executor").filter(|other| *other != executor)
+        descendants::in_role(world.cluster.directory.path(), "executor").filter(|other| *other != executor)
     })
     .await?;
     world.launch(vec![world.task("next", "true")]).await?;

@@ -3,7 +3,10 @@
 use crate::plans::{World, plan, start};
 use anyhow::{Context, Result};
 use bollard::query_parameters::ListContainersOptions;
-use e2e::{engine::Engine, image, wait::until};
+use e2e::{
+    external::{docker_engine::Engine, image},
+    wait::until,
+};
 use nix::sys::signal::Signal;
 use proffer_proto::v1::{Container, Docker, Mount, TaskInfo, TaskState, container};
 use std::collections::BTreeSet;

@@ -3,9 +3,9 @@
 use crate::plans::{plan, start};
 use anyhow::Result;
 use e2e::{
-    proxy::{Link, Proxy, Way},
-    running::Running,
-    scheduler::{Scheduler, launch},
+    clients::scheduler::{Scheduler, launch},
+    cluster::running::Running,
+    faults::proxy::{Link, Proxy, Way},
     wait::until,
 };
 use proffer_proto::v1::{AgentState, TaskState};
@@ -19,7 +19,7 @@ async fn an_agent_comes_back_after(harm: impl Fn(&Proxy)) -> Result<()> {
     let mut ids = world.launch_waiting("a", 2).await?;
     ids.extend(world.launch_waiting("b", 2).await?);
     harm(&world.cluster.links[0]);
-    world.cluster.stand(AgentState::Unreachable, 1).await?;
+    world.cluster.wait_for_agents(AgentState::Unreachable, 1).await?;
     world.cluster.links[0].heal();
     world.observe().await?;
     until("all tasks run", || async {

@@ -2,7 +2,7 @@
 
 use crate::plans::{World, plan, start};
 use anyhow::Result;
-use e2e::{process::Process, relatives};
+use e2e::process::{Process, descendants};
 use proffer_proto::v1::{Reason, TaskState};
 use std::{collections::BTreeSet, path::Path};
 
@@ -26,7 +26,7 @@ async fn what_ran_before_the_machine_was_started_is_told_as_over() -> Result<()>
     let mut world = start(plan(1, "cpus:4;mem:1024")).await?;
     let ids = world.launch_waiting("t", 3).await?;
     world.cluster.kill_agent(0).await?;
-    relatives::kill_all_below(&world.cluster.agent_directory(0));
+    descendants::kill_all_below(&world.cluster.agent_directory(0));
     world.cluster.agents[0] = start_on_another_boot(&world)?;
     let mut missing = ids;
     while !missing.is_empty() {

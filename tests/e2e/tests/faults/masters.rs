@@ -2,7 +2,11 @@
 
 use crate::plans::{plan, start};
 use anyhow::Result;
-use e2e::{cluster::Plan, history, running::Running, wait::until};
+use e2e::{
+    cluster::{Plan, running::Running},
+    history,
+    wait::until,
+};
 use nix::sys::signal::Signal;
 use proffer_proto::v1::{AgentState, TaskState};
 use std::collections::BTreeSet;
@@ -37,7 +41,7 @@ async fn a_master_that_stalls_removes_nobody() -> Result<()> {
     // Master and agents bear each other's silence equally long.
     for address in agents.into_iter().filter_map(|agent| agent.info).map(|info| info.address) {
         until("the agent has given up its master", || async {
-            let state = history::shown(&world.cluster.pass, &address).await.ok()?;
+            let state = history::shown(&world.cluster.auth, &address).await.ok()?;
             (state["registered"] == false).then_some(())
         })
         .await?;
@@ -46,7 +50,7 @@ async fn a_master_that_stalls_removes_nobody() -> Result<()> {
     world.observe().await?;
     world.launch(vec![world.task("next", "sleep 1")]).await?;
     world.all_reach(&BTreeSet::from(["next".to_owned()]), TaskState::TaskFinished).await?;
-    world.cluster.stand(AgentState::Unreachable, 0).await?;
+    world.cluster.wait_for_agents(AgentState::Unreachable, 0).await?;
     let seen = world.log.history().seen;
     assert!(seen.iter().all(|seen| seen.state != TaskState::TaskUnreachable), "{seen:?}");
     world.ends(&ids).await

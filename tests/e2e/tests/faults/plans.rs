@@ -4,7 +4,7 @@ use anyhow::Result;
 use e2e::cluster::{Cluster, Plan};
 
 /// A cluster of one master with a scheduler.
-pub(crate) type World = e2e::world::World<Cluster>;
+pub(crate) type World = e2e::cluster::world::World<Cluster>;
 
 /// Pings so short that a missing agent is marked after a second and a half.
 pub(crate) const SHORT_PINGS: [&str; 4] = ["--ping-interval", "300ms", "--ping-misses", "5"];

@@ -3,8 +3,8 @@
 use crate::plans::{World, plan, start};
 use anyhow::{Result, ensure};
 use e2e::{
+    cluster::running::Running,
     history::{self, Rule, Run},
-    running::Running,
     wait::until,
 };
 use proffer_proto::v1::{AgentState, TaskState};
@@ -36,7 +36,7 @@ async fn ends_that_are_never_told_are_found() -> Result<()> {
     world.cluster.links[0].cut();
     world.open_gate();
     until("the tasks end", || async { runs(&world).iter().all(|run| run.end.is_some()).then_some(()) }).await?;
-    world.cluster.stand(AgentState::Unreachable, 1).await?;
+    world.cluster.wait_for_agents(AgentState::Unreachable, 1).await?;
     world.cluster.links[0].heal();
     world.cluster.connected().await?;
     // What is launched afterwards is told.

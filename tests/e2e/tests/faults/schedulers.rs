@@ -3,11 +3,10 @@
 use crate::plans::start;
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::Plan,
+    clients::scheduler::{Scheduler, launch, shell},
+    cluster::{Plan, running::Running},
+    faults::proxy::{Link, Proxy, Way},
     history,
-    proxy::{Link, Proxy, Way},
-    running::Running,
-    scheduler::{Scheduler, launch, shell},
     wait::until,
 };
 use proffer_proto::v1::{FrameworkInfo, SubscribeRequest, TaskState};

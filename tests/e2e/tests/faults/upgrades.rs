@@ -2,7 +2,7 @@
 
 use crate::plans::{World, plan, start};
 use anyhow::{Context, Result};
-use e2e::{history, running::Running, scheduler::Scheduler};
+use e2e::{clients::scheduler::Scheduler, cluster::running::Running, history};
 use proffer_proto::v1::{FrameworkInfo, SubscribeRequest, SuppressRequest, TaskState};
 use std::{collections::BTreeSet, fs, path::Path};
 
@@ -76,6 +76,6 @@ async fn changed_resources_and_attributes_are_taken_over_while_tasks_run() -> Re
 
 fn wide(world: &World, id: &str, cpus_milli: u64) -> proffer_proto::v1::TaskInfo {
     let mut task = world.task(id, "true");
-    task.resources[0] = e2e::scheduler::scalar("cpus", cpus_milli);
+    task.resources[0] = e2e::clients::scheduler::scalar("cpus", cpus_milli);
     task
 }

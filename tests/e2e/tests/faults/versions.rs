@@ -7,7 +7,11 @@ use crate::{
     upgrades::replace,
 };
 use anyhow::{Context, Result, ensure};
-use e2e::{binary, cluster::Security, marathon::Marathon, past};
+use e2e::{
+    binary::{self, past_release},
+    cluster::Security,
+    roles::marathon::Marathon,
+};
 use serde_json::json;
 use std::{
     collections::BTreeSet,
@@ -46,7 +50,8 @@ async fn a_past_master_works_with_new_agents_and_past_executors() -> Result<()> 
 async fn upgrades(parts: [Part; 3]) -> Result<()> {
     let directory = tempfile::tempdir()?;
     let installed = directory.path().join("proffer");
-    let versions = Versions { past: past::proffer(RELEASE)?, today: binary::proffer(binary::Profile::Dev)?, installed };
+    let versions =
+        Versions { past: past_release::proffer(RELEASE)?, today: binary::proffer(binary::Profile::Dev)?, installed };
     replace(&versions.installed, &versions.past)?;
     let mut plan = plan(2, "cpus:8;mem:4096");
     plan.security = Security::Open;

@@ -2,7 +2,11 @@
 
 use crate::markdown::check_generated;
 use anyhow::{Context, Result};
-use e2e::{all_roles::AllRoles, running::Running, scheduler::Scheduler, wait::until};
+use e2e::{
+    clients::scheduler::Scheduler,
+    cluster::{all_roles::AllRoles, running::Running},
+    wait::until,
+};
 use proffer_proto::v1::Usage;
 use regex::Regex;
 use serde_json::json;
@@ -122,7 +126,7 @@ async fn give_work(roles: &AllRoles) -> Result<()> {
 
 async fn scrape(roles: &AllRoles, catalog: &RefCell<Catalog>, label: &Regex) -> Result<()> {
     for (role, address) in roles.servers().await? {
-        let request = roles.services.cluster.pass().http().get(&address, "/metrics")?;
+        let request = roles.services.cluster.auth().http().get(&address, "/metrics")?;
         let text = request.send().await?.error_for_status()?.text().await?;
         catalog.borrow_mut().add(role, &text, label);
     }

@@ -3,7 +3,7 @@
 
 use crate::listening::{agents, web};
 use anyhow::{Context, Result, ensure};
-use e2e::{cluster::free_port, marathon::Marathon, process::Process, wait::until};
+use e2e::{cluster::free_port, process::Process, roles::marathon::Marathon, wait::until};
 use serde_json::json;
 use std::{
     collections::BTreeSet,

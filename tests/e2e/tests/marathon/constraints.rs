@@ -1,7 +1,7 @@
 //! Where instances run.
 
 use anyhow::{Context, Result};
-use e2e::{marathon::Api, services::Services};
+use e2e::{cluster::services::Services, roles::marathon::Api};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! Services in containers.
 
 use anyhow::{Context, Result};
-use e2e::{image, services::Services, visitor::ask};
+use e2e::{clients::poller::ask, cluster::services::Services, external::image};
 use serde_json::{Value, json};
 
 #[tokio::test]

@@ -2,7 +2,9 @@
 
 use crate::rolling::{self, Rolling};
 use anyhow::{Context, Result};
-use e2e::{events::Events, marathon::Api, services::Services, wait::until, web::What};
+use e2e::{
+    clients::events::Events, cluster::services::Services, roles::marathon::Api, wait::until, workloads::web::RecordKind,
+};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
@@ -15,13 +17,13 @@ async fn services_start_in_order_and_change_without_a_gap() -> Result<()> {
     api.put("/v2/groups/shop", &json!({"apps": [front, web.app("/shop/db", "data", 1)]})).await?;
     api.settles().await?;
     let (db, front) = (web.wrote("/shop/db"), web.wrote("/shop/front"));
-    assert!(db[1].what == What::Up && db[1].at <= front[0].at, "{db:?} comes before {front:?}");
+    assert!(db[1].what == RecordKind::Up && db[1].at <= front[0].at, "{db:?} comes before {front:?}");
 
     let change = json!({"env": web.environment("two")});
     for (method, path, body) in
         [(Method::PUT, "/v2/apps/shop/front", Some(&change)), (Method::POST, "/v2/apps/shop/front/restart", None)]
     {
-        let rolling = Rolling::watch(web, "/shop/front", services.visit());
+        let rolling = Rolling::watch(web, "/shop/front", services.poll());
         let (status, answer) = api.ask(method, path, body).await?;
         assert!(status.is_success(), "{path}: {answer}");
         api.settles().await?;
@@ -73,7 +75,7 @@ async fn what_a_deployment_changed_is_set_back_and_nothing_else() -> Result<()> 
     let mut events = Events::open(api, None).await?;
     let deadline = json!({"progressDeadlineSeconds": 3, "rollbackOnFailure": true});
     let id = api.put("/v2/apps/front", &json!({"cmd": "exit 1", "upgradeStrategy": deadline})).await?;
-    let is_it = |event: &e2e::events::Event| event.kind == "deployment_failed";
+    let is_it = |event: &e2e::clients::events::Event| event.kind == "deployment_failed";
     let failed = events.until("the deployment fails", is_it).await?.pop().context("an event")?;
     assert_eq!(failed.data["id"], id["deploymentId"]);
     api.settles().await?;
@@ -83,7 +85,7 @@ async fn what_a_deployment_changed_is_set_back_and_nothing_else() -> Result<()> 
     let two = json!({"cmd": was, "env": web.environment("two")});
     api.put("/v2/apps/front?force=true", &two).await?;
     api.settles().await?;
-    let serving = web.wrote("/front").into_iter().filter(|one| one.what == What::Up && one.version == "two");
+    let serving = web.wrote("/front").into_iter().filter(|one| one.what == RecordKind::Up && one.version == "two");
     assert_eq!(serving.count(), 2);
     Ok(())
 }
@@ -98,8 +100,8 @@ async fn the_first_of_a_new_version_is_looked_at_before_the_rest_follows() -> Re
     api.put("/v2/apps/front", &json!({"env": web.environment("two"), "upgradeStrategy": careful})).await?;
     api.settles().await?;
     let wrote: Vec<_> = web.wrote("/front").into_iter().filter(|one| one.version == "two").collect();
-    let kinds: Vec<What> = wrote.iter().map(|one| one.what).take(3).collect();
-    assert_eq!(kinds, [What::Start, What::Up, What::Start], "one comes first");
+    let kinds: Vec<RecordKind> = wrote.iter().map(|one| one.what).take(3).collect();
+    assert_eq!(kinds, [RecordKind::Start, RecordKind::Up, RecordKind::Start], "one comes first");
     assert!(wrote[2].at >= wrote[1].at + 3.0, "{wrote:?}");
     assert_eq!(api.tasks("/front").await?.len(), 3);
     Ok(())
@@ -125,7 +127,7 @@ async fn the_old_stay_until_the_new_are_ready() -> Result<()> {
             (waiting["ready"] == false).then(|| waiting["taskId"].as_str().map(str::to_owned))?
         };
         let task = api.shows("a new one is not ready", "/v2/deployments", waits).await?;
-        assert!(web.wrote("/front").iter().all(|one| one.what != What::Down), "the old one stays");
+        assert!(web.wrote("/front").iter().all(|one| one.what != RecordKind::Down), "the old one stays");
         std::fs::write(web.pages(&task).join("ready"), "yes")?;
         api.settles().await?;
     }
@@ -139,10 +141,10 @@ async fn a_deployment_goes_on_when_the_master_is_back() -> Result<()> {
     let (api, web) = (services.marathon.api.clone(), services.web.clone());
     api.post("/v2/apps", &rolling::app(&web, "/front")).await?;
     api.settles().await?;
-    let rolling = Rolling::watch(&web, "/front", services.visit());
+    let rolling = Rolling::watch(&web, "/front", services.poll());
     api.put("/v2/apps/front", &json!({"env": web.environment("two")})).await?;
     until("the first new one serves", || async {
-        web.wrote("/front").iter().any(|one| one.version == "two" && one.what == What::Up).then_some(())
+        web.wrote("/front").iter().any(|one| one.version == "two" && one.what == RecordKind::Up).then_some(())
     })
     .await?;
     services.cluster.restart_master().await?;

@@ -2,9 +2,8 @@
 
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::Plan,
-    marathon::{Api, Marathon},
-    running::Running,
+    cluster::{Plan, running::Running},
+    roles::marathon::{Api, Marathon},
     wait::until,
 };
 use proffer_proto::v1::{AgentDuty, DrainAgentRequest};

@@ -3,15 +3,16 @@
 use crate::rolling::{self, Rolling};
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    cluster::Cluster,
-    events::{Event, Events},
-    marathon::{Api, Marathon},
+    clients::{
+        events::{Event, Events},
+        poller::Poller,
+    },
+    cluster::{Cluster, services},
+    external::zookeeper::Ensemble,
     ports::Ports,
-    services,
-    visitor::Visitor,
+    roles::marathon::{Api, Marathon},
     wait::until,
-    web::{Web, What},
-    zookeeper::Ensemble,
+    workloads::web::{RecordKind, Web},
 };
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -75,14 +76,14 @@ impl Ring {
     /// twice, and nobody's health is forgotten.
     async fn lose_leader(&mut self, version: &str, fate: Fate, moment: Moment) -> Result<()> {
         let (leader, api) = self.leader().await?;
-        let rolling = Rolling::watch(&self.web, "/front", Visitor::start(&self.web, &self.ports));
+        let rolling = Rolling::watch(&self.web, "/front", Poller::start(&self.web, &self.ports));
         let answers = Arc::default();
         let watching = watch(api.clone(), Arc::clone(&answers));
         api.put("/v2/apps/front", &json!({"env": self.web.environment(version)})).await?;
         if moment == Moment::Begun {
             until("the first new one serves", || async {
                 let wrote = self.web.wrote("/front");
-                wrote.iter().any(|one| one.version == version && one.what == What::Up).then_some(())
+                wrote.iter().any(|one| one.version == version && one.what == RecordKind::Up).then_some(())
             })
             .await?;
         }

@@ -6,7 +6,7 @@ use crate::published::{Kind, examples, kind};
 use anyhow::{Context, Result};
 use e2e::{
     cluster::{Cluster, Plan},
-    marathon::{Api, Marathon},
+    roles::marathon::{Api, Marathon},
     wait::until,
 };
 use reqwest::{Method, StatusCode};

@@ -2,10 +2,10 @@
 
 use anyhow::{Context, Result};
 use e2e::{
-    events::{Event, Events},
-    marathon::Api,
-    services::Services,
-    web::What,
+    clients::events::{Event, Events},
+    cluster::services::Services,
+    roles::marathon::Api,
+    workloads::web::RecordKind,
 };
 use serde_json::{Value, json};
 
@@ -63,7 +63,7 @@ async fn the_sick_are_replaced_whoever_asks_them_and_nobody_becomes_unknown() ->
 
     let mut events = Events::open(&api, None).await?;
     for task in &first {
-        services.web.sicken(task)?;
+        services.web.make_unhealthy(task)?;
     }
     for ((app, _), task) in checks.iter().zip(&first) {
         let next = healthy(&api, app, &[task]).await?;
@@ -111,7 +111,7 @@ async fn the_unreachable_are_replaced_or_waited_for_and_never_there_twice() -> R
     services.cluster.agents[0] = services.cluster.start_agent(0)?;
     e2e::wait::until("who came back too late is killed", || async {
         let wrote = services.web.wrote("/moving");
-        wrote.iter().any(|one| one.what == What::Down && one.task == moved).then_some(())
+        wrote.iter().any(|one| one.what == RecordKind::Down && one.task == moved).then_some(())
     })
     .await?;
     let runs = |tasks: &Value| (tasks["tasks"][0]["state"] == "TASK_RUNNING").then_some(());

@@ -1,7 +1,7 @@
 //! Clients from PyPI, unmodified: the package `marathon`, and the command line of DC/OS.
 
 use anyhow::{Context, Result, ensure};
-use e2e::{cluster::Plan, marathon::Marathon, python::interpreter};
+use e2e::{cluster::Plan, external::python::interpreter, roles::marathon::Marathon};
 use std::{path::Path, process::Stdio};
 use tokio::process::Command;
 
@@ -16,7 +16,7 @@ async fn every_call_of_marathons_clients_is_answered_as_they_expect() -> Result<
     let cluster = plan.start().await?;
     let marathon =
         Marathon::start("marathon", cluster.directory.path(), cluster.binary(), &cluster.address, &[]).await?;
-    let tokens = cluster.pass.tokens().context("the cluster is secured")?;
+    let tokens = cluster.auth.tokens().context("the cluster is secured")?;
     let authorities = cluster.directory.path().join("authorities.pem");
     std::fs::write(&authorities, &tokens.authorities)?;
     let mut command = Command::new(python);
@@ -25,7 +25,7 @@ async fn every_call_of_marathons_clients_is_answered_as_they_expect() -> Result<
         .arg(&calls)
         .env("MARATHON", format!("https://{}", marathon.api.address))
         .env("REQUESTS_CA_BUNDLE", authorities)
-        .envs(cluster.pass.environment())
+        .envs(cluster.auth.environment())
         .env("PYTHONDONTWRITEBYTECODE", "1");
     let output = command.stdin(Stdio::null()).kill_on_drop(true).output().await.context("start Python")?;
     ensure!(output.status.success(), "{}\n{}", output.status, String::from_utf8_lossy(&output.stderr));

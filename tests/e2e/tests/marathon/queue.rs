@@ -1,7 +1,7 @@
 //! What does not start, and why.
 
 use anyhow::{Context, Result};
-use e2e::{marathon::Api, services::Services, wait::until};
+use e2e::{cluster::services::Services, roles::marathon::Api, wait::until};
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 use std::{fs, path::Path};

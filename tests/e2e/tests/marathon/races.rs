@@ -3,9 +3,9 @@
 use anyhow::Result;
 use e2e::{
     cluster::{Cluster, Plan},
-    marathon::{Api, Marathon},
+    external::zookeeper::Ensemble,
+    roles::marathon::{Api, Marathon},
     wait::until,
-    zookeeper::Ensemble,
 };
 use futures::future::try_join_all;
 use nix::sys::signal::Signal;

@@ -2,8 +2,8 @@
 
 use anyhow::{Result, ensure};
 use e2e::{
-    visitor::Visitor,
-    web::{Extremes, Web, What},
+    clients::poller::Poller,
+    workloads::web::{Extremes, RecordKind, Web},
 };
 use serde_json::{Value, json};
 use std::collections::BTreeSet;
@@ -21,13 +21,13 @@ pub(crate) struct Rolling {
     app: String,
     /// So much was written down before.
     before: usize,
-    visitor: Visitor,
+    poller: Poller,
 }
 
 impl Rolling {
     /// Begins to watch an app.
-    pub(crate) fn watch(web: &Web, app: &str, visitor: Visitor) -> Self {
-        Self { web: web.clone(), app: app.to_owned(), before: web.wrote(app).len(), visitor }
+    pub(crate) fn watch(web: &Web, app: &str, poller: Poller) -> Self {
+        Self { web: web.clone(), app: app.to_owned(), before: web.wrote(app).len(), poller }
     }
 
     /// There were never too few instances and never too many, as they wrote it down themselves and as who asked them saw it;
@@ -36,12 +36,15 @@ impl Rolling {
         let wrote = self.web.wrote(&self.app);
         let Extremes { fewest_up, most_running } = self.web.extremes(&self.app, self.before);
         ensure!(fewest_up >= 3 && most_running <= 5, "{fewest_up} served, {most_running} ran: {wrote:#?}");
-        for answers in self.visitor.stop().await? {
+        for answers in self.poller.stop().await? {
             let own = answers.iter().filter(|answer| wrote.iter().any(|one| one.version == **answer));
             ensure!(own.count() >= 3, "only these answered: {answers:?}");
         }
-        let started: Vec<String> =
-            wrote[self.before..].iter().filter(|one| one.what == What::Start).map(|one| one.task.clone()).collect();
+        let started: Vec<String> = wrote[self.before..]
+            .iter()
+            .filter(|one| one.what == RecordKind::Start)
+            .map(|one| one.task.clone())
+            .collect();
         let distinct: BTreeSet<String> = started.iter().cloned().collect();
         ensure!(started.len() == 4 && distinct.len() == 4, "each is replaced once: {wrote:#?}");
         Ok(distinct)

@@ -1,7 +1,7 @@
 //! Secrets that apps and pods get as files.
 
 use anyhow::Result;
-use e2e::{cluster::Plan, image, marathon::Marathon, wait::until};
+use e2e::{cluster::Plan, external::image, roles::marathon::Marathon, wait::until};
 use serde_json::json;
 use std::{
     fs,

@@ -1,7 +1,11 @@
 //! The life of a service.
 
 use anyhow::Result;
-use e2e::{cluster::Plan, marathon::Marathon, services::Services, wait::until};
+use e2e::{
+    cluster::{Plan, services::Services},
+    roles::marathon::Marathon,
+    wait::until,
+};
 use serde_json::{Value, json};
 use std::fs;
 

@@ -2,10 +2,10 @@
 
 use anyhow::Result;
 use e2e::{
+    cluster::manual::{ManualCluster, address, says},
+    external::zookeeper::Ensemble,
     process::Process,
-    site::{Site, address, says},
     wait::until,
-    zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 use serde_json::{Value, json};
@@ -13,7 +13,7 @@ use std::os::unix::{fs::PermissionsExt, process::ExitStatusExt};
 use tokio::process::Command;
 
 /// Starts a command without waiting for it.
-fn begin(site: &Site, name: &str, line: &str) -> Result<Process> {
+fn begin(site: &ManualCluster, name: &str, line: &str) -> Result<Process> {
     let arguments: Vec<String> = line.split_whitespace().map(str::to_owned).collect();
     Process::start_with(name, site.home(), site.binary(), &arguments, &site.environment())
 }
@@ -24,7 +24,7 @@ async fn kill(process: &mut Process) -> Result<()> {
 }
 
 /// Waits until a server has stored these addresses.
-async fn stores(site: &Site, server: &str, addresses: &[&String]) -> Result<()> {
+async fn stores(site: &ManualCluster, server: &str, addresses: &[&String]) -> Result<()> {
     let file = site.home().join(server).join("clusters.json");
     until(&format!("{server} has stored {addresses:?}"), || async {
         let stored = std::fs::read_to_string(&file).ok()?;
@@ -46,7 +46,7 @@ async fn resolves(server: &str, app: &str) -> Result<()> {
 
 #[tokio::test]
 async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result<()> {
-    let (ensemble, site) = (Ensemble::start(1).await?, Site::new()?);
+    let (ensemble, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
     let zk = |path: &str| format!("--zk {} --zk-session-timeout 4s", ensemble.address(path));
     let mut first = vec![site.found(&zk("/proffer")).await?];
     let joining = format!("--hostname 127.0.0.1 --join {}", site.run("token create agent --quiet").await?);
@@ -111,7 +111,7 @@ async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result
 
 #[tokio::test]
 async fn a_frozen_master_is_skipped_and_named() -> Result<()> {
-    let (site, frozen, closed) = (Site::new()?, address()?, address()?);
+    let (site, frozen, closed) = (ManualCluster::new()?, address()?, address()?);
     let mut other = site.start("other", &format!("master --listen {frozen}"))?;
     let _master = site.start("master", &format!("master --listen {}", site.masters))?;
     says(&other, "listens").await?;
@@ -132,7 +132,7 @@ async fn a_frozen_master_is_skipped_and_named() -> Result<()> {
 
 #[tokio::test]
 async fn a_submission_waits_for_a_restart_and_stored_addresses_lead_to_no_other_cluster() -> Result<()> {
-    let (site, listen, elsewhere) = (Site::new()?, address()?, address()?);
+    let (site, listen, elsewhere) = (ManualCluster::new()?, address()?, address()?);
     let mut master = site.start("master", &format!("master --listen {}", site.masters))?;
     let start = || site.start("batch", &format!("batch --listen {listen}"));
     let mut batch = start()?;

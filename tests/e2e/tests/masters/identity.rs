@@ -1,7 +1,7 @@
 //! A framework's id in ZooKeeper.
 
 use anyhow::{Context as _, Result};
-use e2e::{elected::Elected, running::Running};
+use e2e::cluster::{elected::Elected, running::Running};
 use proffer_framework::{Context, Error, Framework, FrameworkId, Offer, Scheduler, TaskStatus};
 use tokio::sync::mpsc;
 
@@ -23,19 +23,19 @@ impl Scheduler for Present {
 async fn the_next_scheduler_takes_over_wherever_it_runs() -> Result<()> {
     let cluster = Elected::start(1, 1).await?;
     // The SDK takes the credential of the process. No other test of this program uses that.
-    cluster.pass().credential().adopt();
+    cluster.auth().credential().adopt();
     let node = cluster.ensemble.address("/frameworks/present");
     let framework = |node: &str| Framework::builder("present").master(cluster.address()).id_in_zookeeper(node).build();
     let (told, mut ids) = mpsc::unbounded_channel();
     let first = framework(&node)?;
     let says = told.clone();
     let running = tokio::spawn(async move { first.run(&mut Present(says)).await });
-    let id = tokio::time::timeout(e2e::wait::PATIENCE, ids.recv()).await?.context("no id")?;
+    let id = tokio::time::timeout(e2e::wait::WAIT_TIMEOUT, ids.recv()).await?.context("no id")?;
     // It is not stopped: the second displaces it, and it is told so.
     let second = framework(&node)?;
     let handle = second.handle();
     let taking_over = tokio::spawn(async move { second.run(&mut Present(told)).await });
-    let again = tokio::time::timeout(e2e::wait::PATIENCE, ids.recv()).await?.context("no id")?;
+    let again = tokio::time::timeout(e2e::wait::WAIT_TIMEOUT, ids.recv()).await?.context("no id")?;
     assert_eq!(again, id);
     assert!(matches!(running.await?, Err(Error::Superseded(_))));
     handle.teardown().await?;
@@ -44,7 +44,7 @@ async fn the_next_scheduler_takes_over_wherever_it_runs() -> Result<()> {
     let (told, mut ids) = mpsc::unbounded_channel();
     let third = framework(&node)?;
     let running = tokio::spawn(async move { third.run(&mut Present(told)).await });
-    let other = tokio::time::timeout(e2e::wait::PATIENCE, ids.recv()).await?.context("no id")?;
+    let other = tokio::time::timeout(e2e::wait::WAIT_TIMEOUT, ids.recv()).await?.context("no id")?;
     assert_ne!(other, id);
     running.abort();
     let wrong = framework("zk://nowhere").err().context("that is no address")?;

@@ -2,11 +2,9 @@
 
 use anyhow::Result;
 use e2e::{
-    elected::Elected,
-    proxy::{Link, Proxy, Way},
-    running::Running,
+    cluster::{elected::Elected, running::Running, world::World},
+    faults::proxy::{Link, Proxy, Way},
     wait::until,
-    world::World,
 };
 use proffer_proto::v1::AgentState;
 
@@ -18,7 +16,7 @@ async fn another_leads_after(harm: impl Fn(&Proxy)) -> Result<()> {
     world.cluster.links(old)?.zookeeper.iter().for_each(&harm);
     let new = world.cluster.leader(&[old]).await?;
     until("the old leader leads no more", || async {
-        world.cluster.told(old, "/api/v1/cluster").await.is_none().then_some(())
+        world.cluster.get_if_leading(old, "/api/v1/cluster").await.is_none().then_some(())
     })
     .await?;
     world.observe().await?;
@@ -62,14 +60,14 @@ async fn a_leader_that_agents_do_not_reach_gets_them_back() -> Result<()> {
     let leader = world.cluster.leader(&[]).await?;
     world.cluster.links(leader)?.front.cut();
     until("its agents are unreachable", || async {
-        let agents = world.cluster.told(leader, "/api/v1/agents").await?;
+        let agents = world.cluster.get_if_leading(leader, "/api/v1/agents").await?;
         let agents = agents["agents"].as_array()?;
         let unreachable = agents.iter().filter(|agent| agent["state"] == "UNREACHABLE");
         (unreachable.count() == 2).then_some(())
     })
     .await?;
     world.cluster.links(leader)?.front.heal();
-    world.cluster.stand(AgentState::Connected, 2).await?;
+    world.cluster.wait_for_agents(AgentState::Connected, 2).await?;
     world.observe().await?;
     world.resubscribe().await?;
     world.ends(&ids).await

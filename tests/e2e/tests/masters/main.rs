@@ -10,7 +10,10 @@ mod strangers;
 mod work;
 
 use anyhow::Result;
-use e2e::{elected::Elected, running::Running, wait::until};
+use e2e::{
+    cluster::{elected::Elected, running::Running},
+    wait::until,
+};
 use nix::sys::signal::Signal;
 use tokio::process::Command;
 use work::{begin_map, begun, came_right};
@@ -31,7 +34,7 @@ async fn work_goes_on_while_leaders_are_killed_and_stopped() -> Result<()> {
     let third = cluster.leader(&[second]).await?;
     cluster.signal_master(second, Signal::SIGCONT)?;
     until("the old leader leads no more", || async {
-        cluster.told(second, "/api/v1/cluster").await.is_none().then_some(())
+        cluster.get_if_leading(second, "/api/v1/cluster").await.is_none().then_some(())
     })
     .await?;
     assert_ne!(second, third);
@@ -43,13 +46,13 @@ async fn a_standby_sends_everybody_to_the_leader() -> Result<()> {
     let mut cluster = Elected::start(2, 1).await?;
     let leader = cluster.leader(&[]).await?;
     let standby = 1 - leader;
-    let answer = cluster.pass().http().get(cluster.master(standby), "/api/v1/agents?page_size=1")?.send().await?;
+    let answer = cluster.auth().http().get(cluster.master(standby), "/api/v1/agents?page_size=1")?.send().await?;
     assert_eq!(answer.status(), 307);
     let location = format!("https://{}/api/v1/agents?page_size=1", cluster.master(leader));
     assert_eq!(answer.headers()["location"], location);
     let list = |master: String| {
         let mut command = Command::new(cluster.binary());
-        command.args(["agents", "--json", "--master", &master]).envs(cluster.pass().environment());
+        command.args(["agents", "--json", "--master", &master]).envs(cluster.auth().environment());
         async move { command.output().await }
     };
     let through_standby = list(cluster.master(standby).to_owned()).await?;
@@ -84,8 +87,10 @@ async fn tasks_run_on_while_no_master_and_no_zookeeper_is_there() -> Result<()> 
         cluster.ensemble.kill_server(index).await?;
     }
     for index in 0..2 {
-        until("nobody leads", || async { cluster.told(index, "/api/v1/cluster").await.is_none().then_some(()) })
-            .await?;
+        until("nobody leads", || async {
+            cluster.get_if_leading(index, "/api/v1/cluster").await.is_none().then_some(())
+        })
+        .await?;
     }
     for index in 0..2 {
         cluster.end_master(index, Signal::SIGKILL).await?;

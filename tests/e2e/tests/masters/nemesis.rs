@@ -2,7 +2,11 @@
 
 use crate::work::{begin_map, begun, came_right};
 use anyhow::{Context, Result};
-use e2e::{elected::Elected, proxy::Proxy, running::Running, wait::until};
+use e2e::{
+    cluster::{elected::Elected, running::Running},
+    faults::proxy::Proxy,
+    wait::until,
+};
 use nix::sys::signal::Signal;
 
 /// Enough that there is work left after the last fault.

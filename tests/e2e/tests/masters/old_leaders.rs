@@ -1,7 +1,12 @@
 //! Leaders that stood still while another was elected.
 
 use anyhow::Result;
-use e2e::{elected::Elected, history, running::Running, scheduler::launch, wait::until, world::World};
+use e2e::{
+    clients::scheduler::launch,
+    cluster::{elected::Elected, running::Running, world::World},
+    history,
+    wait::until,
+};
 use nix::sys::signal::Signal;
 use proffer_proto::v1::TaskState;
 use std::collections::BTreeSet;
@@ -29,7 +34,7 @@ async fn what_waits_in_an_old_leader_is_not_launched() -> Result<()> {
     let taken = answer.is_ok_and(|verdicts| verdicts.iter().all(|verdict| verdict.rejection.is_none()));
     assert!(!taken, "an old leader took a launch");
     until("the old leader leads no more", || async {
-        world.cluster.told(old, "/api/v1/cluster").await.is_none().then_some(())
+        world.cluster.get_if_leading(old, "/api/v1/cluster").await.is_none().then_some(())
     })
     .await?;
     world.resubscribe().await?;

@@ -2,14 +2,10 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    elected::Elected,
+    cluster::{auth::logins_below, elected::Elected, manual::says, running::Running, world::World},
     history::{self, Run},
-    pass::logins_below,
     process::Process,
-    running::Running,
-    site::says,
     wait::until,
-    world::World,
 };
 use nix::sys::signal::Signal;
 use std::{
@@ -35,7 +31,7 @@ async fn a_wiped_zookeeper_kills_nothing() -> Result<()> {
     // The standby has never led, and knows the cluster too.
     for index in 0..2 {
         world.cluster.start_master(index)?;
-        let printed = world.cluster.last_words(index).await?;
+        let printed = world.cluster.final_output(index).await?;
         assert!(printed.contains(&adopt) && printed.contains("proffer backup restore"), "{printed}");
     }
     let begun = runs(&evidence);

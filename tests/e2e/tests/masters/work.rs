@@ -1,7 +1,7 @@
 //! Work that goes on while things fail: `proffer map`, whose inputs say themselves that they ran.
 
 use anyhow::{Context, Result, ensure};
-use e2e::{elected::Elected, running::Running};
+use e2e::cluster::{elected::Elected, running::Running};
 use std::{
     collections::BTreeSet,
     fs::{File, Permissions},
@@ -17,7 +17,7 @@ pub(crate) fn begin_map(cluster: &Elected, evidence: &Path, count: usize, second
     File::create(evidence)?.set_permissions(Permissions::from_mode(0o666))?;
     let line = format!("echo {{}} $PROFFER_TASK_ID >> {}; sleep {seconds}; echo done {{}}", evidence.display());
     let mut command = Command::new(cluster.binary());
-    command.envs(cluster.pass().environment());
+    command.envs(cluster.auth().environment());
     command.args(["map", "--master", &cluster.address(), "--cpus", "0.5", "--retries", "0", "--", "sh", "-c", &line]);
     command.arg(":::").args((0..count).map(|number| number.to_string()));
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
@@ -31,7 +31,7 @@ pub(crate) fn begun(evidence: &Path) -> usize {
 
 /// Each input ran once, and each result came.
 pub(crate) async fn came_right(map: Child, evidence: &Path, count: usize) -> Result<()> {
-    let output = tokio::time::timeout(e2e::wait::PATIENCE, map.wait_with_output()).await??;
+    let output = tokio::time::timeout(e2e::wait::WAIT_TIMEOUT, map.wait_with_output()).await??;
     let (out, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     ensure!(output.status.success(), "{}\n{error}", output.status);
     let results: BTreeSet<&str> = out.lines().filter_map(|line| line.strip_prefix("done ")).collect();

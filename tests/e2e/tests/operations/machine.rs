@@ -155,5 +155,5 @@ fn processes(namespace: &Path) -> Vec<Pid> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let inside = entries.filter(|entry| fs::read_link(entry.path().join("ns/pid")).is_ok_and(|own| own == namespace));
     let pids = inside.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).map(Pid::from_raw);
-    pids.filter(|pid| e2e::relatives::is_alive(*pid)).collect()
+    pids.filter(|pid| e2e::process::descendants::is_alive(*pid)).collect()
 }

@@ -1,7 +1,7 @@
 //! Runs command lines as a person at a machine would type them.
 
 use anyhow::{Context, Result, ensure};
-use e2e::{site::Ran, wait::PATIENCE};
+use e2e::{cluster::manual::CommandOutput, wait::WAIT_TIMEOUT};
 use std::{path::PathBuf, process::Stdio};
 use tokio::process::Command;
 
@@ -31,11 +31,11 @@ impl Shell {
     }
 
     /// What a line printed, whether it failed or not.
-    pub(crate) async fn attempt(&self, line: &str) -> Result<Ran> {
-        let ended = tokio::time::timeout(2 * PATIENCE, self.command(line).output()).await;
+    pub(crate) async fn attempt(&self, line: &str) -> Result<CommandOutput> {
+        let ended = tokio::time::timeout(2 * WAIT_TIMEOUT, self.command(line).output()).await;
         let ended = ended.with_context(|| format!("`{line}` does not end"))??;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
-        Ok(Ran { code: ended.status.code(), output: text(&ended.stdout), errors: text(&ended.stderr) })
+        Ok(CommandOutput { code: ended.status.code(), output: text(&ended.stdout), errors: text(&ended.stderr) })
     }
 
     /// The output of a line that has to succeed.
@@ -46,13 +46,13 @@ impl Shell {
     }
 }
 
-/// Checks twice a second until the check succeeds. After [`PATIENCE`], it returns the last error.
+/// Checks twice a second until the check succeeds. After [`WAIT_TIMEOUT`], it returns the last error.
 pub(crate) async fn eventually<T>(mut check: impl AsyncFnMut() -> Result<T>) -> Result<T> {
     let (start, mut pace) = (std::time::Instant::now(), crate::pace(500));
     loop {
         pace.tick().await;
         match check().await {
-            Err(_) if start.elapsed() < PATIENCE => {}
+            Err(_) if start.elapsed() < WAIT_TIMEOUT => {}
             checked => return checked.with_context(|| format!("still so after {} s", start.elapsed().as_secs())),
         }
     }

@@ -3,7 +3,7 @@
 use access::token::Token;
 use anyhow::{Context, Result, ensure};
 use bytes::{Buf, BufMut};
-use e2e::wait::PATIENCE;
+use e2e::wait::WAIT_TIMEOUT;
 use proffer_client::{
     credentials::Credential,
     requests::Sender,
@@ -29,7 +29,7 @@ pub(crate) struct Client {
 
 impl Client {
     pub(crate) fn new(credential: Credential) -> Self {
-        let sender = Sender::new(|| reqwest::Client::builder().no_proxy().timeout(PATIENCE));
+        let sender = Sender::new(|| reqwest::Client::builder().no_proxy().timeout(WAIT_TIMEOUT));
         Self { credential, sender: sender.expecting(Expected::Anybody) }
     }
 

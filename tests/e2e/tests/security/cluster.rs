@@ -3,9 +3,9 @@
 use crate::client::Client;
 use anyhow::{Context, Result};
 use e2e::{
+    cluster::manual::{ManualCluster, address},
     ports::{Ports, own_port},
     process::Process,
-    site::{Site, address},
     wait::until,
 };
 use proffer_server::gate::{Route, Table};
@@ -86,13 +86,13 @@ pub(crate) struct Cluster {
     /// The administrator's, and then those with which the roles joined.
     pub(crate) tokens: Vec<String>,
     pub(crate) administrator: Client,
-    pub(crate) site: Site,
+    pub(crate) site: ManualCluster,
     ports: Ports,
 }
 
 impl Cluster {
     /// Starts a master and these other roles, each with its further flags, and waits until all work.
-    pub(crate) async fn start(site: Site, others: &[Role], flags: impl Fn(Role) -> String) -> Result<Self> {
+    pub(crate) async fn start(site: ManualCluster, others: &[Role], flags: impl Fn(Role) -> String) -> Result<Self> {
         let master = site.found(&flags(Role::Master)).await?;
         let token = std::fs::read_to_string(site.home().join("master/security/administrator.token"))?;
         let mut cluster = Self {

@@ -6,11 +6,11 @@ use crate::{
 };
 use anyhow::{Context, Result, ensure};
 use e2e::{
+    cluster::manual::{ManualCluster, address, says},
+    external::zookeeper::Ensemble,
     ports::own_port,
     process::Process,
-    site::{Site, address, says},
     wait::until,
-    zookeeper::Ensemble,
 };
 use regex::Regex;
 use reqwest::Url;
@@ -114,7 +114,7 @@ async fn pages_and_streams_work_behind_the_manuals_nginx() -> Result<()> {
         let zk = if role == Role::Master { format!("--zk {}", zookeeper.address("/proffer")) } else { String::new() };
         format!("--console-url {base}/{}/ {zk}", prefix(role))
     };
-    let cluster = Cluster::start(Site::new()?, &Role::ALL[1..], flags).await?;
+    let cluster = Cluster::start(ManualCluster::new()?, &Role::ALL[1..], flags).await?;
     let (site, user) = (&cluster.site, task_user()?);
     let token = site.run(Role::Master.token_command()).await?;
     let _standby =

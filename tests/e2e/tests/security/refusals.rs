@@ -6,11 +6,11 @@ use crate::{
     support::task_user,
 };
 use anyhow::{Context, Result};
-use e2e::site::Site;
+use e2e::cluster::manual::ManualCluster;
 use serde_json::{Value, json};
 
 /// Waits until the audit log has this refusal.
-async fn recorded(site: &Site, principal: &str, action: &str, object: &str) -> Result<()> {
+async fn recorded(site: &ManualCluster, principal: &str, action: &str, object: &str) -> Result<()> {
     let is_it = |entry: Value| {
         entry["principal"] == principal
             && entry["action"] == action
@@ -25,7 +25,8 @@ async fn recorded(site: &Site, principal: &str, action: &str, object: &str) -> R
 
 #[tokio::test]
 async fn a_refusal_names_what_is_enough_and_is_recorded_with_its_object() -> Result<()> {
-    let cluster = Cluster::start(Site::new()?, &[Role::Agent, Role::Marathon, Role::Batch], |_| String::new()).await?;
+    let cluster =
+        Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Marathon, Role::Batch], |_| String::new()).await?;
     let (site, user) = (&cluster.site, task_user()?);
     let app = json!({"id": "/shop/web", "cmd": "exec sleep 600", "cpus": 0.1, "user": user, "portDefinitions": []});
     cluster.administrator.ask("POST", &cluster.at(Role::Marathon, "/v2/apps"), &app).await?;

@@ -1,7 +1,7 @@
 //! Programs and files of the machine, as these tests use them.
 
 use anyhow::{Context, Result, ensure};
-use e2e::{site::Site, wait::PATIENCE};
+use e2e::{cluster::manual::ManualCluster, wait::WAIT_TIMEOUT};
 use nix::unistd::{Uid, User};
 use std::{
     fs,
@@ -15,7 +15,7 @@ use tokio::process::Command;
 pub(crate) async fn output(command: &mut Command) -> Result<String> {
     let program = command.as_std().get_program().display().to_string();
     let running = command.stdin(Stdio::null()).kill_on_drop(true).output();
-    let ended = tokio::time::timeout(PATIENCE, running).await.with_context(|| format!("{program} does not end"))?;
+    let ended = tokio::time::timeout(WAIT_TIMEOUT, running).await.with_context(|| format!("{program} does not end"))?;
     let ended = ended.with_context(|| format!("start {program}"))?;
     let printed = String::from_utf8_lossy(&ended.stdout).trim().to_owned();
     ensure!(
@@ -47,7 +47,7 @@ pub(crate) fn files_below(directory: &Path) -> Vec<PathBuf> {
 }
 
 /// A directory in which tasks of any user can leave something for the test.
-pub(crate) fn mailbox(site: &Site) -> Result<PathBuf> {
+pub(crate) fn mailbox(site: &ManualCluster) -> Result<PathBuf> {
     let directory = site.home().join("mailbox");
     fs::create_dir_all(&directory)?;
     fs::set_permissions(&directory, fs::Permissions::from_mode(0o1777))?;

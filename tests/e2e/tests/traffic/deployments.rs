@@ -2,12 +2,13 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    balancer::{Balancer, web},
-    cluster::Plan,
-    load::{CLIENTS, Load, Outcome},
-    marathon::Marathon,
+    clients::load::{CLIENTS, Load, Outcome},
+    cluster::{Plan, running::Running},
     ports::Ports,
-    running::Running,
+    roles::{
+        balancer::{Balancer, web},
+        marathon::Marathon,
+    },
     wait::until,
 };
 use nix::{

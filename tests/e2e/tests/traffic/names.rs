@@ -1,7 +1,11 @@
 //! Services are found by their names.
 
 use anyhow::{Context, Result};
-use e2e::{cluster::Plan, marathon::Marathon, names::NameServer, wait::until};
+use e2e::{
+    cluster::Plan,
+    roles::{dns::NameServer, marathon::Marathon},
+    wait::until,
+};
 use serde_json::json;
 
 #[tokio::test]

@@ -4,10 +4,10 @@
 use super::{administrator, log_in};
 use anyhow::{Context, Result};
 use e2e::{
-    all_roles::{AllRoles, FAILING_APP, crash_loop},
-    balancer,
     browser::{Browser, Screen},
+    cluster::all_roles::{AllRoles, FAILING_APP, crash_loop},
     ports::own_port,
+    roles::balancer,
 };
 use reqwest::Url;
 use serde_json::json;

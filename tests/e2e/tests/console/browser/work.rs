@@ -3,10 +3,12 @@
 use super::{administrator, log_in};
 use anyhow::{Context, Result};
 use e2e::{
-    all_roles::{FAILING_APP, LAST_WORDS, add_viewer, crash_loop},
     browser::{Browser, ENTER, Screen},
-    running::Running,
-    services::Services,
+    cluster::{
+        all_roles::{FAILING_APP, LAST_WORDS, add_viewer, crash_loop},
+        running::Running,
+        services::Services,
+    },
     wait::until,
 };
 use serde_json::json;

@@ -6,10 +6,9 @@ mod jobs;
 use super::RELEASE;
 use anyhow::{Result, ensure};
 use e2e::{
-    balancer::web,
-    binary::{self, Profile},
-    load::{Load, Outcome},
-    past,
+    binary::{self, Profile, past_release},
+    clients::load::{Load, Outcome},
+    roles::balancer::web,
 };
 use installation::{Installation, Role};
 use jobs::Jobs;
@@ -31,7 +30,7 @@ async fn a_loaded_cluster_is_upgraded_and_rolled_back_masters_last() -> Result<(
 
 /// Both directions take the same order, so each pair of roles meets in both mixtures of versions.
 async fn upgrades_and_rolls_back(order: [Role; 5]) -> Result<()> {
-    let (past, today) = (past::proffer(RELEASE)?, binary::proffer(Profile::Dev)?);
+    let (past, today) = (past_release::proffer(RELEASE)?, binary::proffer(Profile::Dev)?);
     let mut cluster = Installation::start(&past).await?;
     let mut jobs = Jobs::new(&cluster);
     deploy(&cluster, "1").await?;

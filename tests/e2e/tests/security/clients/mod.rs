@@ -6,9 +6,9 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use e2e::{
+    cluster::manual::{ManualCluster, address},
+    external::python::interpreter,
     process::Process,
-    python::interpreter,
-    site::{Site, address},
     wait::until,
 };
 use serde_json::{Value, json};
@@ -23,7 +23,7 @@ const CHROMIUM_FLAGS: &str = "--headless --no-sandbox --disable-gpu --no-first-r
     --disable-background-networking --disable-component-update --disable-dev-shm-usage --password-store=basic";
 
 async fn start(roles: &[Role]) -> Result<Cluster> {
-    let cluster = Cluster::start(Site::new()?, roles, |_| String::new()).await?;
+    let cluster = Cluster::start(ManualCluster::new()?, roles, |_| String::new()).await?;
     fs::write(cluster.site.home().join(AUTHORITY), cluster.site.run("ca show").await?)?;
     Ok(cluster)
 }
@@ -92,7 +92,7 @@ async fn a_browser_needs_a_token_and_no_certificate() -> Result<()> {
 }
 
 /// The hash by which Chromium is told to trust the authority.
-async fn authoritys_key(site: &Site) -> Result<String> {
+async fn authoritys_key(site: &ManualCluster) -> Result<String> {
     let script = format!(
         "openssl x509 -in {AUTHORITY} -pubkey -noout | openssl pkey -pubin -outform der \
          | openssl dgst -sha256 -binary | base64"
@@ -101,7 +101,7 @@ async fn authoritys_key(site: &Site) -> Result<String> {
 }
 
 /// The page that a browser with a new profile shows.
-async fn browse(site: &Site, key: &str, url: &str) -> Result<String> {
+async fn browse(site: &ManualCluster, key: &str, url: &str) -> Result<String> {
     let profile = tempfile::tempdir_in(site.home())?;
     let mut command = Command::new("chromium");
     command.args(words(CHROMIUM_FLAGS)).arg("--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1");

@@ -2,7 +2,7 @@
 
 use crate::support::{entries_below, output, words};
 use anyhow::{Context, Result};
-use e2e::{process::Process, site::Site, wait::until};
+use e2e::{cluster::manual::ManualCluster, process::Process, wait::until};
 use serde_json::{Value, json};
 use std::{
     fs,
@@ -15,7 +15,7 @@ use tokio::process::Command;
 pub(super) struct Machine<'a> {
     pub(super) address: &'static str,
     name: &'static str,
-    site: &'a Site,
+    site: &'a ManualCluster,
     holder: Process,
     environment: Vec<(String, String)>,
 }
@@ -23,7 +23,7 @@ pub(super) struct Machine<'a> {
 impl<'a> Machine<'a> {
     /// Its programs have the site's variables and these.
     pub(super) async fn new(
-        site: &'a Site,
+        site: &'a ManualCluster,
         (name, address): (&'static str, &'static str),
         variables: &[(&str, String)],
     ) -> Result<Self> {

@@ -8,7 +8,7 @@ use crate::{
     support::{delivered, files_below, mailbox, output},
 };
 use anyhow::{Context, Result, ensure};
-use e2e::{process::Process, site::Site};
+use e2e::{cluster::manual::ManualCluster, process::Process};
 use machine::{Listener, Machine};
 use report::Report;
 use serde_json::json;
@@ -37,7 +37,7 @@ const AS_ANOTHER_USER: &str = "setpriv --reuid 4242 --regid 4242 --clear-groups"
 #[tokio::test]
 async fn strangers_tasks_and_other_users_get_nothing_from_any_listener() -> Result<()> {
     e2e::require!(Root, NetworkNamespaces);
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     let [masters, agent, stranger] = &machines(&site).await?;
     let _roles = start_roles(masters, agent).await?;
     start_work(&site, masters).await?;
@@ -77,7 +77,7 @@ async fn strangers_tasks_and_other_users_get_nothing_from_any_listener() -> Resu
 }
 
 /// The masters' machine, the agent's and a stranger's, each linked to the others.
-async fn machines(site: &Site) -> Result<[Machine<'_>; 3]> {
+async fn machines(site: &ManualCluster) -> Result<[Machine<'_>; 3]> {
     let at = |name: &str| site.home().join(name).display().to_string();
     site.run("slurm link bin").await?;
     std::os::unix::fs::symlink(site.binary(), at("bin/proffer"))?;
@@ -132,7 +132,7 @@ async fn start_roles(masters: &Machine<'_>, agent: &Machine<'_>) -> Result<Vec<P
 }
 
 /// Starts an app behind HAProxy, and a job that is in the second of its steps.
-async fn start_work(site: &Site, masters: &Machine<'_>) -> Result<()> {
+async fn start_work(site: &ManualCluster, masters: &Machine<'_>) -> Result<()> {
     let token =
         masters.run(&format!("proffer user add {OWNER} --may jobs,deploy:/ --unix-user daemon --quiet")).await?;
     let app = json!({
@@ -151,7 +151,7 @@ async fn start_work(site: &Site, masters: &Machine<'_>) -> Result<()> {
 }
 
 /// Writes down what the probe tries on a machine: all listeners in reach, all pages, and the files of all roles.
-fn write_plan(site: &Site, name: &str, machine: &Machine<'_>, listeners: &[Listener]) -> Result<()> {
+fn write_plan(site: &ManualCluster, name: &str, machine: &Machine<'_>, listeners: &[Listener]) -> Result<()> {
     let listeners: Vec<_> = listeners.iter().filter_map(|listener| listener.seen_from(machine)).collect();
     let of_work = [&format!("/v2/apps/{OWNER}/web"), "/v1/jobs/1", "/haproxy?stats"].map(str::to_owned);
     let pages: BTreeSet<String> =
@@ -173,7 +173,7 @@ fn write_plan(site: &Site, name: &str, machine: &Machine<'_>, listeners: &[Liste
 }
 
 /// What a job of another user gets without its token, and with it.
-async fn probe_as_job(site: &Site, masters: &Machine<'_>) -> Result<(Report, Report)> {
+async fn probe_as_job(site: &ManualCluster, masters: &Machine<'_>) -> Result<(Report, Report)> {
     let (token, mailbox) =
         (masters.run("proffer user add nosy --may jobs --unix-user bin --quiet").await?, mailbox(site)?);
     let script = format!(

@@ -12,10 +12,10 @@ use crate::{
 use access::token::{SECRET_DIGITS, Token};
 use anyhow::{Result, ensure};
 use e2e::{
+    cluster::manual::{ManualCluster, address},
+    external::zookeeper::Ensemble,
     process::Process,
-    site::{Site, address},
     wait::until,
-    zookeeper::Ensemble,
 };
 use postgres::Postgres;
 use search::{LANDMARK, Piece, Secret, faults, read};
@@ -75,7 +75,7 @@ fn secret_of(token: &str) -> Result<Secret> {
 
 /// Every password and token is passed as an argument, where it is most exposed.
 async fn start(ensemble: &Ensemble, postgres: &Postgres) -> Result<Cluster> {
-    let site = Site::new()?;
+    let site = ManualCluster::new()?;
     fs::create_dir_all(site.home().join("secrets/landmark"))?;
     fs::write(site.home().join("secrets/landmark/password"), SECRET_FILE)?;
     let zookeeper = |path| format!("zk://proffer:{ZOOKEEPER_PASSWORD}@{}/{LANDMARK}-{path}", ensemble.hosts()[0]);
@@ -91,7 +91,7 @@ async fn start(ensemble: &Ensemble, postgres: &Postgres) -> Result<Cluster> {
 }
 
 /// A web server, and the address of its file with a password in it.
-async fn serve_file(site: &Site) -> Result<(Process, String)> {
+async fn serve_file(site: &ManualCluster) -> Result<(Process, String)> {
     let (directory, listen) = (mailbox(site)?, address()?);
     fs::write(directory.join("file"), "content")?;
     let server = Process::start("httpd", &directory, Path::new("busybox"), &words(&format!("httpd -f -p {listen}")))?;

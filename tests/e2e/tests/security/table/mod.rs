@@ -13,8 +13,8 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use e2e::{
-    site::Site,
-    wait::{PATIENCE, until},
+    cluster::manual::ManualCluster,
+    wait::{WAIT_TIMEOUT, until},
 };
 use futures::future::try_join_all;
 use objects::{OWNER, Objects, Session};
@@ -74,7 +74,7 @@ async fn each_route_admits_those_whom_the_table_names() -> Result<()> {
         Role::Marathon => "--event-subscriber http_callback".to_owned(),
         _ => String::new(),
     };
-    let cluster = Cluster::start(Site::new()?, &Role::ALL[1..], flags).await?;
+    let cluster = Cluster::start(ManualCluster::new()?, &Role::ALL[1..], flags).await?;
     let (callers, cases) = (callers(&cluster).await?, cases());
     let mut objects = Objects::create(&cluster).await?;
     // Failed logins are slowed down, so the stranger makes all calls at once.
@@ -145,7 +145,7 @@ async fn ask(cluster: &Cluster, objects: &Objects, caller: &Caller, case: &Case)
         let response = until("the server is available", async || Some(send().await).filter(is_ready)).await??;
         Answer::of_response(response, case.route.is_stream).await
     };
-    let answer = tokio::time::timeout(PATIENCE, answer).await.unwrap_or_else(|late| Err(late.into()));
+    let answer = tokio::time::timeout(WAIT_TIMEOUT, answer).await.unwrap_or_else(|late| Err(late.into()));
     answer.with_context(|| format!("{}: {case:?}", caller.name))
 }
 

@@ -104,7 +104,7 @@ impl Objects {
             group: Group::default(),
             job: String::new(),
             job_task: Task::default(),
-            callback: format!("http://{}/", e2e::site::address()?),
+            callback: format!("http://{}/", e2e::cluster::manual::address()?),
             token,
             owner,
             runner: None,

@@ -2,15 +2,15 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    balancer::Balancer,
-    marathon::{Api, Marathon},
-    pass::Pass,
+    cluster::{auth::Auth, running::Running},
+    external::zookeeper::Ensemble,
     ports::{Ports, own_port},
-    process::Process,
-    relatives::Remains,
-    running::Running,
+    process::{Process, descendants::KillOnDrop},
+    roles::{
+        balancer::Balancer,
+        marathon::{Api, Marathon},
+    },
     wait::until,
-    zookeeper::Ensemble,
 };
 use nix::sys::signal::Signal;
 use proffer_proto::v1::{AgentRecord, AgentState};
@@ -44,7 +44,7 @@ pub(super) struct Installation {
     batch: Server,
     agents: Vec<Server>,
     masters: Vec<Server>,
-    _remains: Remains,
+    _cleanup: KillOnDrop,
     ensemble: Ensemble,
     ports: Ports,
     directory: TempDir,
@@ -84,8 +84,8 @@ impl Running for Installation {
         self.directory.path()
     }
 
-    fn pass(&self) -> &Pass {
-        &Pass::Open
+    fn auth(&self) -> &Auth {
+        &Auth::Open
     }
 
     fn agent_count(&self) -> usize {
@@ -111,7 +111,7 @@ impl Installation {
     pub(super) async fn start(binary: &Path) -> Result<Self> {
         let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
         let (home, ensemble) = (directory.path(), Ensemble::start(1).await?);
-        let (remains, ports) = (Remains(home.to_owned()), Ports::claim()?);
+        let (cleanup, ports) = (KillOnDrop(home.to_owned()), Ports::claim()?);
         let (zk, store) = (ensemble.address("/proffer"), ensemble.address("/marathon"));
         symlink(binary.canonicalize()?, installed(home)).context("install the binary")?;
         let masters =
@@ -122,7 +122,7 @@ impl Installation {
         let balancer = Balancer::start(home, &installed(home), &marathon.api.address).await?;
         let agents = Vec::new();
         let mut cluster =
-            Self { balancer, marathon, batch, agents, masters, _remains: remains, ensemble, ports, directory };
+            Self { balancer, marathon, batch, agents, masters, _cleanup: cleanup, ensemble, ports, directory };
         for _ in 0..AGENTS {
             cluster.add_agent().await?;
         }

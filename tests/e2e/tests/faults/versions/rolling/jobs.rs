@@ -2,7 +2,7 @@
 
 use super::installation::Installation;
 use anyhow::{Context, Result, ensure};
-use e2e::{marathon::Api, running::Running, wait::until};
+use e2e::{cluster::running::Running, roles::marathon::Api, wait::until};
 use serde_json::{Value, json};
 use std::{fs, path::PathBuf};
 

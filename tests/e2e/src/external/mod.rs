@@ -1,0 +1,8 @@
+//! Sets up external software that tests need: ZooKeeper, Docker, HAProxy, Python and an HTTPS server.
+
+pub mod docker_engine;
+pub mod haproxies;
+pub mod https;
+pub mod image;
+pub mod python;
+pub mod zookeeper;

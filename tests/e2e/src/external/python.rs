@@ -1,0 +1,41 @@
+//! Creates virtual environments for clients that are written in Python.
+
+use anyhow::{Context, Result, ensure};
+use nix::fcntl::{Flock, FlockArg};
+use sha2::{Digest, Sha256};
+use std::{
+    fs::{self, File},
+    path::{Path, PathBuf},
+    process::Command,
+};
+
+/// An interpreter that finds the packages of this requirements file, which names all that they need: old ones ask for
+/// versions of others that can no longer be had. It is made once below the directory, for all who want the same.
+///
+/// # Errors
+/// What keeps it from being made, such as packages that cannot be had.
+pub fn interpreter(directory: &Path, requirements: &Path) -> Result<PathBuf> {
+    let wanted = fs::read(requirements).with_context(|| format!("read {}", requirements.display()))?;
+    let version = Command::new("python3").arg("--version").output().context("start python3")?.stdout;
+    let digest = Sha256::new().chain_update(wanted).chain_update(version).finalize();
+    let name: String = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
+    let home = directory.join(format!("python-{name}"));
+    let (python, complete) = (home.join("bin/python"), home.join("complete"));
+    fs::create_dir_all(directory).context("make a directory for Python")?;
+    let lock = File::create(home.with_extension("lock")).context("make a lock")?;
+    let _turn = Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("wait for a lock")?;
+    if !complete.exists() {
+        succeed(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&home))?;
+        let install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-deps", "--requirement"];
+        succeed(Command::new(&python).args(install).arg(requirements))?;
+        File::create(complete).context("note that Python is complete")?;
+    }
+    Ok(python)
+}
+
+fn succeed(command: &mut Command) -> Result<()> {
+    let output = command.output().with_context(|| format!("start {command:?}"))?;
+    let said = [output.stdout, output.stderr].concat();
+    ensure!(output.status.success(), "{command:?}: {}\n{}", output.status, String::from_utf8_lossy(&said));
+    Ok(())
+}

@@ -1,0 +1,4 @@
+//! Injects faults: full disks and broken connections.
+
+pub mod disk;
+pub mod proxy;

@@ -1,0 +1,4 @@
+//! Apps and tasks that tests run on a cluster.
+
+pub mod large_tasks;
+pub mod web;
