@@ -47,9 +47,6 @@ pub(crate) struct Link {
 pub(crate) struct Agents(Vec<JoinHandle<()>>);
 
 /// A connection to a master.
-///
-/// # Errors
-/// If there is none.
 pub(crate) async fn connect(master: &str) -> Result<Channel> {
     let endpoint = Channel::from_shared(format!("http://{master}")).context("address of the master")?;
     endpoint.tcp_nodelay(true).connect().await.context("connect to the master")
@@ -69,7 +66,6 @@ impl Agent {
         Self { info, tasks: Vec::new(), credential: None, id, cluster, epoch: 0, reconnect_within: Duration::ZERO }
     }
 
-    /// The same with tasks that run.
     pub(crate) fn with_tasks(self, tasks: Vec<AgentTask>) -> Self {
         Self { tasks, ..self }
     }
@@ -88,9 +84,6 @@ impl Agent {
     }
 
     /// Opens a connection of its own to a master, and a link over that.
-    ///
-    /// # Errors
-    /// If there is no master, or it does not admit the agent.
     pub(crate) async fn link(&mut self, master: &str) -> Result<Link> {
         let channel = match &self.credential {
             Some(credential) => proffer_client::channel::to_master(master, credential).await?,
@@ -100,9 +93,6 @@ impl Agent {
     }
 
     /// Opens a link over a connection and waits until the master has admitted the agent.
-    ///
-    /// # Errors
-    /// If it does not.
     pub(crate) async fn register(&mut self, channel: Channel) -> Result<Link> {
         let (sender, receiver) = mpsc::channel(256);
         let register = Register {
@@ -129,9 +119,6 @@ impl Agent {
 
 impl Agents {
     /// Registers these, whose tasks run so long.
-    ///
-    /// # Errors
-    /// If the master does not admit one.
     pub(crate) async fn register(
         master: &str,
         agents: impl IntoIterator<Item = Agent>,

@@ -19,9 +19,6 @@ const AT_ONCE: usize = 8;
 pub(crate) type Papers = (Vec<String>, String);
 
 /// Has the first master issue a certificate to each of so many agents. Empty: the cluster is not secured.
-///
-/// # Errors
-/// If the master refuses.
 pub(crate) async fn enrol(auth: &Auth, agents: usize) -> Result<Vec<Papers>> {
     let (Some(tokens), Some(token)) = (auth.tokens(), auth.joining(Role::Agent)) else { return Ok(Vec::new()) };
     let stranger = Credential::of_keyring(Arc::new(Keyring::trusting(token.fingerprints.clone())), "to join");
@@ -40,9 +37,6 @@ async fn enrol_one(mut client: MembershipServiceClient<Channel>, token: String, 
 }
 
 /// What the agents with these papers show to masters.
-///
-/// # Errors
-/// If they are damaged.
 pub(crate) fn credentials(papers: Vec<Papers>) -> Result<Vec<Credential>> {
     papers.into_iter().map(credential).collect()
 }

@@ -19,7 +19,6 @@ pub(crate) enum Until {
     Running,
 }
 
-/// What came of a run.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Outcome {
     /// Tasks done.
@@ -56,9 +55,6 @@ impl<F: FnMut(usize) -> TaskBuilder + Send> Feeder<F> {
     }
 
     /// Runs them on the cluster of this master.
-    ///
-    /// # Errors
-    /// If a task fails or the master cannot be used.
     pub(crate) async fn run(mut self, master: &str) -> Result<Outcome> {
         Framework::builder("bench").master(master).run(&mut self).await.context("run the framework")?;
         if let Some(trouble) = self.trouble {

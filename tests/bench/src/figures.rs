@@ -10,7 +10,6 @@ pub(crate) struct Figures {
 }
 
 impl Figures {
-    /// For the benchmark of this name.
     pub(crate) fn new(bench: &'static str, json: bool) -> Self {
         Self { bench, json, suffix: "" }
     }
@@ -32,7 +31,6 @@ impl Figures {
     }
 }
 
-/// The middle one of several measurements.
 pub(crate) fn median(values: &mut [f64]) -> f64 {
     percentile(values, 0.5)
 }

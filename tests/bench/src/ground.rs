@@ -40,9 +40,6 @@ pub(crate) struct Ground {
 
 impl Ground {
     /// A directory of each cluster's own, or a ZooKeeper server for all.
-    ///
-    /// # Errors
-    /// If ZooKeeper does not start.
     pub(crate) async fn prepare(zookeeper: bool) -> Result<Self> {
         let ensemble = if zookeeper { Some(Ensemble::start(1).await?) } else { None };
         Ok(Self { ensemble, paths: 0 })
@@ -54,9 +51,6 @@ impl Ground {
     }
 
     /// Starts a new cluster there, with so many agents with these resources, for the schedulers of this process.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub(crate) async fn start(&mut self, security: Security, agents: usize, resources: &str) -> Result<Cluster> {
         let mut plan = Plan { security, ..plan(agents, resources) };
         if let Some(ensemble) = &self.ensemble {
@@ -75,7 +69,6 @@ pub(crate) struct Masters {
     running: Vec<(String, Process)>,
     /// The address for agents and clients.
     pub(crate) address: String,
-    /// The way in.
     pub(crate) auth: Auth,
     flags: Vec<String>,
     binary: PathBuf,
@@ -86,9 +79,6 @@ pub(crate) struct Masters {
 
 impl Masters {
     /// Starts so many with these flags besides.
-    ///
-    /// # Errors
-    /// If they do not start.
     pub(crate) async fn start(count: usize, flags: &[&str]) -> Result<Self> {
         let ensemble = Ensemble::start(1).await?;
         let mut masters = Self {
@@ -108,9 +98,6 @@ impl Masters {
     }
 
     /// Starts one with these flags besides, which secures the cluster for the schedulers of this process.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub(crate) async fn start_secured(flags: &[&str]) -> Result<Self> {
         let mut masters = Self::start(1, &[flags, &["--secure"]].concat()).await?;
         masters.auth = Auth::founded(&masters.running[0].0, &masters.newest_directory()).await?;
@@ -119,9 +106,6 @@ impl Masters {
     }
 
     /// Starts another one, and waits until it has joined the cluster if that is secured.
-    ///
-    /// # Errors
-    /// If it does not come to that.
     pub(crate) async fn add_standby(&mut self) -> Result<()> {
         self.start_one()?;
         let file = self.newest_directory().join("security/membership.json");
@@ -133,9 +117,6 @@ impl Masters {
     }
 
     /// Starts another one.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub(crate) fn start_one(&mut self) -> Result<()> {
         let listen = format!("127.0.0.1:{}", free_port()?);
         let mut arguments = ["master", "--listen", &listen, "--zk", &self.address].map(str::to_owned).to_vec();
@@ -151,17 +132,11 @@ impl Masters {
     }
 
     /// Starts a program beside them, which ends when the returned value is dropped.
-    ///
-    /// # Errors
-    /// If it cannot be started.
     pub(crate) fn start_beside(&self, name: &str, program: &std::path::Path, arguments: &[String]) -> Result<Process> {
         Process::start(name, self.directory.path(), program, arguments)
     }
 
     /// Ends the master at this address with a signal.
-    ///
-    /// # Errors
-    /// If there is none, or it does not end.
     pub(crate) async fn end(&mut self, address: &str, signal: Signal) -> Result<()> {
         let position = self.running.iter().position(|(listen, _)| listen == address);
         let (_, mut process) = self.running.remove(position.context("the leader is none of the masters")?);
@@ -170,7 +145,6 @@ impl Masters {
         Ok(())
     }
 
-    /// The binary that they run.
     pub(crate) fn binary(&self) -> &std::path::Path {
         &self.binary
     }

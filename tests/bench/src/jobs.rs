@@ -11,7 +11,6 @@ use e2e::roles::{batch::Batch, marathon::Api};
 use serde_json::json;
 use std::time::Instant;
 
-/// Elements of the array.
 const ELEMENTS: usize = 10_000;
 
 /// Jobs that are submitted one after the other.

@@ -10,7 +10,6 @@ use anyhow::Result;
 use e2e::external::image;
 use proffer_framework::{Scalar, task};
 
-/// Containers of a run.
 const CONTAINERS: usize = 50;
 
 /// Runs, of which the medians are taken.

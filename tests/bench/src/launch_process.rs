@@ -13,7 +13,6 @@ use e2e::cluster::Security::{self, Open, Secured};
 use proffer_framework::{Scalar, task};
 use tempfile::TempDir;
 
-/// Tasks of a run.
 const TASKS: usize = size(10_000);
 
 /// Runs, of which the medians are taken.

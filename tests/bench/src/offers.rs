@@ -20,7 +20,6 @@ use proffer_framework::{Scalar, task};
 use proffer_proto::v1::AgentState;
 use std::time::Duration;
 
-/// Simulated agents.
 const AGENTS: usize = 40;
 
 /// Cpus of each, and so tasks that it runs at once.

@@ -38,9 +38,6 @@ pub(crate) fn role(number: usize) -> String {
 
 impl Watchers {
     /// Subscribes so many at masters with this address.
-    ///
-    /// # Errors
-    /// If they are not subscribed in time.
     pub(crate) async fn subscribe(address: &str, count: usize) -> Result<Self> {
         let (mut frameworks, mut running) = (Vec::new(), JoinSet::new());
         let (sender, mut heard) = mpsc::unbounded_channel();

@@ -22,9 +22,6 @@ pub struct Ports {
 
 impl Ports {
     /// Claims a block of ports.
-    ///
-    /// # Errors
-    /// If none is free.
     pub fn claim() -> Result<Self> {
         let blocks = u32::from((RANGE.end - RANGE.start) / BLOCK);
         let numbers = (0..blocks).map(|number| (std::process::id() + number) % blocks);
@@ -34,7 +31,6 @@ impl Ports {
         Ok(Self { first, _claim: claim })
     }
 
-    /// All of them.
     #[must_use]
     pub fn all(&self) -> std::ops::Range<u16> {
         self.first + 1..self.first + BLOCK
@@ -59,9 +55,6 @@ impl Ports {
 ///
 /// A port from the kernel is not enough. Another connection can get it before the server listens, or while the server
 /// restarts, and HAProxy even shares a port with whoever else listens there.
-///
-/// # Errors
-/// If none is free.
 pub fn own_port() -> Result<u16> {
     static OWN: Mutex<(Vec<Ports>, Range<u16>)> = Mutex::new((Vec::new(), 0..0));
     let mut own = OWN.lock().unwrap_or_else(PoisonError::into_inner);

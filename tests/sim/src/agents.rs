@@ -26,7 +26,6 @@ pub struct AgentHost {
     pub life: Life,
     /// The agent, while its process runs.
     pub core: Option<Agent>,
-    /// How it describes itself.
     pub info: AgentInfo,
     /// Its id, as it last knew it.
     pub id: Option<AgentId>,
@@ -111,7 +110,6 @@ impl AgentHost {
 }
 
 impl World {
-    /// An agent's machine.
     pub(crate) fn agent(&self, index: AgentIndex) -> &AgentHost {
         &self.agents[index.0 as usize]
     }

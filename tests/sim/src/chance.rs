@@ -77,7 +77,6 @@ pub struct Chances {
 }
 
 impl Chances {
-    /// The sequences of a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {

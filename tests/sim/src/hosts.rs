@@ -21,11 +21,8 @@ pub struct FrameworkIndex(pub u32);
 /// Who can be at an end of a connection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Host {
-    /// A master.
     Master(MasterIndex),
-    /// An agent.
     Agent(AgentIndex),
-    /// A scheduler.
     Scheduler(SchedulerIndex),
     /// ZooKeeper, whichever of its servers.
     ZooKeeper,

@@ -29,9 +29,7 @@ pub enum Trick {
 pub struct Interference {
     /// The name of the message.
     pub message: String,
-    /// To whom.
     pub to: Host,
-    /// What is done to it.
     pub trick: Trick,
     /// To the next so many of them.
     pub times: u32,

@@ -17,35 +17,25 @@ use framework_core::CallId;
 use proto_types::{Epoch, TaskKey, VolumeId};
 use std::{fmt, time::Duration};
 
-/// Something that happens.
 #[derive(Debug)]
 pub enum Event {
     /// Something arrives at an end of a connection; none: the end learns that it is broken.
     Arrives {
-        /// On which connection.
         connection: NetId,
-        /// At which end.
         side: Side,
-        /// What.
         packet: Option<Packet>,
     },
     /// A call arrives at a master.
     CallArrives {
-        /// At which.
         master: MasterIndex,
-        /// Whose.
         caller: Caller,
-        /// What.
         packet: Box<CallPacket>,
     },
     /// A call ends for its caller.
     CallEnds {
-        /// Whose.
         caller: Caller,
-        /// How.
         result: Box<CallResult>,
     },
-    /// Time passes for a master.
     MasterTicks(MasterIndex, Life),
     /// A master allocates.
     MasterAllocates(MasterIndex, Life, Epoch),
@@ -53,7 +43,6 @@ pub enum Event {
     LogFlushed(MasterIndex, Epoch),
     /// A master goes on after a stall.
     MasterWakes(MasterIndex, Life),
-    /// A master process starts.
     MasterStarts(MasterIndex, Life),
     /// The only master begins to read the log in its directory.
     MasterReads(MasterIndex, Life),
@@ -61,17 +50,13 @@ pub enum Event {
     MasterLeads(MasterIndex, Life, Epoch),
     /// A standby begins to stand for election.
     CampaignBegins(MasterIndex, Life),
-    /// Time passes for a candidate.
     CampaignTicks(MasterIndex, Life, u64),
     /// A candidate's client connects again.
     CampaignConnects(MasterIndex, Life, u64),
     /// A request's turn has come in ZooKeeper.
     ZooKeeperServes {
-        /// Over which connection it came.
         connection: NetId,
-        /// In which session.
         session: Option<SessionNumber>,
-        /// What.
         turn: Box<Turn>,
     },
     /// A session is over, if nothing was heard of its client since then.
@@ -80,7 +65,6 @@ pub enum Event {
     FollowerConnects(Host, Life),
     /// Time passes for somebody who follows who leads.
     FollowerTicks(Host, Life),
-    /// Time passes for an agent.
     AgentTicks(AgentIndex, Life),
     /// A write of an agent's journal is done.
     JournalFlushed(AgentIndex, Life),
@@ -88,9 +72,7 @@ pub enum Event {
     JournalSynced(AgentIndex, Life),
     /// An agent looks for the leader and opens a link.
     AgentConnects(AgentIndex, Life),
-    /// An agent process starts.
     AgentStarts(AgentIndex, Life),
-    /// Something about an executor's process.
     Executor(AgentIndex, ProcessId, ExecutorEvent),
     /// An agent has removed the data of a volume.
     VolumeWiped(AgentIndex, Life, VolumeId),
@@ -100,7 +82,6 @@ pub enum Event {
     SchedulerTicks(SchedulerIndex, Life),
     /// A scheduler has thought about what it wants.
     SchedulerActs(SchedulerIndex, Life),
-    /// A scheduler process starts.
     SchedulerStarts(SchedulerIndex, Life),
     /// A framework gets another scheduler.
     SchedulerTakesOver(FrameworkIndex),
@@ -114,7 +95,6 @@ pub enum Event {
     BalancerTicks,
     /// The operator changes something.
     OperatorActs,
-    /// Something breaks.
     Fault(Fault),
     /// A fault of some length is over.
     FaultOver(Fault),
@@ -127,7 +107,6 @@ pub enum Event {
 /// Who waits for a call's end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Caller {
-    /// Which scheduler.
     pub scheduler: SchedulerIndex,
     /// Which start of it.
     pub life: Life,
@@ -138,19 +117,13 @@ pub struct Caller {
 /// What everything stands on.
 #[derive(Debug)]
 pub struct Kernel {
-    /// The present.
     pub now: Time,
     /// How many events there were, the present one included.
     pub event: u64,
-    /// What is to happen.
     pub queue: Queue<Event>,
-    /// Chance.
     pub chances: Chances,
-    /// The network.
     pub network: Network,
-    /// What happened.
     pub record: Record,
-    /// Messages that are singled out.
     pub interferences: Vec<Interference>,
 }
 

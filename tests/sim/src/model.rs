@@ -10,15 +10,11 @@ use std::{collections::BTreeMap, sync::Arc};
 /// What the leader shows.
 #[derive(Debug, Default)]
 pub struct ReadModel {
-    /// Agents.
     pub agents: BTreeMap<AgentId, Arc<AgentView>>,
-    /// Frameworks.
     pub frameworks: BTreeMap<FrameworkId, Arc<FrameworkView>>,
-    /// Tasks.
     pub tasks: BTreeMap<TaskKey, Arc<TaskView>>,
     /// Outstanding offers.
     pub offers: BTreeMap<OfferId, Arc<Offer>>,
-    /// Roles.
     pub roles: BTreeMap<Role, Arc<RoleView>>,
 }
 

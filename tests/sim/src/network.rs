@@ -40,9 +40,7 @@ pub enum Side {
 pub enum Packet {
     /// An agent opens its control stream.
     AgentLink,
-    /// An agent says something.
     FromAgent(FromAgent),
-    /// A master says something to an agent.
     ToAgent(Epoch, ToAgent),
     /// A scheduler opens its event stream.
     Subscribe(Box<Subscribe>),
@@ -52,9 +50,7 @@ pub enum Packet {
     Refused(Refusal),
     /// The process there does not lead.
     NotLeader(Option<String>),
-    /// Something for ZooKeeper.
     ToZooKeeper(ToZooKeeper),
-    /// Something of ZooKeeper's.
     FromZooKeeper(FromZooKeeper),
     /// The other side ended the stream, after everything it had said.
     End,
@@ -63,7 +59,6 @@ pub enum Packet {
 /// What a unary call ended with.
 #[derive(Debug, Clone)]
 pub enum CallResult {
-    /// It was answered.
     Answered(Result<Reply, Refusal>),
     /// The process there does not lead.
     NotLeader(Option<String>),
@@ -74,9 +69,7 @@ pub enum CallResult {
 /// A unary call on its way.
 #[derive(Debug, Clone)]
 pub struct CallPacket {
-    /// In which session.
     pub session: SessionId,
-    /// What.
     pub body: Call,
 }
 
@@ -110,7 +103,6 @@ impl Quality {
     /// A good network: messages only take different times.
     pub const GOOD: Self =
         Self { delay_min: Duration::from_micros(100), delay_max: Duration::from_millis(3), ..Self::PERFECT };
-    /// A bad network.
     pub const BAD: Self = Self {
         delay_min: Duration::from_micros(100),
         delay_max: Duration::from_millis(40),
@@ -124,11 +116,8 @@ impl Quality {
 /// Something that will arrive.
 #[derive(Debug)]
 pub struct Arrival {
-    /// When.
     pub at: Time,
-    /// On which connection.
     pub connection: NetId,
-    /// At which end.
     pub side: Side,
     /// What; none: the end learns that the connection is broken.
     pub packet: Option<Packet>,
@@ -163,7 +152,6 @@ impl Connection {
 }
 
 impl Side {
-    /// The other end.
     #[must_use]
     pub fn other(self) -> Self {
         match self {
@@ -183,18 +171,15 @@ pub struct Network {
 }
 
 impl Network {
-    /// An empty network.
     #[must_use]
     pub fn new(quality: Quality) -> Self {
         Self { connections: BTreeMap::new(), opened: 0, cuts: BTreeSet::new(), quality }
     }
 
-    /// Changes how good it is.
     pub fn set_quality(&mut self, quality: Quality) {
         self.quality = quality;
     }
 
-    /// How good it is.
     #[must_use]
     pub fn quality(&self) -> Quality {
         self.quality
@@ -209,7 +194,6 @@ impl Network {
         chance.between(quality.delay_min, quality.delay_max)
     }
 
-    /// Opens a connection.
     pub fn open(&mut self, client: (Host, Life), server: (Host, Life)) -> NetId {
         self.opened += 1;
         let id = NetId(self.opened);
@@ -332,7 +316,6 @@ impl Network {
         arrivals
     }
 
-    /// All cuts.
     #[must_use]
     pub fn cuts(&self) -> Vec<(Host, Host)> {
         self.cuts.iter().copied().collect()

@@ -42,7 +42,6 @@ impl<R: Ord + Copy, E> Outbox<R, E> {
         leaving
     }
 
-    /// Whether nothing waits.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()

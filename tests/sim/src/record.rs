@@ -13,9 +13,6 @@ const LAST_LINES: usize = 60;
 /// Takes every line of the record.
 pub trait Sink {
     /// Takes one line, without its end.
-    ///
-    /// # Errors
-    /// Whatever the writing of it brings.
     fn line(&mut self, line: &str) -> io::Result<()>;
 }
 
@@ -30,7 +27,6 @@ impl<W: Write> Sink for Writer<W> {
     }
 }
 
-/// The record.
 pub struct Record {
     sink: Option<Box<dyn Sink>>,
     failed: Option<io::Error>,
@@ -88,13 +84,11 @@ impl Record {
         self.hash
     }
 
-    /// How many lines there are.
     #[must_use]
     pub fn lines(&self) -> u64 {
         self.lines
     }
 
-    /// The last lines.
     pub fn last(&self) -> impl Iterator<Item = &str> {
         self.last.iter().map(String::as_str)
     }

@@ -11,7 +11,6 @@ use std::{
     rc::Rc,
 };
 
-/// What came of a replay.
 #[derive(Debug)]
 pub struct Replay {
     /// The world as it was when the replay ended.
@@ -25,7 +24,6 @@ pub struct Replay {
 /// Why nothing could be run again.
 #[derive(Debug, thiserror::Error)]
 pub enum ReplayError {
-    /// The record cannot be read.
     #[error("the record cannot be read")]
     Read(#[source] io::Error),
     /// It does not say what to run.
@@ -66,9 +64,6 @@ impl Sink for Comparing {
 }
 
 /// Runs again what a record tells of, up to an event if one is named.
-///
-/// # Errors
-/// The record cannot be read or does not say what to run.
 pub fn replay(record: impl BufRead + 'static, until: Option<u64>) -> Result<Replay, ReplayError> {
     let mut lines = record.lines();
     let first = lines.next().transpose().map_err(ReplayError::Read)?.unwrap_or_default();

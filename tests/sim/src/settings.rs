@@ -13,9 +13,7 @@ use std::{collections::BTreeSet, time::Duration};
 /// What a simulation is made of.
 #[derive(Debug, Clone)]
 pub struct Settings {
-    /// Where chance begins.
     pub seed: u64,
-    /// How many agents there are.
     pub agents: u32,
     /// How many master processes there are.
     pub masters: u32,
@@ -23,7 +21,6 @@ pub struct Settings {
     pub length: Duration,
     /// Which faults happen.
     pub faults: BTreeSet<FaultKind>,
-    /// The frameworks.
     pub frameworks: Vec<FrameworkSettings>,
     /// A rule that is broken on purpose.
     pub sabotage: Option<Switch>,
@@ -68,11 +65,8 @@ pub struct Settings {
 /// A framework of a simulation.
 #[derive(Debug, Clone)]
 pub struct FrameworkSettings {
-    /// Its name.
     pub name: String,
-    /// Its role.
     pub role: Role,
-    /// How it behaves.
     pub behaviour: Behaviour,
     /// How long its tasks outlive its scheduler.
     pub failover_timeout: Duration,
@@ -271,17 +265,13 @@ impl Frameworks {
 /// The line that a record begins with: enough to run the same again.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Header {
-    /// Where chance begins.
     pub seed: u64,
-    /// How many agents there are.
     pub agents: u32,
     /// How many masters there are; a single one keeps its log in a directory.
     pub masters: u32,
     /// How long faults last, in seconds.
     pub seconds: u64,
-    /// Which frameworks there are.
     pub frameworks: Frameworks,
-    /// Which faults happen.
     pub faults: BTreeSet<FaultKind>,
     /// A rule that is broken on purpose.
     pub sabotage: Option<Switch>,
@@ -313,7 +303,6 @@ impl Header {
         settings
     }
 
-    /// The line.
     #[must_use]
     pub fn print(&self) -> String {
         let sabotage = self.sabotage.map_or("none", Switch::name);
@@ -326,9 +315,6 @@ impl Header {
     }
 
     /// Reads the line.
-    ///
-    /// # Errors
-    /// The part that does not read.
     pub fn parse(line: &str) -> Result<Self, InvalidHeader> {
         let parts = line.strip_prefix(MAGIC).ok_or(InvalidHeader::Magic)?;
         let mut header = Self::default();

@@ -24,7 +24,6 @@ pub fn state(world: &World) -> String {
     text
 }
 
-/// Master processes.
 #[must_use]
 pub fn masters(world: &World) -> String {
     let mut text = String::new();
@@ -61,7 +60,6 @@ pub fn agents(world: &World) -> String {
     text
 }
 
-/// Scheduler processes.
 #[must_use]
 pub fn schedulers(world: &World) -> String {
     let mut text = String::new();
@@ -158,7 +156,6 @@ pub fn servers(world: &World) -> String {
     text
 }
 
-/// The batch framework's jobs.
 #[must_use]
 pub fn jobs(world: &World) -> String {
     let mut text = String::new();

@@ -11,10 +11,8 @@ macro_rules! invariants {
         }
 
         impl Invariant {
-            /// Every invariant.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// Its name.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -171,7 +169,6 @@ impl fmt::Display for Invariant {
 /// An invariant that did not hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Which.
     pub invariant: Invariant,
     /// Of what, with numbers.
     pub detail: String,

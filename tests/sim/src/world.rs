@@ -40,25 +40,18 @@ const AGENTS_CHECKED_EACH_TIME: usize = 8;
 /// A whole cluster.
 #[derive(Debug)]
 pub struct World {
-    /// What everything stands on.
     pub kernel: Kernel,
-    /// What the world is made of.
     pub settings: Settings,
-    /// Who leads, and the log.
     pub coordination: Coordination,
-    /// Master processes.
     pub masters: Vec<MasterHost>,
     /// Agents' machines.
     pub agents: Vec<AgentHost>,
-    /// Frameworks.
     pub frameworks: Vec<FrameworkHost>,
-    /// Scheduler processes.
     pub schedulers: Vec<SchedulerHost>,
     /// The load balancer, in a world with marathon-lite.
     pub balancer: Option<Box<Balancer>>,
     /// What the leader shows.
     pub model: ReadModel,
-    /// Who watches.
     pub checker: Checker,
     /// How many faults there were.
     pub faults: u64,
@@ -166,7 +159,6 @@ impl World {
         }
     }
 
-    /// Runs for so long.
     pub fn run_for(&mut self, length: Duration) {
         let end = self.kernel.now + length;
         while self.kernel.queue.next_at().is_some_and(|at| at <= end) {

@@ -19,7 +19,6 @@ const MOST_RUNS: usize = 31;
 /// What one run of an operation cost. Preparations are not part of it.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Cost {
-    /// Time, in milliseconds.
     Milliseconds(f64),
     /// Bytes that are stored or sent.
     Bytes(f64),
@@ -45,7 +44,6 @@ impl Cost {
         }
     }
 
-    /// The unit of the amount.
     pub fn unit(self) -> &'static str {
         match self {
             Self::Milliseconds(_) => "ms",

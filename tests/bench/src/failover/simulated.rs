@@ -39,9 +39,6 @@ pub(super) fn arguments(
 }
 
 /// Is the agents, for ever.
-///
-/// # Errors
-/// If the arguments are not those of [`arguments`].
 pub(crate) async fn run(arguments: &[String]) -> Result<()> {
     let [address, agents, cpus, tasks, frameworks @ ..] = arguments else {
         bail!("the agents need an address, their number, cpus, tasks and frameworks")

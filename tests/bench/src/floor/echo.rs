@@ -14,7 +14,6 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming, transport::Channel};
 use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
 
-/// Echo rates.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Rates {
     /// Unary calls per second.
@@ -60,9 +59,6 @@ impl AgentService for Echo {
 }
 
 /// Serves echoes on this address until the process ends.
-///
-/// # Errors
-/// If it cannot listen.
 pub(crate) async fn serve(address: &str) -> Result<()> {
     let (_reporter, health) = tonic_health::server::health_reporter();
     tonic::transport::Server::builder()
@@ -75,9 +71,6 @@ pub(crate) async fn serve(address: &str) -> Result<()> {
 }
 
 /// Measures both rates against the echo at this address.
-///
-/// # Errors
-/// If it does not answer.
 pub(crate) async fn measure(address: &str, streams: usize, time: Duration) -> Result<Rates> {
     Ok(Rates {
         unary: unary_per_second(address, time).await?,

@@ -13,9 +13,6 @@ use std::time::Instant;
 pub(crate) const PARALLEL: usize = 8;
 
 /// Creates and starts so many containers with host networking; containers per second until all run.
-///
-/// # Errors
-/// If the engine refuses one.
 pub(crate) async fn containers_per_second(docker: &Docker, image: &str, count: usize) -> Result<f64> {
     let start = Instant::now();
     let names: Vec<String> =

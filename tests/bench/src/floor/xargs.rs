@@ -8,9 +8,6 @@ use std::{
 };
 
 /// Runs `true` so many times with as many at once as there are cores; processes per second.
-///
-/// # Errors
-/// If xargs is missing or fails.
 pub(crate) fn processes_per_second(count: usize) -> Result<f64> {
     let cores = std::thread::available_parallelism().context("count the cores")?;
     let start = Instant::now();

@@ -14,7 +14,6 @@ use nix::{
 use serde_json::{Value, json};
 use std::{fs, path::Path};
 
-/// Instances of the service.
 const INSTANCES: u32 = 10;
 
 /// What happens meanwhile.

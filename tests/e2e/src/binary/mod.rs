@@ -22,9 +22,6 @@ pub enum Profile {
 const BUILT: &str = "PROFFER_TEST_BINARY";
 
 /// The path of the binary, built once per process of the caller; or the one that the environment names.
-///
-/// # Errors
-/// What cargo says if it does not build.
 pub fn proffer(profile: Profile) -> Result<PathBuf> {
     static DEV: OnceLock<PathBuf> = OnceLock::new();
     static RELEASE: OnceLock<PathBuf> = OnceLock::new();
@@ -43,9 +40,6 @@ pub fn proffer(profile: Profile) -> Result<PathBuf> {
 }
 
 /// The path of a sample framework's binary: beside the one that the environment names, or built as the tests themselves.
-///
-/// # Errors
-/// What cargo says if it does not build.
 pub fn sample(package: &str) -> Result<PathBuf> {
     let beside = std::env::var_os(BUILT).map(|built| PathBuf::from(built).with_file_name(package));
     match beside.filter(|path| path.exists()) {

@@ -42,17 +42,11 @@ impl Browser {
     }
 
     /// Loads a page.
-    ///
-    /// # Errors
-    /// It does not load.
     pub async fn open(&self, url: &str) -> Result<()> {
         self.driver.post("/url", json!({"url": url})).await.map(drop).with_context(|| format!("open {url}"))
     }
 
     /// Answers a server's request for a password with this token. The browser remembers it, as it does after its dialog.
-    ///
-    /// # Errors
-    /// The server does not accept the token.
     pub async fn log_in(&self, address: &str, token: &str) -> Result<()> {
         self.driver.post("/url", json!({"url": format!("https://user:{token}@{address}/login")})).await?;
         // The redirect keeps the token in the address, and Chromium sends no remembered password to such addresses.
@@ -62,50 +56,32 @@ impl Browser {
     }
 
     /// The address of the current page.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn url(&self) -> Result<String> {
         Ok(serde_json::from_value(self.driver.get("/url").await?)?)
     }
 
     /// The HTTP status of the current page.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn status(&self) -> Result<u64> {
         let status = self.run("return performance.getEntriesByType('navigation')[0].responseStatus", json!([])).await?;
         status.as_u64().context("the page has no status")
     }
 
     /// Runs the body of a function in the page, with a list of arguments. It waits for a promise that is returned.
-    ///
-    /// # Errors
-    /// The function throws.
     pub async fn run(&self, script: &str, arguments: Value) -> Result<Value> {
         self.driver.post("/execute/sync", json!({"script": script, "args": arguments})).await
     }
 
     /// Switches pages' own scripts on or off, from the next page on.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn allow_scripts(&self, are_allowed: bool) -> Result<()> {
         self.driver.devtools("Emulation.setScriptExecutionDisabled", json!({"value": !are_allowed})).await.map(drop)
     }
 
     /// The visible text of the current page.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn text(&self) -> Result<String> {
         Ok(serde_json::from_value(self.run("return document.body.innerText", json!([])).await?)?)
     }
 
     /// Waits until the page shows a text, without reloading it. Returns all its text.
-    ///
-    /// # Errors
-    /// It does not in time.
     pub async fn shows(&self, wanted: &str) -> Result<String> {
         self.retry(&format!("the page shows {wanted:?}"), async || match self.text().await? {
             text if text.contains(wanted) => Ok(text),
@@ -115,35 +91,23 @@ impl Browser {
     }
 
     /// Waits until the page has an element, without reloading it.
-    ///
-    /// # Errors
-    /// It does not in time.
     pub async fn has(&self, xpath: &str) -> Result<()> {
         self.retry(&format!("the page has {xpath}"), async || self.find(xpath).await.map(drop)).await
     }
 
     /// The number of such elements now.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn count(&self, xpath: &str) -> Result<usize> {
         let found = self.driver.post("/elements", json!({"using": "xpath", "value": xpath})).await?;
         Ok(found.as_array().context("a list of elements")?.len())
     }
 
     /// Clicks the first such element, as soon as it is there and visible.
-    ///
-    /// # Errors
-    /// It is not in time.
     pub async fn click(&self, xpath: &str) -> Result<()> {
         let click = async || self.driver.post(&format!("{}/click", self.find(xpath).await?), json!({})).await;
         self.retry(&format!("{xpath} can be clicked"), click).await.map(drop)
     }
 
     /// Replaces the text of the first such field.
-    ///
-    /// # Errors
-    /// There is none in time.
     pub async fn fill(&self, xpath: &str, text: &str) -> Result<()> {
         self.retry(&format!("{xpath} can be filled in"), async || {
             let field = self.find(xpath).await?;
@@ -154,9 +118,6 @@ impl Browser {
     }
 
     /// Presses one key after the other.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn press(&self, keys: &str) -> Result<()> {
         let stroke = |key: char| ["keyDown", "keyUp"].map(|kind| json!({"type": kind, "value": key}));
         let strokes: Vec<Value> = keys.chars().flat_map(stroke).collect();
@@ -165,9 +126,6 @@ impl Browser {
     }
 
     /// Presses Tab until the first such element has the focus.
-    ///
-    /// # Errors
-    /// It does not get the focus.
     pub async fn tab_to(&self, xpath: &str) -> Result<()> {
         const HAS_FOCUS: &str = "return document.activeElement === document.evaluate(arguments[0], document, null, \
                                  XPathResult.FIRST_ORDERED_NODE_TYPE).singleNodeValue";
@@ -182,9 +140,6 @@ impl Browser {
     }
 
     /// The errors since the last call: of scripts, of the content security policy, and of requests.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn take_errors(&self) -> Result<Vec<String>> {
         let entries = self.driver.post("/se/log", json!({"type": "browser"})).await?;
         let entries = entries.as_array().context("a list of log entries")?.iter();

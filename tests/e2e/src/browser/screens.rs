@@ -15,9 +15,7 @@ const SCREENSHOT_HEIGHT_MAX: u64 = 5000;
 /// A screen and its user's preference.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Screen {
-    /// Whether it is a phone's.
     pub is_phone: bool,
-    /// Whether its user prefers dark colours.
     pub is_dark: bool,
 }
 
@@ -50,9 +48,6 @@ impl fmt::Display for Screen {
 
 impl Browser {
     /// Shows pages as on this screen from now on.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn use_screen(&self, screen: Screen) -> Result<()> {
         let size =
             json!({"width": screen.width(), "height": HEIGHT, "deviceScaleFactor": 1, "mobile": screen.is_phone});
@@ -62,18 +57,12 @@ impl Browser {
     }
 
     /// Switches to this screen. Returns the page's texts with a contrast below 4.5, and whether it scrolls sideways.
-    ///
-    /// # Errors
-    /// The browser does not answer.
     pub async fn faults_on(&self, screen: Screen) -> Result<Vec<String>> {
         self.use_screen(screen).await?;
         Ok(serde_json::from_value(self.run(include_str!("faults.js"), json!([screen.width()])).await?)?)
     }
 
     /// Saves the whole page as a PNG file.
-    ///
-    /// # Errors
-    /// The browser does not answer, or the file cannot be written.
     pub async fn save_screenshot(&self, file: &Path) -> Result<()> {
         let size = "return [document.documentElement.scrollWidth, document.documentElement.scrollHeight]";
         let [width, height]: [u64; 2] = serde_json::from_value(self.run(size, json!([])).await?)?;

@@ -5,14 +5,11 @@ use anyhow::{Context, Result, ensure};
 use reqwest::{Method, Response, Url};
 use serde_json::Value;
 
-/// An event.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Event {
     /// What a client says that comes back; none: the event is for this stream alone.
     pub id: Option<String>,
-    /// Its type.
     pub kind: String,
-    /// What it says.
     pub data: Value,
 }
 
@@ -26,9 +23,6 @@ pub struct Events {
 
 impl Events {
     /// Opens the stream; `last` is the id of the event that was seen last, if any was.
-    ///
-    /// # Errors
-    /// If it is refused.
     pub async fn open(api: &Api, last: Option<&str>) -> Result<Self> {
         let mut response = ask(api, last).await?;
         // A standby names the leader. An HTTP client would go there without the token.
@@ -41,9 +35,6 @@ impl Events {
     }
 
     /// The next event; none: the stream ended.
-    ///
-    /// # Errors
-    /// If none comes in time.
     pub async fn next(&mut self) -> Result<Option<Event>> {
         loop {
             while let Some((frame, rest)) = self.text.split_once("\r\n\r\n") {
@@ -61,9 +52,6 @@ impl Events {
     }
 
     /// All events up to the first one of which this is so, that one included.
-    ///
-    /// # Errors
-    /// If the stream ends before.
     pub async fn until(&mut self, what: &str, is_it: impl Fn(&Event) -> bool) -> Result<Vec<Event>> {
         let mut seen = Vec::new();
         while !seen.last().is_some_and(&is_it) {

@@ -25,7 +25,6 @@ struct Count {
     failures: Mutex<Vec<String>>,
 }
 
-/// What came of the requests.
 #[derive(Debug)]
 pub struct Outcome {
     /// Those that were answered.
@@ -43,9 +42,6 @@ pub struct Load {
 
 impl Load {
     /// Asks this port of this machine for the root of a virtual host.
-    ///
-    /// # Errors
-    /// If there can be no client.
     pub fn start(port: u16, host: &str) -> Result<Self> {
         let count = Arc::new(Count::default());
         let mut clients = Vec::new();
@@ -70,9 +66,6 @@ impl Load {
     }
 
     /// Waits until every client, on the average, was answered some times more.
-    ///
-    /// # Errors
-    /// If they are not.
     pub async fn goes_on(&self) -> Result<()> {
         let answers = || self.count.answers.load(Ordering::Relaxed);
         let enough = answers() + 20 * self.clients.len();
@@ -91,9 +84,6 @@ impl Load {
     }
 
     /// Ends it, and tells what came of it.
-    ///
-    /// # Errors
-    /// If a client broke.
     pub async fn outcome(self) -> Result<Outcome> {
         self.count.done.store(true, Ordering::Relaxed);
         for client in self.clients {

@@ -22,7 +22,6 @@ pub struct Poller {
 }
 
 impl Poller {
-    /// Begins to ask.
     #[must_use]
     pub fn start(web: &Web, ports: &Ports) -> Self {
         let (stop, mut stopped) = oneshot::channel();

@@ -18,13 +18,11 @@ use tonic::{Streaming, transport::Channel};
 /// A subscribed scheduler.
 #[derive(Debug)]
 pub struct Scheduler {
-    /// For calls of all kinds.
     pub client: SchedulerServiceClient<Channel>,
     /// What the master said first.
     pub subscribed: Subscribed,
     /// The epoch of the master that it is subscribed at.
     pub epoch: u64,
-    /// What it writes down.
     pub log: Log,
     events: Streaming<Event>,
     offers: Vec<Offer>,
@@ -51,7 +49,6 @@ pub fn shell(id: &str, line: &str) -> TaskInfo {
     }
 }
 
-/// A launch of these tasks.
 #[must_use]
 pub fn launch(tasks: Vec<TaskInfo>) -> Operation {
     Operation { operation: Some(operation::Operation::Launch(Launch { executor: None, tasks })) }
@@ -59,27 +56,18 @@ pub fn launch(tasks: Vec<TaskInfo>) -> Operation {
 
 impl Scheduler {
     /// Registers a framework of this name at the master.
-    ///
-    /// # Errors
-    /// If the master does not take it.
     pub async fn subscribe(master: &str, name: &str) -> Result<Self> {
         let framework = FrameworkInfo { name: name.to_owned(), ..FrameworkInfo::default() };
         Self::subscribe_with(master, SubscribeRequest { framework: Some(framework), ..Default::default() }).await
     }
 
     /// Subscribes with this request.
-    ///
-    /// # Errors
-    /// If the master does not take it.
     pub async fn subscribe_with(master: &str, request: SubscribeRequest) -> Result<Self> {
         Self::subscribe_logging(master, request, Log::default()).await
     }
 
     /// Subscribes with this request, and goes on with the log of another scheduler. On a secured cluster, a framework
     /// that names no user gets that of the test, so that its tasks can write into the test's directory.
-    ///
-    /// # Errors
-    /// If the master does not take it.
     pub async fn subscribe_logging(master: &str, mut request: SubscribeRequest, log: Log) -> Result<Self> {
         let auth = Auth::at(master);
         let unnamed = request.framework.as_mut().filter(|framework| framework.user.is_none());
@@ -95,16 +83,12 @@ impl Scheduler {
         Ok(Self { client, subscribed, epoch, log, events, offers, updates, requests: 0 })
     }
 
-    /// The session, for calls.
     #[must_use]
     pub fn session(&self) -> String {
         self.subscribed.session_id.clone()
     }
 
     /// Waits for an offer.
-    ///
-    /// # Errors
-    /// If none comes in time.
     pub async fn offer(&mut self) -> Result<Offer> {
         let arrives = async {
             while self.offers.is_empty() {
@@ -118,9 +102,6 @@ impl Scheduler {
     }
 
     /// Waits for the next update, and acknowledges it.
-    ///
-    /// # Errors
-    /// If none comes in time.
     pub async fn update(&mut self) -> Result<TaskStatus> {
         let arrives = async {
             while self.updates.is_empty() {
@@ -141,9 +122,6 @@ impl Scheduler {
     }
 
     /// Waits until the task is in this state; fails at once if it ends in another.
-    ///
-    /// # Errors
-    /// If it does not get there.
     pub async fn reaches(&mut self, task: &str, state: TaskState) -> Result<TaskStatus> {
         loop {
             let status = self.update().await?;
@@ -178,9 +156,6 @@ impl Scheduler {
     }
 
     /// Accepts each offer with its operations, all of them or none.
-    ///
-    /// # Errors
-    /// The status, if the request as a whole is refused.
     pub async fn accept_gang(
         &mut self,
         parts: Vec<(&Offer, Vec<Operation>)>,
@@ -212,9 +187,6 @@ impl Scheduler {
 
     /// Asks what became of tasks, each with the agent that it was launched on, and writes down which are gone: of all
     /// others updates tell.
-    ///
-    /// # Errors
-    /// If the master does not take the call.
     pub async fn reconcile(&mut self, tasks: Vec<ReconcileQuery>) -> Result<()> {
         let request = ReconcileRequest { session_id: self.session(), tasks, after_task_id: String::new() };
         let answers = self.client.reconcile(request).await.context("reconcile")?.into_inner().answers;
@@ -240,9 +212,6 @@ impl Scheduler {
     }
 
     /// Runs one task on the next offer.
-    ///
-    /// # Errors
-    /// If it is not accepted.
     pub async fn run(&mut self, task: TaskInfo) -> Result<()> {
         let offer = self.offer().await?;
         let verdicts = self.accept(&offer, vec![launch(vec![task])]).await.context("accept")?;

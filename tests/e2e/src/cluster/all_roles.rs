@@ -18,11 +18,9 @@ pub const LAST_WORDS: &str = "cannot reach the database at db:5432";
 
 /// A master, agents, marathon-lite, the batch framework, haproxy-gen and a name server. They end when this is dropped.
 pub struct AllRoles {
-    /// The name server.
     pub names: NameServer,
     /// haproxy-gen.
     pub balancer: Balancer,
-    /// The batch framework.
     pub batch: Batch,
     /// The cluster and marathon-lite.
     pub services: Services,
@@ -30,9 +28,6 @@ pub struct AllRoles {
 
 impl AllRoles {
     /// Starts them with so many agents, and waits until all answer.
-    ///
-    /// # Errors
-    /// One does not start.
     pub async fn start(agents: usize) -> Result<Self> {
         let services = Services::start(agents, |_| {}).await?;
         let (cluster, marathon) = (&services.cluster, &services.marathon.api.address);
@@ -45,9 +40,6 @@ impl AllRoles {
     }
 
     /// Each server's role and the address of its HTTP port, the master first.
-    ///
-    /// # Errors
-    /// The master does not answer.
     pub async fn servers(&self) -> Result<Vec<(&'static str, String)>> {
         let Services { cluster, marathon, .. } = &self.services;
         let others = [
@@ -63,9 +55,6 @@ impl AllRoles {
 }
 
 /// Adds a user with the permission `view`, and returns the token.
-///
-/// # Errors
-/// The master refuses.
 pub async fn add_viewer(cluster: &Cluster, name: &str) -> Result<String> {
     let mut command = Command::new(cluster.binary());
     command.args(["user", "add", name, "--may", "view", "--quiet", "--master", &cluster.address]);

@@ -32,14 +32,12 @@ pub enum Auth {
     Open,
     /// Its roles run with `--insecure`.
     Insecure,
-    /// It is secured.
     Secured(Arc<Tokens>),
 }
 
 /// The tokens of a secured cluster.
 #[derive(Debug)]
 pub struct Tokens {
-    /// The administrator's.
     pub administrator: Token,
     /// The certificates of its authorities, as PEM.
     pub authorities: String,
@@ -53,7 +51,6 @@ pub struct Tokens {
 pub enum Role {
     /// A standby master.
     Master,
-    /// An agent.
     Agent,
     /// marathon-lite or the batch framework.
     Framework,
@@ -70,9 +67,6 @@ pub struct Http {
 
 impl Auth {
     /// Waits until the master at this address, which works in this directory, has secured its cluster.
-    ///
-    /// # Errors
-    /// It does not in time, or gives no tokens.
     pub async fn founded(master: &str, directory: &Path) -> Result<Self> {
         let file = directory.join("security/administrator.token");
         let (administrator, mut client, standing) = until("the master has secured its cluster", || async {
@@ -147,9 +141,6 @@ impl Auth {
     }
 
     /// A connection to the master at this address.
-    ///
-    /// # Errors
-    /// It does not listen, or is of another cluster.
     pub async fn channel(&self, master: &str) -> Result<Channel> {
         // Without pings: tests have masters stand still, and cut their links.
         let endpoint = Channel::from_shared(format!("http://{master}")).context("address of the master")?;
@@ -167,9 +158,6 @@ impl Auth {
     }
 
     /// Changes the administrator's account, if the cluster is secured. Its first master has to lead.
-    ///
-    /// # Errors
-    /// The master refuses.
     pub async fn change_administrator(&self, change: AccountChange) -> Result<()> {
         let Some(tokens) = self.tokens() else { return Ok(()) };
         let request = UserRequest { name: ADMINISTRATOR.to_owned(), account: Some(change), valid_ms: 0 };
@@ -193,18 +181,12 @@ impl Role {
 
 impl Http {
     /// A request to the server at this address: with TLS and the administrator's token, if the cluster is secured.
-    ///
-    /// # Errors
-    /// Address and path make no URL.
     pub fn request(&self, method: &Method, address: &str, path: &str) -> Result<RequestBuilder> {
         let url = format!("http://{address}{path}").parse().context("make a URL")?;
         Ok(self.sender.request(self.credential.as_ref(), method, &url)?)
     }
 
     /// The same for GET.
-    ///
-    /// # Errors
-    /// Address and path make no URL.
     pub fn get(&self, address: &str, path: &str) -> Result<RequestBuilder> {
         self.request(&Method::GET, address, path)
     }
@@ -217,9 +199,6 @@ pub fn logins_below(directory: &Path) -> (String, String) {
 }
 
 /// The name of the Unix user who runs the test.
-///
-/// # Errors
-/// It has none.
 pub fn own_user() -> Result<String> {
     Ok(User::from_uid(Uid::effective())?.context("the user of the test has no name")?.name)
 }

@@ -31,7 +31,6 @@ pub struct Elected {
     masters: Vec<Master>,
     /// What is left of them in the end.
     _cleanup: KillOnDrop,
-    /// Its ZooKeeper.
     pub ensemble: Ensemble,
     /// Where everything else lives.
     pub directory: TempDir,
@@ -48,7 +47,6 @@ struct Master {
     links: Option<Links>,
 }
 
-/// The links of a master.
 #[derive(Debug)]
 pub struct Links {
     /// On which agents, schedulers and tools reach it.
@@ -91,17 +89,11 @@ const KEEPS: [&str; 2] = ["--gc-disk-headroom", "0"];
 
 impl Elected {
     /// Starts so many masters and agents, with sessions that expire quickly, and waits until one leads them all.
-    ///
-    /// # Errors
-    /// What keeps it from starting.
     pub async fn start(masters: usize, agents: usize) -> Result<Self> {
         Self::start_with(masters, agents, false).await
     }
 
     /// Starts such a cluster, with a proxy on each link to and from a master.
-    ///
-    /// # Errors
-    /// What keeps it from starting.
     pub async fn start_proxied(masters: usize, agents: usize) -> Result<Self> {
         Self::start_with(masters, agents, true).await
     }
@@ -150,13 +142,11 @@ impl Elected {
         self.ensemble.address(PATH)
     }
 
-    /// The binary that it runs.
     #[must_use]
     pub fn binary(&self) -> &Path {
         &self.binary
     }
 
-    /// A master's address.
     #[must_use]
     pub fn master(&self, index: usize) -> &str {
         &self.masters[index].address
@@ -178,9 +168,6 @@ impl Elected {
     }
 
     /// Starts a master that does not run.
-    ///
-    /// # Errors
-    /// If it cannot be started.
     pub fn start_master(&mut self, index: usize) -> Result<()> {
         let master = &self.masters[index];
         let zk = match &master.links {
@@ -207,25 +194,16 @@ impl Elected {
     }
 
     /// Sends a master a signal.
-    ///
-    /// # Errors
-    /// If it does not run.
     pub fn signal_master(&self, index: usize, signal: Signal) -> Result<()> {
         self.masters[index].process.as_ref().context("the master does not run")?.signal(signal)
     }
 
     /// Has a master stand still until it gets SIGCONT.
-    ///
-    /// # Errors
-    /// If it does not run.
     pub async fn stop_master(&self, index: usize) -> Result<()> {
         self.masters[index].process.as_ref().context("the master does not run")?.stop().await
     }
 
     /// Sends a master a signal that ends it, and waits for its end.
-    ///
-    /// # Errors
-    /// If it does not run or does not end.
     pub async fn end_master(&mut self, index: usize, signal: Signal) -> Result<ExitStatus> {
         let mut process = self.masters[index].process.take().context("the master does not run")?;
         process.signal(signal)?;
@@ -233,9 +211,6 @@ impl Elected {
     }
 
     /// Waits until a master ends by itself, and returns what it has printed.
-    ///
-    /// # Errors
-    /// If it does not run or does not end.
     pub async fn final_output(&mut self, index: usize) -> Result<String> {
         let mut process = self.masters[index].process.take().context("the master does not run")?;
         process.ended().await?;
@@ -253,9 +228,6 @@ impl Elected {
     }
 
     /// Waits until one of the masters leads besides those that are left out.
-    ///
-    /// # Errors
-    /// If none does in time.
     pub async fn leader(&self, but: &[usize]) -> Result<usize> {
         until("a master leads", || async {
             for index in (0..self.masters.len()).filter(|index| !but.contains(index)) {
@@ -269,9 +241,6 @@ impl Elected {
     }
 
     /// Kills an agent's process. Its executors and tasks run on.
-    ///
-    /// # Errors
-    /// If it does not end.
     pub async fn kill_agent(&mut self, index: usize) -> Result<()> {
         self.agents[index].signal(Signal::SIGKILL)?;
         self.agents[index].ended().await?;
@@ -279,15 +248,11 @@ impl Elected {
     }
 
     /// Starts an agent that was killed, as one of the cluster that has this address.
-    ///
-    /// # Errors
-    /// If it cannot be started.
     pub fn restart_agent(&mut self, index: usize, address: &str) -> Result<()> {
         self.agents[index] = self.start_agent(index, address)?;
         Ok(())
     }
 
-    /// An agent's process.
     #[must_use]
     pub fn agent(&self, index: usize) -> &Process {
         &self.agents[index]

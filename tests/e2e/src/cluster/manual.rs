@@ -34,18 +34,12 @@ pub struct CommandOutput {
 }
 
 /// A loopback address that no other test takes.
-///
-/// # Errors
-/// No port is free.
 pub fn address() -> Result<String> {
     Ok(format!("127.0.0.1:{}", own_port()?))
 }
 
 impl ManualCluster {
     /// An empty one, with a free address for its first master.
-    ///
-    /// # Errors
-    /// The binary does not build, or there is no directory or port.
     pub fn new() -> Result<Self> {
         let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
         // Tasks of other users have to reach their sandboxes.
@@ -60,7 +54,6 @@ impl ManualCluster {
         self.directory.path()
     }
 
-    /// The binary that it runs.
     #[must_use]
     pub fn binary(&self) -> &Path {
         &self.binary
@@ -76,9 +69,6 @@ impl ManualCluster {
     }
 
     /// Starts a role, such as `agent --join TOKEN`, in the directory of this name.
-    ///
-    /// # Errors
-    /// It cannot be started.
     pub fn start(&self, name: &str, line: &str) -> Result<Process> {
         let words = line.split_whitespace().map(str::to_owned);
         let arguments: Vec<String> =
@@ -87,9 +77,6 @@ impl ManualCluster {
     }
 
     /// Starts the first master with these further flags, and waits until its administrator is logged in.
-    ///
-    /// # Errors
-    /// It does not come to that.
     pub async fn found(&self, flags: &str) -> Result<Process> {
         let master = self.start("master", &format!("master --secure --listen {} {flags}", self.masters))?;
         self.eventually("whoami", |output| output.contains("administrator")).await.with_context(|| master.printed())?;
@@ -97,17 +84,11 @@ impl ManualCluster {
     }
 
     /// Starts an agent with these further flags. Its tasks end with it, unless it is killed.
-    ///
-    /// # Errors
-    /// It cannot be started.
     pub fn agent(&self, name: &str, flags: &str) -> Result<Process> {
         self.start(name, &format!("agent --listen 127.0.0.1:0 --resources cpus:4;mem:1024 --stop-tasks {flags}"))
     }
 
     /// Waits until exactly so many agents are connected.
-    ///
-    /// # Errors
-    /// They are not in time.
     pub async fn connected(&self, agents: u64) -> Result<()> {
         let count =
             |output: &str| serde_json::from_str::<Value>(output).ok()?["cluster"]["agents"]["connected"].as_u64();
@@ -116,9 +97,6 @@ impl ManualCluster {
 
     /// Runs a command with a token. With an empty one it uses the logins of this cluster, and with `none` no credential.
     /// What stands behind ` -- ` is a line for the shell.
-    ///
-    /// # Errors
-    /// It cannot be started, or does not end.
     pub async fn run_as(&self, token: &str, line: &str) -> Result<CommandOutput> {
         let (words, script) = line.split_once(" -- ").map_or((line, None), |(words, script)| (words, Some(script)));
         let mut command = Command::new(&self.binary);
@@ -132,9 +110,6 @@ impl ManualCluster {
     }
 
     /// The output of a command that succeeds with the login of this cluster.
-    ///
-    /// # Errors
-    /// It fails.
     pub async fn run(&self, line: &str) -> Result<String> {
         let ran = self.run_as("", line).await?;
         ensure!(ran.code == Some(0), "{line}: {ran:?}");
@@ -142,9 +117,6 @@ impl ManualCluster {
     }
 
     /// What a command says that fails with this token.
-    ///
-    /// # Errors
-    /// It succeeds.
     pub async fn refusal(&self, token: &str, line: &str) -> Result<String> {
         let ran = self.run_as(token, line).await?;
         ensure!(ran.code != Some(0), "{line}: {ran:?}");
@@ -152,9 +124,6 @@ impl ManualCluster {
     }
 
     /// Runs a command until its output is as wanted, and returns that.
-    ///
-    /// # Errors
-    /// It is not in time.
     pub async fn eventually(&self, line: &str, is_wanted: impl Fn(&str) -> bool) -> Result<String> {
         let output = until(line, || async {
             self.run_as("", line).await.ok().map(|ran| ran.output).filter(|output| is_wanted(output))
@@ -167,9 +136,6 @@ impl ManualCluster {
 }
 
 /// Waits until a process has printed a text.
-///
-/// # Errors
-/// It does not in time.
 pub async fn says(process: &Process, text: &str) -> Result<()> {
     let what = format!("it says {text:?}");
     let said = until(&what, || async { process.printed().contains(text).then_some(()) });

@@ -39,9 +39,7 @@ pub enum Security {
 /// What a cluster is made of.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// How the binary is built.
     pub profile: Profile,
-    /// Who gets in.
     pub security: Security,
     /// Another file to run, such as a copy of the binary. None: the binary itself.
     pub binary: Option<PathBuf>,
@@ -64,11 +62,9 @@ pub struct Plan {
 pub struct Cluster {
     /// The agents, by the order of the plan.
     pub agents: Vec<Process>,
-    /// The master.
     pub master: Process,
     /// The master's address.
     pub address: String,
-    /// The way in.
     pub auth: Auth,
     /// The agents' links to the master, by the order of the plan, if they are proxied.
     pub links: Vec<Proxy>,
@@ -101,9 +97,6 @@ impl Plan {
     }
 
     /// Starts it and waits until every agent is registered.
-    ///
-    /// # Errors
-    /// What keeps it from starting.
     pub async fn start(self) -> Result<Cluster> {
         let binary = self.binary.clone().map_or_else(|| proffer(self.profile), Ok)?;
         let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
@@ -158,7 +151,6 @@ impl Running for Cluster {
 }
 
 impl Cluster {
-    /// The binary that it runs.
     #[must_use]
     pub fn binary(&self) -> &Path {
         &self.binary
@@ -191,9 +183,6 @@ impl Cluster {
     }
 
     /// Kills the master and starts it again where it was.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub async fn restart_master(&mut self) -> Result<()> {
         self.master.signal(nix::sys::signal::Signal::SIGKILL)?;
         self.master.ended().await?;
@@ -202,9 +191,6 @@ impl Cluster {
     }
 
     /// Kills an agent's process and starts it again where it was.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub async fn restart_agent(&mut self, index: usize) -> Result<()> {
         self.kill_agent(index).await?;
         self.agents[index] = self.start_agent(index)?;
@@ -212,9 +198,6 @@ impl Cluster {
     }
 
     /// Kills an agent's process. Its executors and tasks run on.
-    ///
-    /// # Errors
-    /// If it does not end.
     pub async fn kill_agent(&mut self, index: usize) -> Result<()> {
         self.agents[index].signal(nix::sys::signal::Signal::SIGKILL)?;
         self.agents[index].ended().await?;
@@ -222,9 +205,6 @@ impl Cluster {
     }
 
     /// Starts the agent of this number.
-    ///
-    /// # Errors
-    /// If it cannot be started.
     pub fn start_agent(&self, index: usize) -> Result<Process> {
         let master = self.links.get(index).map_or_else(|| self.address.clone(), Proxy::address);
         let mut arguments: Vec<String> =

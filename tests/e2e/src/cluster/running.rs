@@ -12,22 +12,14 @@ pub trait Running: Sync {
     /// Where everything of it lives.
     fn home(&self) -> &Path;
 
-    /// The way in.
     fn auth(&self) -> &Auth;
 
-    /// How many agents it has.
     fn agent_count(&self) -> usize;
 
     /// The address of the master that leads.
-    ///
-    /// # Errors
-    /// If none does in time.
     fn leader_address(&self) -> impl Future<Output = Result<String>> + Send;
 
     /// A client for operators, connected to the master that leads.
-    ///
-    /// # Errors
-    /// If the master does not listen.
     fn operator(&self) -> impl Future<Output = Result<OperatorServiceClient<Channel>>> + Send {
         async {
             let address = self.leader_address().await?;
@@ -36,17 +28,11 @@ pub trait Running: Sync {
     }
 
     /// Waits until every agent is connected.
-    ///
-    /// # Errors
-    /// If they are not, in time.
     fn connected(&self) -> impl Future<Output = Result<()>> + Send {
         async { self.wait_for_agents(AgentState::Connected, self.agent_count()).await }
     }
 
     /// Waits until so many agents are in this state.
-    ///
-    /// # Errors
-    /// If they are not, in time.
     fn wait_for_agents(&self, state: AgentState, count: usize) -> impl Future<Output = Result<()>> + Send {
         async move {
             until(&format!("{count} agents are {}", state.as_str_name()), || async {
@@ -58,9 +44,6 @@ pub trait Running: Sync {
     }
 
     /// The agents as the master knows them; at most a thousand.
-    ///
-    /// # Errors
-    /// If the master does not answer.
     fn list_agents(&self) -> impl Future<Output = Result<Vec<v1::AgentRecord>>> + Send {
         async {
             let page = Some(v1::Page { size: 1000, token: String::new() });
@@ -70,9 +53,6 @@ pub trait Running: Sync {
     }
 
     /// The tasks that are not over, as the master knows them; at most a thousand.
-    ///
-    /// # Errors
-    /// If the master does not answer.
     fn list_tasks(&self) -> impl Future<Output = Result<Vec<v1::TaskRecord>>> + Send {
         async {
             let page = Some(v1::Page { size: 1000, token: String::new() });

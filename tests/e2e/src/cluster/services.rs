@@ -15,7 +15,6 @@ use anyhow::Result;
 pub struct Services {
     /// It ends before the cluster does.
     pub marathon: Marathon,
-    /// The cluster.
     pub cluster: Cluster,
     /// What services write down.
     pub web: Web,
@@ -24,9 +23,6 @@ pub struct Services {
 
 impl Services {
     /// Starts a cluster of so many agents; `adjust` may change what is planned for it.
-    ///
-    /// # Errors
-    /// What keeps it from starting.
     pub async fn start(agents: usize, adjust: impl FnOnce(&mut Plan)) -> Result<Self> {
         let ports = Ports::claim()?;
         let mut plan = plan(agents, &ports);

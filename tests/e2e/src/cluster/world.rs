@@ -19,7 +19,6 @@ use std::{
 pub struct World<C> {
     /// The scheduler; after a failover, the newest.
     pub scheduler: Scheduler,
-    /// The cluster.
     pub cluster: C,
     /// What all schedulers of it write down.
     pub log: Log,
@@ -31,9 +30,6 @@ pub struct World<C> {
 
 impl<C: Running> World<C> {
     /// A scheduler in this cluster.
-    ///
-    /// # Errors
-    /// If the master does not take it.
     pub async fn within(cluster: C) -> Result<Self> {
         let gate = File::create(cluster.home().join("gate"))?;
         let gate = Flock::lock(gate, FlockArg::LockExclusive).map_err(|(_, error)| error)?;
@@ -82,9 +78,6 @@ impl<C: Running> World<C> {
     }
 
     /// Asks what became of those of which no end was seen: a launch may have been lost with its master.
-    ///
-    /// # Errors
-    /// If the master does not answer.
     pub async fn ask(&mut self, ids: &BTreeSet<String>) -> Result<()> {
         let seen = self.log.history().seen;
         let is_over = |id: &&String| seen.iter().any(|seen| seen.key.task == **id && history::is_terminal(seen.state));
@@ -97,9 +90,6 @@ impl<C: Running> World<C> {
     }
 
     /// Launches so many tasks that wait for the gate, and waits until they run.
-    ///
-    /// # Errors
-    /// If they do not come to that.
     pub async fn launch_waiting(&mut self, prefix: &str, count: usize) -> Result<BTreeSet<String>> {
         let ids: BTreeSet<String> = (0..count).map(|number| format!("{prefix}{number}")).collect();
         self.launch(ids.iter().map(|id| self.waiting(id)).collect()).await?;
@@ -116,9 +106,6 @@ impl<C: Running> World<C> {
     }
 
     /// Waits until each of these has been seen to be over, in whatever way.
-    ///
-    /// # Errors
-    /// If they are not in time.
     pub async fn all_over(&mut self, ids: &BTreeSet<String>) -> Result<()> {
         self.all_seen(ids, history::is_terminal).await
     }
@@ -149,9 +136,6 @@ impl<C: Running> World<C> {
     }
 
     /// Subscribes again, as soon as the master takes it.
-    ///
-    /// # Errors
-    /// If none does in time.
     pub async fn resubscribe(&mut self) -> Result<()> {
         let request = self.request(0);
         self.scheduler = until("the master takes the framework", || async {
@@ -163,9 +147,6 @@ impl<C: Running> World<C> {
     }
 
     /// New tasks run, the ones that wait come to their end, and the history is sound.
-    ///
-    /// # Errors
-    /// If they do not, or a rule did not hold.
     pub async fn ends(mut self, waiting: &BTreeSet<String>) -> Result<()> {
         self.launch(vec![self.task("last", "true")]).await?;
         self.all_reach(&BTreeSet::from(["last".to_owned()]), TaskState::TaskFinished).await?;
@@ -175,9 +156,6 @@ impl<C: Running> World<C> {
     }
 
     /// Waits until agents have been asked which epoch they obey, and all are connected.
-    ///
-    /// # Errors
-    /// If they are not in time.
     pub async fn observe(&self) -> Result<()> {
         self.cluster.connected().await?;
         history::observe(&self.cluster, &self.log).await

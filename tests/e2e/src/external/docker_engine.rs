@@ -39,16 +39,12 @@ impl Engine {
         Ok(engine)
     }
 
-    /// Its socket.
     #[must_use]
     pub fn socket(&self) -> PathBuf {
         self.directory.join("docker.sock")
     }
 
     /// A client of it.
-    ///
-    /// # Errors
-    /// If the socket cannot be used.
     pub fn client(&self) -> Result<Docker> {
         let socket = self.socket().display().to_string();
         Docker::connect_with_unix(&socket, CLIENT_TIMEOUT, API_DEFAULT_VERSION).context("connect to an engine")
@@ -59,17 +55,11 @@ impl Engine {
     }
 
     /// Sends its process a signal.
-    ///
-    /// # Errors
-    /// If it is gone.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         self.process.signal(signal)
     }
 
     /// Ends it by this signal and starts it again.
-    ///
-    /// # Errors
-    /// If it does not end, or not start.
     pub async fn restart(&mut self, signal: Signal) -> Result<()> {
         self.process.signal(signal)?;
         self.process.ended().await?;

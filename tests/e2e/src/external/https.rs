@@ -32,9 +32,6 @@ pub struct Server {
 
 impl Server {
     /// Makes an authority and a certificate of it in this directory, and serves these bytes as `/file`.
-    ///
-    /// # Errors
-    /// If `openssl` is missing, or no port is free.
     pub fn start(directory: &Path, file: &'static [u8]) -> Result<Self> {
         let authority = certify(directory)?;
         let config = Arc::new(config(directory)?);

@@ -10,9 +10,6 @@ use std::path::Path;
 pub const BUSYBOX: &str = "proffer-test/busybox:latest";
 
 /// The engine.
-///
-/// # Errors
-/// If none answers.
 pub async fn engine() -> Result<Docker> {
     let docker = Docker::connect_with_unix_defaults().context("connect to the Docker engine")?;
     docker.ping().await.context("no Docker engine answers")?;

@@ -11,9 +11,6 @@ use std::{
 
 /// An interpreter that finds the packages of this requirements file, which names all that they need: old ones ask for
 /// versions of others that can no longer be had. It is made once below the directory, for all who want the same.
-///
-/// # Errors
-/// What keeps it from being made, such as packages that cannot be had.
 pub fn interpreter(directory: &Path, requirements: &Path) -> Result<PathBuf> {
     let wanted = fs::read(requirements).with_context(|| format!("read {}", requirements.display()))?;
     let version = Command::new("python3").arg("--version").output().context("start python3")?.stdout;

@@ -38,17 +38,11 @@ struct Server {
 
 impl Ensemble {
     /// Starts so many servers and waits until they serve.
-    ///
-    /// # Errors
-    /// If they do not start.
     pub async fn start(count: usize) -> Result<Self> {
         Self::start_with(count, "").await
     }
 
     /// Starts this many servers with further settings in the format of `zoo.cfg`.
-    ///
-    /// # Errors
-    /// If they do not start.
     pub async fn start_with(count: usize, further: &str) -> Result<Self> {
         ensure!(Path::new(JAR).exists(), "ZooKeeper is not installed: {JAR} is missing");
         let directory = tempfile::Builder::new().prefix("proffer-zookeeper-").tempdir().context("make a directory")?;
@@ -98,9 +92,6 @@ impl Ensemble {
     }
 
     /// Starts a server that does not run.
-    ///
-    /// # Errors
-    /// If it cannot be started.
     pub fn start_server(&mut self, index: usize) -> Result<()> {
         let server = &mut self.servers[index];
         let settings = server.home.join("zoo.cfg").display().to_string();
@@ -117,9 +108,6 @@ impl Ensemble {
     }
 
     /// Kills a server.
-    ///
-    /// # Errors
-    /// If it does not run or does not end.
     pub async fn kill_server(&mut self, index: usize) -> Result<()> {
         let mut process = self.servers[index].process.take().context("the server does not run")?;
         process.signal(Signal::SIGKILL)?;
@@ -128,9 +116,6 @@ impl Ensemble {
     }
 
     /// Sends a server a signal: it is stopped, or goes on.
-    ///
-    /// # Errors
-    /// If it does not run.
     pub fn signal(&self, index: usize, signal: Signal) -> Result<()> {
         self.servers[index].process.as_ref().context("the server does not run")?.signal(signal)
     }
@@ -146,9 +131,6 @@ impl Ensemble {
     }
 
     /// Waits until all servers that run serve.
-    ///
-    /// # Errors
-    /// If they do not in time.
     pub async fn serves(&self) -> Result<()> {
         for server in self.servers.iter().filter(|server| server.process.is_some()) {
             until("ZooKeeper serves", || mode(server.port)).await?;
@@ -157,9 +139,6 @@ impl Ensemble {
     }
 
     /// Forgets everything that was stored, as if the disks had been lost. All servers are started anew.
-    ///
-    /// # Errors
-    /// If they do not start.
     pub async fn wipe(&mut self) -> Result<()> {
         for index in 0..self.servers.len() {
             self.kill_server(index).await?;
@@ -171,7 +150,6 @@ impl Ensemble {
         self.serves().await
     }
 
-    /// Where it keeps everything.
     #[must_use]
     pub fn directory(&self) -> &Path {
         self.directory.path()

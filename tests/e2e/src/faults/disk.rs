@@ -38,9 +38,6 @@ impl Disk {
     }
 
     /// Fills it to the last byte; dropping what this returns makes room again.
-    ///
-    /// # Errors
-    /// If something else goes wrong than that the disk is full.
     pub fn fill(&self) -> Result<Filling> {
         let filling = Filling { path: self.path.join("filling") };
         let mut file = File::create(&filling.path).context("make a file that fills the disk")?;
@@ -58,9 +55,6 @@ impl Disk {
     }
 
     /// The bytes that it still takes.
-    ///
-    /// # Errors
-    /// If it cannot be asked.
     pub fn room(&self) -> Result<u64> {
         let stat = statvfs(&self.path).context("look at the disk")?;
         Ok(stat.blocks_available() * stat.fragment_size())

@@ -23,7 +23,6 @@ const PIECES_MAX: usize = 1024;
 /// What becomes of bytes in one direction.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Way {
-    /// They arrive.
     #[default]
     Open,
     /// They arrive so much later, in order.
@@ -46,13 +45,11 @@ impl Way {
 pub struct Link {
     /// From who connects to the process behind the proxy.
     pub to_server: Way,
-    /// Back.
     pub to_client: Way,
     /// Whether connections are closed at once.
     pub dropping: bool,
 }
 
-/// A direction of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Direction {
     ToServer,
@@ -69,9 +66,6 @@ pub struct Proxy {
 
 impl Proxy {
     /// Listens on a free loopback port, in front of an address such as `127.0.0.1:5050`.
-    ///
-    /// # Errors
-    /// If no port is free.
     pub async fn start(server: &str) -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await.context("listen as a proxy")?;
         let address = listener.local_addr().context("read a port")?;
@@ -81,13 +75,11 @@ impl Proxy {
         Ok(Self { address, link, task })
     }
 
-    /// Where it listens.
     #[must_use]
     pub fn address(&self) -> String {
         self.address.to_string()
     }
 
-    /// Brings the link into this state.
     pub fn set(&self, link: Link) {
         self.link.send_replace(link);
     }

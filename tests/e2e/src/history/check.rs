@@ -34,7 +34,6 @@ pub enum Rule {
 }
 
 impl Rule {
-    /// Its name.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -55,7 +54,6 @@ impl Rule {
 /// A rule that did not hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Which.
     pub rule: Rule,
     /// Of what, with numbers.
     pub detail: String,

@@ -13,9 +13,6 @@ pub fn file(cluster: &impl Running) -> PathBuf {
 }
 
 /// Asks every connected agent which epoch it obeys, and writes that down.
-///
-/// # Errors
-/// If the master or an agent does not answer.
 pub async fn observe(cluster: &impl Running, log: &Log) -> Result<()> {
     for agent in cluster.list_agents().await? {
         if agent.state() != AgentState::Connected {
@@ -30,9 +27,6 @@ pub async fn observe(cluster: &impl Running, log: &Log) -> Result<()> {
 }
 
 /// What an agent shows of itself.
-///
-/// # Errors
-/// If it does not answer.
 pub async fn shown(auth: &Auth, address: &str) -> Result<serde_json::Value> {
     let answer = auth.http().get(address, "/api/v1/state")?.send().await?;
     let (status, body) = (answer.status(), answer.text().await?);
@@ -41,9 +35,6 @@ pub async fn shown(auth: &Auth, address: &str) -> Result<serde_json::Value> {
 }
 
 /// All that is known: what tasks wrote, what schedulers wrote, what agents and the master say now.
-///
-/// # Errors
-/// If the master or a connected agent does not answer.
 pub async fn collect(cluster: &impl Running, log: &Log) -> Result<History> {
     observe(cluster, log).await?;
     let mut history = log.history();

@@ -21,23 +21,18 @@ use std::{
     fmt,
 };
 
-/// A task of a framework.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TaskKey {
-    /// The framework's id.
     pub framework: String,
-    /// The task's id.
     pub task: String,
 }
 
 /// One start of a task, by its own evidence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Run {
-    /// Which task.
     pub key: TaskKey,
     /// The process that wrote the evidence.
     pub pid: u32,
-    /// On which agent.
     pub agent: String,
     /// When it started, rounded down.
     pub start: u64,
@@ -48,9 +43,7 @@ pub struct Run {
 /// What a scheduler knows of a launch.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// The master took it.
     Accepted,
-    /// The master refused it.
     Refused,
     /// No answer came.
     Unknown,
@@ -59,11 +52,9 @@ pub enum Outcome {
 /// What a scheduler launched.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Launched {
-    /// Which task.
     pub key: TaskKey,
     /// On an offer of which agent.
     pub agent: String,
-    /// What for.
     pub amounts: Amounts,
     /// The epoch of the master that made the offer.
     pub offer_epoch: u64,
@@ -71,18 +62,15 @@ pub struct Launched {
     pub session_epoch: u64,
     /// When it was asked.
     pub at: u64,
-    /// What came of it.
     pub outcome: Outcome,
 }
 
 /// An update that a scheduler saw.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Seen {
-    /// Of which task.
     pub key: TaskKey,
     /// The session in which it was seen.
     pub session: String,
-    /// The state.
     pub state: TaskState,
     /// The number of the update.
     pub sequence: u64,
@@ -93,15 +81,12 @@ pub struct Seen {
 /// The epoch that an agent said it obeys.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Obeyed {
-    /// Which agent.
     pub agent: String,
-    /// The epoch.
     pub epoch: u64,
     /// When it was asked: from then on it obeys no lower one.
     pub at: u64,
 }
 
-/// Amounts of resources.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Amounts {
     /// Scalars in thousandths, by name.
@@ -113,9 +98,7 @@ pub struct Amounts {
 /// Everything that is known of a run of a cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct History {
-    /// What ran.
     pub runs: Vec<Run>,
-    /// What was launched.
     pub launches: Vec<Launched>,
     /// What schedulers saw, in the order in which they saw it.
     pub seen: Vec<Seen>,

@@ -25,17 +25,11 @@ pub struct Process {
 
 impl Process {
     /// Starts a program; what it prints goes to `<directory>/<name>.log`.
-    ///
-    /// # Errors
-    /// If it cannot be started.
     pub fn start(name: &str, directory: &Path, program: &Path, arguments: &[String]) -> Result<Self> {
         Self::start_with(name, directory, program, arguments, &[])
     }
 
     /// Starts a program with more in its environment than this process has.
-    ///
-    /// # Errors
-    /// If it cannot be started.
     pub fn start_with(
         name: &str,
         directory: &Path,
@@ -67,24 +61,17 @@ impl Process {
         Ok(Self { name: name.to_owned(), child, log })
     }
 
-    /// Its process id.
     #[must_use]
     pub fn pid(&self) -> Pid {
         Pid::from_raw(self.child.id().cast_signed())
     }
 
     /// Sends it a signal.
-    ///
-    /// # Errors
-    /// If it is gone.
     pub fn signal(&self, signal: Signal) -> Result<()> {
         kill(self.pid(), signal).with_context(|| format!("send {signal} to {}", self.name))
     }
 
     /// Has it stand still, and waits until every thread of it does: they go on for a moment after the signal.
-    ///
-    /// # Errors
-    /// If it is gone.
     pub async fn stop(&self) -> Result<()> {
         self.signal(Signal::SIGSTOP)?;
         let threads = format!("/proc/{}/task", self.pid());
@@ -100,9 +87,6 @@ impl Process {
     }
 
     /// Waits for its end.
-    ///
-    /// # Errors
-    /// If it does not end within [`crate::wait::WAIT_TIMEOUT`].
     pub async fn ended(&mut self) -> Result<ExitStatus> {
         let name = self.name.clone();
         let child = std::cell::RefCell::new(&mut self.child);

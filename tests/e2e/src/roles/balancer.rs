@@ -28,7 +28,6 @@ pub fn web(id: &str, version: &str, instances: u32) -> Value {
 /// A haproxy-gen that runs. It ends when this is dropped, and then its HAProxy.
 #[derive(Debug)]
 pub struct Balancer {
-    /// Its process.
     pub process: Process,
     _haproxy: KillOnDrop,
     /// The port of virtual hosts.
@@ -43,9 +42,6 @@ pub struct Balancer {
 
 impl Balancer {
     /// Starts one that follows the marathon-lite at this address.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub async fn start(directory: &Path, binary: &Path, marathon: &str) -> Result<Self> {
         let (own, stats, http) = (free_port()?, free_port()?, free_port()?);
         let home = directory.join("haproxy");
@@ -73,9 +69,6 @@ impl Balancer {
     }
 
     /// Ends it by this signal, but not its HAProxy, and starts it again.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub async fn restart(&mut self, signal: Signal) -> Result<()> {
         self.process.signal(signal)?;
         self.process.ended().await?;
@@ -84,35 +77,23 @@ impl Balancer {
     }
 
     /// What it answers itself.
-    ///
-    /// # Errors
-    /// If it does not.
     pub async fn ask(&self, path: &str) -> Result<String> {
         let answer = self.auth.http().get(&self.own, path)?.send().await.context("ask haproxy-gen")?;
         answer.error_for_status().context("ask haproxy-gen")?.text().await.context("the answer of haproxy-gen")
     }
 
     /// The processes of HAProxy that serve.
-    ///
-    /// # Errors
-    /// If nobody knows.
     pub async fn workers(&self) -> Result<Vec<u32>> {
         let pids = self.ask("/_haproxy_getpids").await?;
         pids.split(' ').map(|pid| pid.parse().context("a process id")).collect()
     }
 
     /// Waits until this is so of its status.
-    ///
-    /// # Errors
-    /// If it does not come true in time.
     pub async fn shows<T>(&self, what: &str, is_so: impl Fn(&Value) -> Option<T>) -> Result<T> {
         until(what, || async { is_so(&serde_json::from_str(&self.ask("/status").await.ok()?).ok()?) }).await
     }
 
     /// Waits until so many servers of an app get traffic, and no others are left.
-    ///
-    /// # Errors
-    /// If it does not come true in time.
     pub async fn served_by(&self, app: &str, servers: u64) -> Result<()> {
         let is_so = |status: &Value| {
             let service = status["services"].as_array()?.iter().find(|service| service["app"] == app)?;

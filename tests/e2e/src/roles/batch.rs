@@ -11,7 +11,6 @@ use std::{path::PathBuf, process::Command};
 
 /// A running batch framework. It ends when this is dropped.
 pub struct Batch {
-    /// Its REST API.
     pub api: Api,
     /// The directory with Slurm's commands.
     pub links: PathBuf,
@@ -20,9 +19,6 @@ pub struct Batch {
 
 impl Batch {
     /// Starts it on a free port, and waits until it answers.
-    ///
-    /// # Errors
-    /// It does not start.
     pub async fn start(cluster: &Cluster) -> Result<Self> {
         let (address, links) = (format!("127.0.0.1:{}", free_port()?), cluster.home().join("bin"));
         let home = cluster.home().join("batch").display().to_string();

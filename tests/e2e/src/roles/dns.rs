@@ -21,9 +21,6 @@ pub struct NameServer {
 
 impl NameServer {
     /// Starts one that follows the master and the marathon-lite at these addresses.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub fn start(directory: &Path, binary: &Path, master: &str, marathon: &str) -> Result<Self> {
         let (port, http) = (free_port()?.to_string(), free_port()?.to_string());
         let listen = format!("127.0.0.1:{port}");
@@ -37,9 +34,6 @@ impl NameServer {
     }
 
     /// The answers to a question that is put as people do, sorted.
-    ///
-    /// # Errors
-    /// If it does not answer.
     pub fn dig(&self, question: &[&str]) -> Result<Vec<String>> {
         let output = Command::new("dig").args(["@127.0.0.1", "-p", &self.port, "+short"]).args(question).output();
         let output = output.context("run dig; tests/run.sh installs it")?;

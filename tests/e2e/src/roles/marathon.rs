@@ -17,9 +17,7 @@ use std::path::{Path, PathBuf};
 /// A marathon-lite that runs. It ends when this is dropped; its apps run on.
 #[derive(Debug)]
 pub struct Marathon {
-    /// Its process.
     pub process: Process,
-    /// A client of it.
     pub api: Api,
     name: String,
     directory: PathBuf,
@@ -38,9 +36,6 @@ pub struct Api {
 impl Marathon {
     /// Starts an instance of this name and waits until it answers. `flags` say where its store is, if not in a directory of
     /// its own.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub async fn start(name: &str, directory: &Path, binary: &Path, master: &str, flags: &[&str]) -> Result<Self> {
         let address = format!("127.0.0.1:{}", free_port()?);
         let home = directory.join(name).display().to_string();
@@ -57,18 +52,12 @@ impl Marathon {
     }
 
     /// Kills it and starts it again where it was.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub async fn restart(&mut self) -> Result<()> {
         self.kill().await?;
         self.start_again().await
     }
 
     /// Kills it.
-    ///
-    /// # Errors
-    /// If it does not run or does not end.
     pub async fn kill(&mut self) -> Result<()> {
         self.process.signal(Signal::SIGKILL)?;
         self.process.ended().await?;
@@ -76,9 +65,6 @@ impl Marathon {
     }
 
     /// Starts it again where it was, after it ended.
-    ///
-    /// # Errors
-    /// If it does not start.
     pub async fn start_again(&mut self) -> Result<()> {
         self.process = Process::start(&self.name, &self.directory, &self.binary, &self.arguments)?;
         self.api.answers().await
@@ -98,17 +84,11 @@ impl Api {
     }
 
     /// The status and the body of the answer to a request; a body that is no JSON is told as a string.
-    ///
-    /// # Errors
-    /// If there is no answer.
     pub async fn ask(&self, method: Method, path: &str, body: Option<&Value>) -> Result<(StatusCode, Value)> {
         self.send(method, path, body.map(|body| body.to_string().into_bytes())).await
     }
 
     /// As [`Self::ask`], with a body that may be no JSON.
-    ///
-    /// # Errors
-    /// If there is no answer.
     pub async fn send(&self, method: Method, path: &str, body: Option<Vec<u8>>) -> Result<(StatusCode, Value)> {
         let mut request = self.request(&method, path)?;
         if let Some(body) = body {
@@ -121,17 +101,11 @@ impl Api {
     }
 
     /// What is there.
-    ///
-    /// # Errors
-    /// If it is not.
     pub async fn get(&self, path: &str) -> Result<Value> {
         self.succeeds(Method::GET, path, None).await
     }
 
     /// The body of what is there, as it was sent; as text where there is a choice.
-    ///
-    /// # Errors
-    /// If it is not there.
     pub async fn text(&self, path: &str) -> Result<String> {
         let request = self.request(&Method::GET, path)?.header("accept", "text/plain");
         let answer = request.send().await.and_then(reqwest::Response::error_for_status);
@@ -139,25 +113,16 @@ impl Api {
     }
 
     /// Makes something.
-    ///
-    /// # Errors
-    /// If it is refused.
     pub async fn post(&self, path: &str, body: &Value) -> Result<Value> {
         self.succeeds(Method::POST, path, Some(body)).await
     }
 
     /// Changes something.
-    ///
-    /// # Errors
-    /// If it is refused.
     pub async fn put(&self, path: &str, body: &Value) -> Result<Value> {
         self.succeeds(Method::PUT, path, Some(body)).await
     }
 
     /// Removes something.
-    ///
-    /// # Errors
-    /// If it is refused.
     pub async fn delete(&self, path: &str) -> Result<Value> {
         self.succeeds(Method::DELETE, path, None).await
     }
@@ -169,9 +134,6 @@ impl Api {
     }
 
     /// Waits until this is so of what is there.
-    ///
-    /// # Errors
-    /// If it does not come true in time.
     pub async fn shows<T>(&self, what: &str, path: &str, is_so: impl Fn(&Value) -> Option<T>) -> Result<T> {
         until(what, || async {
             let answer = self.get(path).await.ok()?;
@@ -181,18 +143,12 @@ impl Api {
     }
 
     /// Waits until no deployment is under way.
-    ///
-    /// # Errors
-    /// If one still is after all patience.
     pub async fn settles(&self) -> Result<()> {
         let none = |deployments: &Value| deployments.as_array()?.is_empty().then_some(());
         self.shows("all deployments are done", "/v2/deployments", none).await
     }
 
     /// The tasks of an app as `/v2/apps/{id}/tasks` shows them.
-    ///
-    /// # Errors
-    /// If there is no such app.
     pub async fn tasks(&self, app: &str) -> Result<Vec<Value>> {
         let answer = self.get(&format!("/v2/apps{app}/tasks")).await?;
         Ok(answer["tasks"].as_array().cloned().unwrap_or_default())

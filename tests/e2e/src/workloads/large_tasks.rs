@@ -20,9 +20,6 @@ pub fn resources(count: usize) -> String {
 }
 
 /// Starts the tasks `t0`, `t1` and so on, and waits until they run.
-///
-/// # Errors
-/// A task is rejected or does not start.
 pub async fn start(scheduler: &mut Scheduler, count: usize) -> Result<()> {
     for first in (0..count).step_by(PER_ACCEPT) {
         let tasks = (first..count).take(PER_ACCEPT).map(task).collect();
@@ -34,9 +31,6 @@ pub async fn start(scheduler: &mut Scheduler, count: usize) -> Result<()> {
 }
 
 /// Waits for this many updates, all of which must say RUNNING.
-///
-/// # Errors
-/// An update says something else, or does not come.
 pub async fn all_report_running(scheduler: &mut Scheduler, count: usize) -> Result<()> {
     for _ in 0..count {
         let status = scheduler.update().await?;

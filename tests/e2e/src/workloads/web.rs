@@ -21,9 +21,7 @@ pub struct Web {
 /// Something that an instance wrote down. The order of the lines is that in which it happened.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Record {
-    /// What.
     pub what: RecordKind,
-    /// Its task.
     pub task: String,
     /// What it serves.
     pub version: String,
@@ -53,9 +51,6 @@ pub struct Extremes {
 
 impl Web {
     /// Web services that write into this directory.
-    ///
-    /// # Errors
-    /// If it cannot be made.
     pub fn new(directory: &Path) -> Result<Self> {
         fs::create_dir_all(directory).context("make the directory of web services")?;
         // On a secured cluster they run as nobody.
@@ -100,9 +95,6 @@ impl Web {
     }
 
     /// From now on an instance says that it is not healthy.
-    ///
-    /// # Errors
-    /// If it never was.
     pub fn make_unhealthy(&self, task: &str) -> Result<()> {
         fs::remove_file(self.pages(task).join("healthy")).with_context(|| format!("make {task} sick"))
     }

@@ -9,7 +9,6 @@ use haproxy_gen_core::{
 };
 use std::collections::BTreeMap;
 
-/// A simulated HAProxy.
 #[derive(Debug, Default)]
 pub struct Haproxy {
     /// The state of its newest worker.

@@ -28,7 +28,6 @@ use tasks::{BRIEF, ENDLESS, MIXED, SHORT, Shape, port_resource};
 /// So many offers are answered at once at most: the rest waits for the next time.
 const OFFERS_AT_ONCE: usize = 200;
 
-/// How a framework behaves.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Behaviour {
     /// Launches on everything, up to so many tasks.
@@ -78,10 +77,7 @@ pub enum Behaviour {
         tasks: usize,
     },
     /// Launches some tasks and after a while tears itself down.
-    Quitting {
-        /// When.
-        after: Duration,
-    },
+    Quitting { after: Duration },
     /// Runs the core of marathon-lite.
     Marathon,
     /// Runs the core of the batch framework.

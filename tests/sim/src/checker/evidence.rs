@@ -44,7 +44,6 @@ pub struct TaskRecord {
 /// The end of a task, as a scheduler saw it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Over {
-    /// The state.
     pub state: TaskState,
     /// Who saw it last.
     pub by: SchedulerIndex,

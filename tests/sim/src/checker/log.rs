@@ -16,9 +16,7 @@ use std::{
 pub enum Meaning {
     /// An epoch begins.
     Begun,
-    /// Changes.
     Changes {
-        /// Which.
         changes: Vec<RegistryChange>,
         /// Whether they count only together with the next entry.
         more: bool,
@@ -27,7 +25,6 @@ pub enum Meaning {
     Piece {
         /// Which, from 0.
         index: usize,
-        /// Of how many.
         count: usize,
         /// The whole of it.
         whole: Rc<Vec<RegistryChange>>,
@@ -36,7 +33,6 @@ pub enum Meaning {
     },
 }
 
-/// The books of the log.
 #[derive(Debug, Default)]
 pub struct LogBook {
     /// What was sealed and is not known to be written, and by which campaign.
@@ -90,7 +86,6 @@ impl Checker {
         self.log.sealed.insert(entry.author.nonce, (campaign, meaning));
     }
 
-    /// ZooKeeper was wiped.
     pub fn log_wiped(&mut self) {
         self.log = LogBook::default();
     }

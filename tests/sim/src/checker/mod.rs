@@ -51,11 +51,8 @@ pub struct Checker {
     pub violations: Vec<Violation>,
     /// What really ran, and what schedulers saw of it.
     pub evidence: Evidence,
-    /// What became of offers.
     pub offers: Offers,
-    /// What the registry holds.
     pub registry: Registry,
-    /// What the log in ZooKeeper holds.
     pub log: LogBook,
     /// What marathon-lite was asked for.
     pub apps: AppBook,

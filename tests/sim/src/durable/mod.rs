@@ -34,7 +34,6 @@ const TICK: Duration = Duration::from_millis(200);
 /// Something that happens to a term.
 #[derive(Debug)]
 pub enum TermEvent {
-    /// Time passes.
     Tick,
     /// The commits up to this one reach the store, even if their writer has died since.
     Write(CommitNumber, Vec<ObjectWrite>),

@@ -24,7 +24,6 @@ pub(super) enum Action {
 pub enum View {
     /// Apps and their instances.
     Marathon(Box<marathon::View>),
-    /// Jobs.
     Batch(Box<batch_core::View>),
 }
 

@@ -87,7 +87,6 @@ struct Run {
 pub enum End {
     /// By itself, with this exit code.
     Exited(i32),
-    /// It was killed.
     Killed,
     /// With its machine or its executor.
     Lost,

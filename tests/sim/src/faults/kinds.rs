@@ -11,10 +11,8 @@ macro_rules! kinds {
         }
 
         impl FaultKind {
-            /// Every kind.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// Its name.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {
@@ -102,9 +100,6 @@ impl FromStr for FaultKind {
 }
 
 /// Reads a list of kinds: `all`, `gentle`, `none`, or names with commas between.
-///
-/// # Errors
-/// The name that names none.
 pub fn parse_kinds(text: &str) -> Result<BTreeSet<FaultKind>, UnknownFault> {
     match text {
         "all" => Ok(FaultKind::ALL.iter().copied().collect()),

@@ -14,7 +14,6 @@ use crate::{
 };
 use std::time::Duration;
 
-/// Something that breaks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Fault {
     /// A master process dies and comes back.
@@ -381,7 +380,6 @@ impl World {
 }
 
 impl Fault {
-    /// Of which kind it is.
     #[must_use]
     pub fn kind(self) -> FaultKind {
         match self {

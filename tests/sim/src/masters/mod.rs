@@ -32,7 +32,6 @@ const ALLOCATION_PAUSE: Duration = Duration::from_millis(20);
 pub struct MasterHost {
     /// Which start of it.
     pub life: Life,
-    /// What it does.
     pub state: MasterState,
     /// Its campaign in ZooKeeper, whether it leads or stands for election.
     pub campaign: Option<Box<Campaign>>,
@@ -46,10 +45,8 @@ pub struct MasterHost {
     pub skew_ms: i64,
 }
 
-/// What a master process does.
 #[derive(Debug)]
 pub enum MasterState {
-    /// It does not run.
     Down,
     /// It waits to be elected.
     Standby,
@@ -62,13 +59,10 @@ pub enum MasterState {
 /// A term of a leader.
 #[derive(Debug)]
 pub struct Term {
-    /// The master itself.
     pub core: Master,
-    /// Its epoch.
     pub epoch: Epoch,
     /// The cluster that it leads.
     pub cluster: ClusterId,
-    /// Where its changes go.
     pub log: TermLog,
     outbox: Outbox<Recipient, Effect>,
     allocation_planned: bool,
@@ -135,7 +129,6 @@ impl Default for MasterHost {
 }
 
 impl World {
-    /// A master process.
     pub(crate) fn master(&self, index: MasterIndex) -> &MasterHost {
         &self.masters[index.0 as usize]
     }

@@ -295,9 +295,7 @@ fn tiny() -> Resources {
 /// A broken rule that was found.
 #[derive(Debug)]
 pub struct Found {
-    /// With which seed.
     pub seed: u64,
-    /// By what.
     pub violation: Violation,
 }
 

@@ -12,10 +12,8 @@ macro_rules! switches {
         }
 
         impl Switch {
-            /// Every switch.
             pub const ALL: &'static [Self] = &[$(Self::$variant,)*];
 
-            /// Its name.
             #[must_use]
             pub const fn name(self) -> &'static str {
                 match self {

@@ -25,11 +25,8 @@ pub type Objects = BTreeMap<String, Vec<u8>>;
 /// A framework: what its schedulers keep for each other.
 #[derive(Debug)]
 pub struct FrameworkHost {
-    /// Its name.
     pub name: String,
-    /// How it behaves.
     pub behaviour: Behaviour,
-    /// Its role.
     pub role: Role,
     /// How long its tasks outlive its scheduler.
     pub failover_timeout: Duration,
@@ -37,7 +34,6 @@ pub struct FrameworkHost {
     pub scheduler: Option<SchedulerIndex>,
     /// How many schedulers it had.
     pub incarnation: u64,
-    /// Its id, if it has one.
     pub id: Option<FrameworkId>,
     /// The cluster that the id is of.
     pub cluster: Option<ClusterId>,
@@ -71,7 +67,6 @@ pub struct Known {
 /// A scheduler process.
 #[derive(Debug)]
 pub struct SchedulerHost {
-    /// Of which framework.
     pub framework: FrameworkIndex,
     /// Which start of it.
     pub life: Life,
@@ -83,7 +78,6 @@ pub struct SchedulerHost {
     pub offers: BTreeMap<OfferId, (Offer, Time)>,
     /// Whether its subscription stands.
     pub subscribed: bool,
-    /// Whether it suppressed offers.
     pub suppressed: bool,
     /// How its session ended.
     pub outcome: Option<Outcome>,
@@ -121,7 +115,6 @@ impl FrameworkHost {
         }
     }
 
-    /// How it describes itself.
     pub(crate) fn info(&self) -> FrameworkInfo {
         FrameworkInfo {
             id: self.id.clone(),
@@ -197,7 +190,6 @@ impl FrameworkHost {
 }
 
 impl World {
-    /// A scheduler process.
     pub(crate) fn scheduler(&self, index: SchedulerIndex) -> &SchedulerHost {
         &self.schedulers[index.0 as usize]
     }
@@ -206,7 +198,6 @@ impl World {
         &mut self.schedulers[index.0 as usize]
     }
 
-    /// A framework.
     pub(crate) fn framework(&self, index: FrameworkIndex) -> &FrameworkHost {
         &self.frameworks[index.0 as usize]
     }

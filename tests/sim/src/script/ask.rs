@@ -18,7 +18,6 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, sync::Arc};
 
-/// Who asks.
 #[derive(Clone, Copy)]
 struct Asker {
     framework: FrameworkIndex,

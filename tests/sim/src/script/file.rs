@@ -3,7 +3,6 @@
 /// Between the commands of a block and what they print.
 const SEPARATOR: &str = "----";
 
-/// A script.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Script {
     /// Its blocks, in order.
@@ -22,7 +21,6 @@ pub struct Block {
 }
 
 impl Script {
-    /// Reads a text.
     #[must_use]
     pub fn parse(text: &str) -> Self {
         let mut blocks = Vec::new();

@@ -7,9 +7,7 @@ use std::fmt;
 /// Something in a script that is not as it says.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// The number of the line.
     pub line: usize,
-    /// What is wrong.
     pub what: Mismatch,
 }
 
@@ -17,12 +15,7 @@ pub struct Failure {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Mismatch {
     /// The commands print something else.
-    Text {
-        /// What the script says.
-        expected: String,
-        /// What was printed.
-        actual: String,
-    },
+    Text { expected: String, actual: String },
     /// A command cannot be carried out.
     Command(super::Wrong),
     /// Something does not hold. No golden text excuses it.

@@ -29,7 +29,6 @@ const PATIENCE_SECONDS: u64 = 900;
 /// Why a command cannot be carried out.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum Wrong {
-    /// A word is missing.
     #[error("{0} is missing")]
     Missing(&'static str),
     /// A word does not read.
@@ -37,7 +36,6 @@ pub enum Wrong {
     Value {
         /// As what it should read.
         what: &'static str,
-        /// The word.
         text: String,
     },
     /// A word is too much.
@@ -70,16 +68,12 @@ impl Stage {
         Self { world, trace, sabotage }
     }
 
-    /// The world.
     #[must_use]
     pub fn world(&self) -> &World {
         &self.world
     }
 
     /// Carries out one command; gives what it prints.
-    ///
-    /// # Errors
-    /// It does not read, or cannot be done.
     pub fn carry_out(&mut self, command: &str) -> Result<String, Wrong> {
         let mut words = Words::of(command);
         let verb = words.word("a command")?;

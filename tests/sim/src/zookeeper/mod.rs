@@ -56,10 +56,8 @@ pub enum Loss {
     Whole,
 }
 
-/// ZooKeeper.
 #[derive(Debug)]
 pub struct Ensemble {
-    /// What it keeps.
     pub tree: Tree,
     /// Where the masters keep things in it.
     pub paths: Paths,
@@ -92,7 +90,6 @@ struct Connection {
 }
 
 impl Ensemble {
-    /// An empty one.
     #[must_use]
     pub fn new(session_timeout: Duration) -> Self {
         Self {

@@ -14,7 +14,6 @@ use std::time::Duration;
 /// What is carried out in its turn.
 #[derive(Debug)]
 pub enum Turn {
-    /// A request.
     Ask(Ticket, Request),
     /// The end of the session.
     Close,

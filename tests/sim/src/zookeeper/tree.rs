@@ -25,9 +25,7 @@ struct Node {
 /// A watch that fires.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fired {
-    /// Over which connection it is told.
     pub connection: NetId,
-    /// Which node changed.
     pub path: String,
 }
 
