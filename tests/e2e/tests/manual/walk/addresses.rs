@@ -6,9 +6,9 @@ use e2e::ports::own_port;
 use regex::Regex;
 
 /// The programs that a page may start, besides `proffer`.
-const PROGRAMS: [&str; 19] = [
-    "cat", "curl", "dig", "echo", "export", "ls", "mkdir", "printf", "sacct", "salloc", "sbatch", "sbcast", "scancel",
-    "scontrol", "seff", "sinfo", "squeue", "srun", "sstat",
+const PROGRAMS: [&str; 20] = [
+    "cat", "curl", "dig", "echo", "export", "grep", "ls", "mkdir", "printf", "sacct", "salloc", "sbatch", "sbcast",
+    "scancel", "scontrol", "seff", "sinfo", "squeue", "srun", "sstat",
 ];
 
 /// Commands that start servers or choose their own cluster.
@@ -31,7 +31,8 @@ pub(super) struct Addresses {
 
 impl Addresses {
     pub(super) fn choose() -> Result<Self> {
-        let ports = DEFAULTS.iter().map(|_| own_port()).collect::<Result<_>>()?;
+        let others = DEFAULTS.iter().skip(1).map(|_| own_port());
+        let ports = std::iter::once(first_of_three()).chain(others).collect::<Result<_>>()?;
         Ok(Self { ports, address: Regex::new(r"((?:localhost|127\.0\.0\.1)(?::| -p ))(\d+)")? })
     }
 
@@ -71,6 +72,7 @@ impl Addresses {
                 let is_own = matches!(rest, ["@127.0.0.1" | "@localhost", "-p", "8053", ..]);
                 ensure!(is_own, "dig must begin with @127.0.0.1 -p 8053");
             }
+            ["ss", "-Hltnp", "src", "127.0.0.1:5050"] => {}
             ["curl", rest @ ..] => {
                 let local = Regex::new(r"^(http://)?(([\w-]+\.)*localhost|127\.0\.0\.1):\d+(/|$)")?;
                 let mut rest = rest.iter();
@@ -89,6 +91,16 @@ impl Addresses {
     }
 }
 
+/// The first master's port. Standbys take the two that follow.
+fn first_of_three() -> Result<u16> {
+    loop {
+        let first = own_port()?;
+        if own_port()? == first + 1 && own_port()? == first + 2 {
+            return Ok(first);
+        }
+    }
+}
+
 #[test]
 fn commands_only_reach_the_cluster_of_the_test() -> Result<()> {
     let addresses = Addresses::choose()?;
@@ -100,6 +112,8 @@ fn commands_only_reach_the_cluster_of_the_test() -> Result<()> {
         "curl localhost:9092/status",
         "curl http://node.invalid:8080",
         "dig a",
+        "ss -Hltnp",
+        "kill -9 1",
         "proffer master",
         "proffer agent --dir here",
         "proffer agents --master node.invalid:5050",

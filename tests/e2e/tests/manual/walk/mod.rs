@@ -11,6 +11,8 @@
 //!
 //! Each line must exit with 0, unless its comment says "exits with N". A line whose comment mentions Ctrl-C is
 //! interrupted after its first output. A line that ends with `&` runs in the background, and its exit code is ignored.
+//! `kill -9 PID` kills the server whose `pid=` the previous line printed. If the page's `proffer up` has
+//! `--masters 3 --zk`, so has the test's.
 
 mod addresses;
 mod session;
@@ -28,8 +30,11 @@ use std::path::Path;
 const AT_A_TIME: usize = 4;
 
 /// These pages must have commands that are run.
-const MAIN_PAGES: [&str; 9] =
-    ["README", "services", "jobs", "dry-runs", "exec", "history", "usage", "roles", "draining"];
+const MAIN_PAGES: [&str; 10] =
+    ["README", "tutorial", "services", "jobs", "dry-runs", "exec", "history", "usage", "roles", "draining"];
+
+/// The flags of `proffer up` for a page that shows a failover.
+const STANDBYS: &str = "--masters 3 --zk";
 
 enum Step {
     Write { name: String, text: String },
@@ -66,7 +71,8 @@ fn files_of(path: &Path) -> Result<Vec<Step>> {
 }
 
 async fn follow(steps: Vec<Step>) -> Result<()> {
-    let mut session = Session::start().await?;
+    let has_standbys = steps.iter().any(|step| matches!(step, Step::Run(line) if line.code.contains(STANDBYS)));
+    let mut session = Session::start(if has_standbys { STANDBYS } else { "" }).await?;
     let mut result = Ok(());
     for step in &steps {
         result = match step {
@@ -104,7 +110,7 @@ async fn every_page_can_be_followed() -> Result<()> {
 
 #[tokio::test]
 async fn wrong_exit_codes_are_found() -> Result<()> {
-    let mut session = Session::start().await?;
+    let mut session = Session::start("").await?;
     session.run(&Line::parse("proffer run -- sh -c 'exit 3'  # exits with 3")).await?;
     for line in ["proffer run -- false", "proffer agents  # exits with 1", "curl localhost:8080/v2/apps/missing"] {
         let error = session.run(&Line::parse(line)).await.err().context(line)?;

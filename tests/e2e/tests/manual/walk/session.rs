@@ -9,7 +9,10 @@ use e2e::{
     process::Process,
     wait::until,
 };
-use nix::sys::signal::Signal;
+use nix::{
+    sys::signal::{Signal, kill},
+    unistd::Pid,
+};
 use std::{
     fs::{self, Permissions},
     os::unix::{fs::PermissionsExt, process::ExitStatusExt},
@@ -28,12 +31,13 @@ pub(super) struct Session {
     environment: Vec<String>,
     /// The `export` lines so far, which are repeated before each command.
     exports: String,
+    last_output: String,
     _ports: [Ports; 2],
     home: TempDir,
 }
 
 impl Session {
-    pub(super) async fn start() -> Result<Self> {
+    pub(super) async fn start(masters: &str) -> Result<Self> {
         let (home, addresses, service_ports) = (tempfile::tempdir()?, Addresses::choose()?, Ports::claim()?);
         for directory in ["bin", "work"] {
             fs::create_dir(home.path().join(directory))?;
@@ -51,13 +55,14 @@ impl Session {
             format!("PROFFER_MARATHON_LOCAL_PORT_MAX={}", service_ports.all().end - 1),
             "PROFFER_DNS_FORWARD=none".to_owned(),
         ]);
-        let (flags, task_ports) = (addresses.flags().join(" "), Ports::claim()?);
+        let (flags, task_ports) = (format!("{masters} {}", addresses.flags().join(" ")), Ports::claim()?);
         let up = format!("exec proffer up --agents 2 --dir ../cluster --task-ports {} {flags}", task_ports.range());
         let cluster = shell(home.path(), &environment, &up)?;
         let is_up = until("the cluster is up", async || cluster.printed().contains("Ctrl-C").then_some(()));
         is_up.await.with_context(|| cluster.printed())?;
-        let (background, exports) = (Vec::new(), String::new());
-        Ok(Self { background, cluster, addresses, environment, exports, _ports: [service_ports, task_ports], home })
+        let (background, exports, last_output) = (Vec::new(), String::new(), String::new());
+        let _ports = [service_ports, task_ports];
+        Ok(Self { background, cluster, addresses, environment, exports, last_output, _ports, home })
     }
 
     pub(super) fn write(&self, name: &str, text: &str) -> Result<()> {
@@ -70,6 +75,9 @@ impl Session {
     pub(super) async fn run(&mut self, line: &Line) -> Result<()> {
         if line.code.starts_with("proffer up") {
             return Ok(());
+        }
+        if line.code == "kill -9 PID" {
+            return self.kill_server();
         }
         let code = self.addresses.translate(line)?;
         if let Some(code) = code.strip_suffix('&') {
@@ -86,6 +94,7 @@ impl Session {
             .and_then(|rest| rest.split(|character: char| !character.is_ascii_digit()).next()?.parse().ok());
         let (expected, (actual, printed)) = (stated.unwrap_or(0), ended(self.spawn(&code)?).await?);
         ensure!(actual == expected, "exited with {actual} instead of {expected}:\n{printed}");
+        self.last_output = printed;
         if code.starts_with("export ") {
             self.exports.extend([code.as_str(), "\n"]);
         }
@@ -103,6 +112,15 @@ impl Session {
         self.cluster.signal(Signal::SIGINT)?;
         ensure!(self.cluster.ended().await?.success(), "proffer up failed:\n{}", self.cluster.printed());
         Ok(())
+    }
+
+    /// Kills the process that the previous line named, but only if this session's `proffer up` has started it.
+    fn kill_server(&self) -> Result<()> {
+        let named = self.last_output.split("pid=").nth(1).and_then(|rest| rest.split(',').next()?.parse().ok());
+        let pid: i32 = named.with_context(|| format!("the previous line printed no pid:\n{}", self.last_output))?;
+        let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
+        ensure!(status.contains(&format!("PPid:\t{}\n", self.cluster.pid())), "{pid} is no server of the cluster");
+        Ok(kill(Pid::from_raw(pid), Signal::SIGKILL)?)
     }
 
     async fn interrupt(&self, code: &str) -> Result<()> {
