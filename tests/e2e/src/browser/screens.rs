@@ -66,8 +66,21 @@ impl Browser {
     pub async fn save_screenshot(&self, file: &Path) -> Result<()> {
         let size = "return [document.documentElement.scrollWidth, document.documentElement.scrollHeight]";
         let [width, height]: [u64; 2] = serde_json::from_value(self.run(size, json!([])).await?)?;
-        let clip = json!({"x": 0, "y": 0, "width": width, "height": height.min(SCREENSHOT_HEIGHT_MAX), "scale": 1});
-        let request = json!({"clip": clip, "captureBeyondViewport": true, "optimizeForSpeed": true});
+        self.capture(file, [width, height.min(SCREENSHOT_HEIGHT_MAX)], true).await
+    }
+
+    /// Saves the top of the page as a small PNG file. It ends below the last section that fits on the screen.
+    pub async fn save_first_screen(&self, file: &Path) -> Result<()> {
+        let size = "const rows = [...document.querySelectorAll('main > *')];
+            const ends = rows.map(row => row.getBoundingClientRect().bottom);
+            const end = ends.slice(1).findLast(end => end <= innerHeight) ?? innerHeight;
+            return [innerWidth, Math.ceil(end) + 24]";
+        self.capture(file, serde_json::from_value(self.run(size, json!([])).await?)?, false).await
+    }
+
+    async fn capture(&self, file: &Path, [width, height]: [u64; 2], prefers_speed: bool) -> Result<()> {
+        let clip = json!({"x": 0, "y": 0, "width": width, "height": height, "scale": 1});
+        let request = json!({"clip": clip, "captureBeyondViewport": true, "optimizeForSpeed": prefers_speed});
         let taken = self.driver.devtools("Page.captureScreenshot", request).await?;
         let image = BASE64_STANDARD.decode(taken["data"].as_str().context("the screenshot has no data")?)?;
         std::fs::write(file, image).with_context(|| format!("write {}", file.display()))

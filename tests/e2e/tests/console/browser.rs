@@ -1,6 +1,7 @@
 //! The console in a real Chromium.
 
 mod crawl;
+mod screenshots;
 mod work;
 
 use anyhow::{Context, Result};
