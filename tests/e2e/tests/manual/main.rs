@@ -1,4 +1,4 @@
-//! The manual is true: its commands exist and work, its links resolve, and its reference is up to date.
+//! The manual is true: its commands exist and work, its links and paths resolve, and its reference is up to date.
 
 mod commands;
 mod generated;
@@ -6,6 +6,7 @@ mod links;
 mod markdown;
 mod metrics;
 mod openapi;
+mod paths;
 mod program;
 mod shell;
 mod variables;
