@@ -31,7 +31,6 @@ pub struct Model {
 }
 
 impl Model {
-    /// Applies changes, in order.
     pub(crate) fn apply(&self, changes: Vec<Change>) {
         if changes.is_empty() {
             return;
@@ -50,7 +49,6 @@ impl Model {
         self.starts.send_if_modified(|()| has_started);
     }
 
-    /// Notes the address of the master that has admitted the agent.
     pub(crate) fn admitted_by(&self, address: &str) {
         address.clone_into(&mut self.data.write().unwrap_or_else(PoisonError::into_inner).master);
     }
@@ -127,7 +125,6 @@ impl ModelData {
 
 #[cfg(test)]
 impl Model {
-    /// What is shown of an agent that holds nothing.
     pub(crate) fn empty() -> Self {
         let model = Self::default();
         let view = AgentView {

@@ -65,7 +65,6 @@ const COLLECTOR_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// The bounds of the interval between measurements of usage.
 const USAGE_INTERVALS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(180);
 
-/// Why an agent cannot start, or stopped.
 #[derive(Debug, thiserror::Error)]
 pub enum AgentError {
     #[error(transparent)]
@@ -114,7 +113,6 @@ impl AgentError {
 }
 
 pub struct Running {
-    /// Where its HTTP listens.
     pub address: SocketAddr,
     pub model: Model,
     events: mpsc::Sender<Event>,
@@ -132,7 +130,6 @@ pub struct Running {
     directory: WorkDirectory,
 }
 
-/// Runs an agent until `shutdown`.
 pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
     agent_executor::host::umask::set_usual();
     proffer_os::rlimits::raise_open_files_to(OPEN_FILES);

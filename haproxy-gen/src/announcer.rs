@@ -12,7 +12,6 @@ use tokio::sync::watch;
 /// The most problems that an announcement may contain.
 const PROBLEMS_MAX: usize = 200;
 
-/// Keeps a server's list of problems, and announces it.
 #[derive(Debug)]
 pub struct Announcer {
     problems: Problems,

@@ -17,7 +17,6 @@ pub struct Console {
     pub role: &'static str,
     /// None: it knows no master, as beside a real Marathon.
     pub cluster: Option<Cluster>,
-    /// Ends the streams of open pages.
     pub stop: CancellationToken,
 }
 

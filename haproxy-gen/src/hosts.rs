@@ -19,10 +19,8 @@ const FRESH_UNREACHABLE: Duration = Duration::from_secs(4);
 /// How long a new name is waited for before servers are left out that need it.
 const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// How long a name server may take.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// What is known of a name.
 #[derive(Debug, Clone, Copy)]
 struct Host {
     address: Option<IpAddr>,
@@ -39,7 +37,6 @@ pub struct Hosts {
 }
 
 impl Hosts {
-    /// Begins with what was known before.
     pub(crate) fn new(known: BTreeMap<String, IpAddr>) -> Self {
         let host = |(name, address)| (name, Host { address: Some(address), asked: None, is_new: false });
         Self { known: known.into_iter().map(host).collect(), lookups: JoinSet::new() }

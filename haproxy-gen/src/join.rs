@@ -12,17 +12,14 @@ const NOWHERE: &str = "/dev/null";
 /// The master of a secured cluster, unless the operator names another one.
 const LOCAL_MASTER: &str = "127.0.0.1:5050";
 
-/// Why a role cannot join.
 #[derive(Debug, thiserror::Error)]
 pub enum JoinError {
     #[error("--master")]
     Master(#[source] InvalidMasters),
-    /// The cluster refuses, or a file cannot be used.
     #[error(transparent)]
     Membership(#[from] membership::Error),
 }
 
-/// The flags of a role that matter for joining.
 pub struct JoinOptions<'a> {
     pub options: &'a membership::Options,
     pub directory: &'a Path,

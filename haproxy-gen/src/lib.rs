@@ -47,13 +47,11 @@ use std::{io, net::SocketAddr, path::PathBuf, sync::Arc};
 use web::WebState;
 use web_console::Cluster;
 
-/// Its name in announcements and on pages.
 const ROLE: &str = "haproxy-gen";
 
 /// What an error follows from.
 type Cause = Box<dyn std::error::Error + Send + Sync>;
 
-/// Why haproxy-gen cannot run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -93,7 +91,6 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the command was asked for wrongly, rather than failing.
     #[must_use]
     pub fn is_usage(&self) -> bool {
         matches!(

@@ -15,7 +15,6 @@ use proffer_server::shutdown::CancellationToken;
 use similar::TextDiff;
 use std::{io::Write, path::Path};
 
-/// Writes the files.
 pub(crate) async fn write(
     options: &Options,
     program: &Program,

@@ -172,7 +172,6 @@ fn chosen(port: u16) -> Option<u16> {
 }
 
 impl Options {
-    /// The flags for joining.
     pub(crate) fn join_options(&self) -> JoinOptions<'_> {
         JoinOptions {
             options: &self.membership,

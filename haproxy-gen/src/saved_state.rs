@@ -16,10 +16,8 @@ use std::{
     net::IpAddr,
 };
 
-/// Where it is kept.
 const FILE: &str = "memory.json";
 
-/// The state that survives a restart.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct SavedState {
@@ -41,7 +39,6 @@ pub(crate) struct SavedState {
     departed: BTreeMap<String, StoppedTask>,
 }
 
-/// A task that was served.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct StoppedTask {
     app: String,
@@ -59,24 +56,20 @@ impl SavedState {
         files.write(FILE, &serde_json::to_string(self).unwrap_or_default())
     }
 
-    /// The ports, by what they were given to.
     pub(crate) fn ports(&self) -> BTreeMap<(AppId, u32), u16> {
         let known = |(app, index, port): &(String, u32, u16)| Some(((AppId::new(app).ok()?, *index), *port));
         self.assigned.iter().filter_map(known).collect()
     }
 
-    /// Who has the ports and routes.
     pub(crate) fn owners(&self) -> Owners {
         let has_served = self.loaded.is_some();
         self.owners.clone().unwrap_or_else(|| if has_served { Owners::by_id() } else { Owners::default() })
     }
 
-    /// The health of tasks.
     pub(crate) fn verdicts(&self) -> BTreeMap<TaskId, bool> {
         self.healthy.iter().map(|(task, healthy)| (TaskId(task.clone()), *healthy)).collect()
     }
 
-    /// The tasks that an earlier run served.
     pub(crate) fn stopping_tasks(&self) -> StoppingTasks {
         let mut stopping_tasks = StoppingTasks::default();
         for (task, departed) in &self.departed {
@@ -87,7 +80,6 @@ impl SavedState {
         stopping_tasks
     }
 
-    /// Notes what is known now.
     pub(crate) fn note(&mut self, apps: &Apps, stopping_tasks: &StoppingTasks) {
         let departed = stopping_tasks.abandoned(apps).map(|(task, app, servers)| {
             (task.0.clone(), StoppedTask { app: app.to_string(), servers: servers.clone() })

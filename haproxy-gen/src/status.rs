@@ -18,7 +18,6 @@ use tokio::sync::watch;
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Status {
-    /// Why HAProxy cannot be updated.
     #[serde(rename = "trouble")]
     pub(crate) error: Option<String>,
     pub(crate) source: Source,
@@ -47,7 +46,6 @@ pub(crate) struct Status {
     built_reports: Arc<[model::Report]>,
 }
 
-/// How the source is.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub(crate) struct Source {
     /// Why it cannot be reached, while it cannot.
@@ -77,16 +75,13 @@ pub(crate) struct Service {
     pub(crate) app: String,
     pub(crate) port: u16,
     pub(crate) vhosts: Vec<String>,
-    /// Servers that get traffic.
     pub(crate) ready: usize,
-    /// Servers that get no more.
     pub(crate) draining: usize,
     #[serde(skip)]
     pub(crate) servers: Arc<[Server]>,
 }
 
 impl Status {
-    /// Notes what became of the apps.
     pub(crate) fn note(&mut self, built: &Built) {
         let report = |report: &model::Report| Report {
             app: report.app.to_string(),
@@ -120,7 +115,6 @@ impl Status {
         self.services = services.collect();
     }
 
-    /// Notes the states of the certificate files.
     pub(crate) fn note_certificates(&mut self, certificates: &[Certificate]) {
         let logged: BTreeSet<_> =
             self.certificates.iter().filter(|old| old.fault.is_some()).map(|old| &old.file).collect();
@@ -132,7 +126,6 @@ impl Status {
         self.certificates = certificates.to_vec();
     }
 
-    /// Notes how the source is.
     pub(crate) fn note_source(&mut self, snapshot: &Snapshot) {
         self.source = Source {
             away: snapshot.away.clone(),
@@ -153,7 +146,6 @@ impl Status {
         }
     }
 
-    /// Notes that HAProxy has read its configuration.
     pub(crate) fn note_load(&mut self, because: Vec<String>) {
         self.loaded_at = Some(format!("{:.0}", jiff::Timestamp::now()));
         self.loaded_ms = Some(proffer_client::datetime::now());
@@ -166,19 +158,16 @@ impl Status {
 pub(crate) struct PublishedStatus(watch::Sender<Arc<Status>>);
 
 impl PublishedStatus {
-    /// Shows this one, if it differs from the last one.
     pub(crate) fn show(&self, status: &Status) {
         if *self.read() != *status {
             self.0.send_replace(Arc::new(status.clone()));
         }
     }
 
-    /// The last one.
     pub(crate) fn read(&self) -> Arc<Status> {
         Arc::clone(&self.0.borrow())
     }
 
-    /// The last one and all that follow.
     pub(crate) fn watch(&self) -> watch::Receiver<Arc<Status>> {
         self.0.subscribe()
     }

@@ -2,7 +2,6 @@
 
 use crate::security::Error as SecurityError;
 
-/// Why a master cannot run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -13,7 +12,6 @@ pub enum Error {
     /// It cannot join the cluster, or may not lead it.
     #[error(transparent)]
     Security(#[from] SecurityError),
-    /// Its log cannot be used.
     #[error("{option}: the registry cannot be opened")]
     Registry {
         /// What says where it is.
@@ -35,13 +33,11 @@ pub enum Error {
         "nothing was adopted, because the registry was still in use after {0} s; first stop the masters that use it"
     )]
     RegistryInUse(u64),
-    /// Its services cannot be described, which is a fault of the build.
     #[error("cannot set up gRPC reflection")]
     Reflection(#[source] proffer_server::web::ReflectionError),
 }
 
 impl Error {
-    /// Whether the command was asked for wrongly, rather than failing.
     #[must_use]
     pub fn is_usage(&self) -> bool {
         matches!(

@@ -17,7 +17,6 @@ use std::{sync::Arc, time::Duration};
 /// keep the machine busy.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// All that terms have in common.
 pub(crate) struct Leadership {
     pub(crate) options: Options,
     pub(crate) address: String,

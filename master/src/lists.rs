@@ -153,7 +153,6 @@ pub(crate) fn on_agent<'a>(
     range.take_while(move |(of, _)| of == agent).filter_map(|(_, key)| snapshot.tasks.get_key_value(key))
 }
 
-/// The tasks of a framework.
 pub(crate) fn of_framework<'a>(
     snapshot: &'a Snapshot,
     framework: &'a FrameworkId,

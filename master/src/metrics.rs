@@ -17,7 +17,6 @@ use prometheus_client::{
 use proto_types::{TaskState, agent::AdminState, resources::Quantities};
 use std::{fmt, sync::Arc};
 
-/// All metrics of a master.
 pub(crate) fn registry(shared: &Shared, driver: &Metrics) -> Arc<Registry> {
     let mut registry = Registry::default();
     let master = registry.sub_registry_with_prefix("master");

@@ -26,7 +26,6 @@ const SOURCE: &str = "restore";
 /// Entries of any age are restored. The master then applies its own limits.
 const KEEP: Duration = Duration::from_secs(100 * 365 * 24 * 3600);
 
-/// Why the master's part of a backup cannot be restored.
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {
     #[error("the registry in the backup cannot be read")]
@@ -37,7 +36,6 @@ pub enum RestoreError {
     Store(#[from] coordination::Error),
     #[error(transparent)]
     Write(#[from] coordination::TermError),
-    /// The key cannot be read or written.
     #[error(transparent)]
     Key(#[from] membership::Error),
     #[error(transparent)]

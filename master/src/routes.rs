@@ -115,7 +115,6 @@ const OTHERS: [Route; 12] = [
     proffer_server::openapi::ROUTE,
 ];
 
-/// Every call and every page of a master, and who may ask for it.
 #[must_use]
 pub fn routes() -> Table {
     let table = Table::new(

@@ -19,7 +19,6 @@ pub(crate) struct Shared {
 }
 
 impl Shared {
-    /// Starts their background tasks, which run until `stop`.
     pub(crate) fn start(
         options: &Options,
         handle: &Arc<Handle>,

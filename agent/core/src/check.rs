@@ -9,7 +9,6 @@ use crate::{
 use proto_types::{FrameworkId, Resources};
 use std::collections::BTreeSet;
 
-/// A rule that does not hold, and where.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     pub rule: &'static str,

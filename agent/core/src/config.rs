@@ -11,14 +11,12 @@ pub const TICK: Duration = Duration::from_millis(250);
 /// What an operator may set, and what the shell found out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
-    /// How the agent describes itself.
     pub info: AgentInfo,
     /// The GPUs that tasks may get, at least as many as there are in the resources. None: the machine has none that are known,
     /// and tasks see whatever there is.
     pub gpus: Option<Vec<GpuDevice>>,
     /// The index of each name of a GPU, for programs that may open all GPUs of the machine. Other GPUs go by their names.
     pub gpu_indexes: BTreeMap<GpuDevice, usize>,
-    /// Whether the GPUs are AMD's, and not NVIDIA's.
     pub has_amd_gpus: bool,
     /// The cores that tasks may be pinned to, in the order of preference. Empty: no task is pinned.
     pub cores: Vec<u32>,

@@ -45,7 +45,6 @@ pub enum Body {
     CloseLink(LinkId, Closed),
     /// Send this to an executor. The shell fills in the sandboxes of launches.
     ToExecutor(ConnectionId, ToExecutor),
-    /// End an executor's connection, after what was sent before.
     CloseExecutor(ConnectionId, ExecutorCloseReason),
     StartExecutor(Box<ExecutorStart>),
     /// An executor of an earlier run of the agent may live: say when it does not.
@@ -69,14 +68,11 @@ pub enum Body {
     /// The agent begins anew: volumes of before are none of its own. Their data is kept elsewhere, for people. Comes before
     /// the registration, and has to be done before that leaves.
     SetVolumesAside,
-    /// The state changed.
     Changed(Change),
 }
 
-/// Why a link is ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Closed {
-    /// A newer one took its place.
     Replaced,
     /// The master is not the newest that was seen.
     Deposed {
@@ -84,7 +80,6 @@ pub enum Closed {
         /// The highest seen.
         seen: Epoch,
     },
-    /// It was silent for too long.
     Silent,
     Refused {
         reason: RefusedReason,
@@ -92,7 +87,6 @@ pub enum Closed {
     },
 }
 
-/// Why an executor's connection is ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ExecutorCloseReason {
     /// Another start of it has taken its tasks over: it ends without touching them.
@@ -101,7 +95,6 @@ pub enum ExecutorCloseReason {
     Unknown,
     /// It spoke before it subscribed, or twice.
     ProtocolError(&'static str),
-    /// A newer connection of the same executor took its place.
     Replaced,
 }
 
@@ -109,17 +102,12 @@ pub enum ExecutorCloseReason {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
     Agent(Box<AgentView>),
-    /// A task is new or changed.
     Task(TaskKey, Box<TaskView>),
-    /// A task is forgotten.
     TaskForgotten(TaskKey),
-    /// An executor is new or changed.
     Executor(FrameworkId, ExecutorId, ExecutorView),
-    /// An executor ended.
     ExecutorEnded(FrameworkId, ExecutorId),
 }
 
-/// The agent as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentView {
     pub id: Option<AgentId>,
@@ -130,24 +118,19 @@ pub struct AgentView {
     pub used: Resources,
     /// Whether a master has admitted it on the present link.
     pub registered: bool,
-    /// Whether the disk with the work directory is full.
     pub disk_full: bool,
 }
 
-/// A task as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskView {
     /// Its description; none once it is over.
     pub info: Option<Arc<TaskInfo>>,
     pub executor: ExecutorId,
     pub role: Role,
-    /// Its newest report.
     pub latest: TaskStatus,
-    /// Updates not acknowledged.
     pub unacknowledged: usize,
 }
 
-/// An executor as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutorView {
     /// What it uses besides its tasks.
@@ -157,7 +140,6 @@ pub struct ExecutorView {
     pub pid: u32,
     /// The number of its tasks that are not over.
     pub tasks: usize,
-    /// How often it was started again.
     pub restarts: u32,
 }
 

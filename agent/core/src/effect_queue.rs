@@ -90,7 +90,6 @@ impl Agent {
         }
     }
 
-    /// The agent as shown.
     #[must_use]
     pub fn view(&self) -> AgentView {
         AgentView {

@@ -8,10 +8,8 @@ use crate::{
 use proto_types::{ExecutorId, FrameworkId, Resources, TaskId, TaskKey};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Whether a framework is active on this agent or being shut down.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum FrameworkState {
-    /// It goes on.
     #[default]
     Active,
     /// All that is its ends.
@@ -39,7 +37,6 @@ pub(crate) struct Frameworks {
     pub(crate) touched_executors: BTreeSet<(FrameworkId, ExecutorId)>,
     /// The tasks that have GPUs and are not over.
     pub(crate) with_gpus: BTreeSet<TaskKey>,
-    /// The cores of tasks that are not over.
     pub(crate) cores: CoreLoad,
     /// The tasks of each group that are not over.
     pub(crate) members: BTreeMap<GroupId, BTreeSet<TaskKey>>,
@@ -93,7 +90,6 @@ impl Frameworks {
         self.touched_tasks.insert(key.clone());
     }
 
-    /// Removes a task that has ended from the indexes.
     pub(crate) fn unindex(&mut self, key: &TaskKey) {
         self.with_gpus.remove(key);
         let Some(group) = self.task(key).and_then(|task| task.group) else { return };
@@ -122,7 +118,6 @@ impl Frameworks {
         Some(removed)
     }
 
-    /// The names of all executors.
     pub(crate) fn all_executors(&self) -> Vec<(FrameworkId, ExecutorId)> {
         let of = |(framework, known): (&FrameworkId, &Framework)| {
             known.executors.keys().map(|id| (framework.clone(), id.clone())).collect::<Vec<_>>()
@@ -151,7 +146,6 @@ impl Frameworks {
         }
     }
 
-    /// The keys of the tasks that satisfy `wanted`.
     pub(crate) fn select(&self, wanted: impl Fn(&Task) -> bool) -> Vec<TaskKey> {
         let mut keys = Vec::new();
         for (id, framework) in &self.all {

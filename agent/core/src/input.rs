@@ -10,21 +10,30 @@ pub struct LinkId(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ConnectionId(pub u64);
 
-/// Everything that an agent reacts to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     /// Time has passed. Comes at least every [`crate::config::TICK`].
     Tick,
     /// A link to a master is open; the agent registers on it.
-    LinkOpened { link: LinkId },
-    /// A link is gone.
-    LinkClosed { link: LinkId },
-    /// A master said something.
-    FromMaster { link: LinkId, epoch: Epoch, message: ToAgent },
+    LinkOpened {
+        link: LinkId,
+    },
+    LinkClosed {
+        link: LinkId,
+    },
+    FromMaster {
+        link: LinkId,
+        epoch: Epoch,
+        message: ToAgent,
+    },
     /// An executor said something. Its first message is its subscription.
-    FromExecutor { connection: ConnectionId, message: FromExecutor },
-    /// An executor's connection is gone.
-    ExecutorClosed { connection: ConnectionId },
+    FromExecutor {
+        connection: ConnectionId,
+        message: FromExecutor,
+    },
+    ExecutorClosed {
+        connection: ConnectionId,
+    },
     /// The process of an executor ended, could not be started, or is nowhere to be found.
     ExecutorExited {
         framework: FrameworkId,
@@ -59,10 +68,14 @@ pub enum Input {
         /// Which start of it.
         token: String,
     },
-    /// The data of a volume is removed, or cannot be.
-    VolumeWiped { volume: VolumeId, gone: bool },
+    VolumeWiped {
+        volume: VolumeId,
+        gone: bool,
+    },
     /// Somebody looked at the disk with the work directory.
-    Disk { full: bool },
+    Disk {
+        full: bool,
+    },
     /// End all tasks and executors, and take no more.
     EndAll,
 }

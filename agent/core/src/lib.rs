@@ -61,7 +61,6 @@ use std::{
 use tasks::{forgotten::Forgotten, successors::Chains};
 use timers::{Timer, Timers};
 
-/// An agent, from the start of its process to its end.
 #[derive(Debug)]
 pub struct Agent {
     config: Config,
@@ -75,7 +74,6 @@ pub struct Agent {
     connections: BTreeMap<ConnectionId, (FrameworkId, ExecutorId)>,
     forgotten: Forgotten,
     chains: Chains,
-    /// Volumes whose data is being removed.
     wiping: BTreeSet<VolumeId>,
     timers: Timers,
     out: EffectQueue,
@@ -85,9 +83,7 @@ pub struct Agent {
     ending: bool,
     /// Whether the agent has less than is used since its resources were taken away from it.
     shrunk: bool,
-    /// The number of the last ping.
     last_ping: u64,
-    /// Whether the disk with the work directory is full.
     disk_full: bool,
     /// Whether the agent itself is to be shown anew.
     touched: bool,
@@ -126,7 +122,6 @@ impl Agent {
         effects.append(&mut self.out.effects);
     }
 
-    /// Whether no task runs and no executor lives.
     #[must_use]
     pub fn is_idle(&self) -> bool {
         self.frameworks

@@ -14,14 +14,10 @@ use proto_types::{
 };
 use std::time::Duration;
 
-/// How far the agent has come with the master of a link.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RegistrationState {
-    /// The agent has not sent its registration yet.
     NotSent,
-    /// The master has not answered the registration yet.
     Sent,
-    /// It has admitted the agent.
     Accepted,
 }
 
@@ -29,7 +25,6 @@ pub(crate) enum RegistrationState {
 pub(crate) struct Link {
     pub(crate) id: LinkId,
     pub(crate) registration_state: RegistrationState,
-    /// How long the master may be silent.
     master_timeout: Duration,
     timer: Option<TimerKey>,
 }
@@ -254,7 +249,6 @@ impl Agent {
         }
     }
 
-    /// A message from the master has arrived.
     fn reset_master_timeout(&mut self) {
         let Some(link) = &mut self.link else { return };
         self.timers.cancel(link.timer.take());

@@ -12,7 +12,6 @@ pub fn launch_weight(launch: &TaskLaunch) -> usize {
     4 * BASE + launch.task.weight() + launch.gpus.len() * BASE
 }
 
-/// What an update weighs.
 #[must_use]
 pub fn update_weight((_, status): &(FrameworkId, TaskStatus)) -> usize {
     BASE + status.weight()

@@ -3,10 +3,8 @@
 use proto_types::{ExecutorId, FrameworkId, TaskKey, VolumeId, time::Monotonic};
 use std::collections::BTreeMap;
 
-/// What is due.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Timer {
-    /// The master was silent for too long.
     MasterTimeout,
     /// A task's unacknowledged updates are sent again.
     Retry(TaskKey),
@@ -50,7 +48,6 @@ impl Timers {
         }
     }
 
-    /// The next timer that is due, taken out.
     pub(crate) fn pop(&mut self, now: Monotonic) -> Option<Timer> {
         let entry = self.due.first_entry().filter(|entry| entry.key().0 <= now)?;
         Some(entry.remove())

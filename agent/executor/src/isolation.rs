@@ -10,7 +10,6 @@ pub const ISOLATION: &str = "PROFFER_ISOLATION";
 /// The environment variable by which an agent tells its executors the parent cgroup for containers.
 pub const CONTAINER_CGROUP: &str = "PROFFER_CONTAINER_CGROUP";
 
-/// What an operator asks for.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub enum Choice {
     /// Cgroups where they may be made, else none.
@@ -27,11 +26,9 @@ pub enum Choice {
 pub enum Isolation {
     /// Sessions and process groups alone: nothing limits what a task uses.
     Posix,
-    /// Cgroups besides.
     Cgroups(Hierarchy),
 }
 
-/// Why what was asked for cannot be had.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("{0:?} is not an isolation mode; use auto, posix or cgroups")]
@@ -64,7 +61,6 @@ impl fmt::Display for Choice {
 }
 
 impl Isolation {
-    /// What the choice comes to on this machine.
     pub fn detect(choice: Choice) -> Result<Self, Error> {
         let root = Path::new(CGROUPS);
         match (choice, choice == Choice::Posix) {
@@ -83,7 +79,6 @@ impl Isolation {
         }
     }
 
-    /// The cgroups, if there are any.
     #[must_use]
     pub const fn hierarchy(&self) -> Option<&Hierarchy> {
         match self {

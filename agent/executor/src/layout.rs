@@ -25,14 +25,12 @@
 use proto_types::{ExecutorId, FrameworkId, TaskId};
 use std::path::{Path, PathBuf};
 
-/// An agent's work directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Layout {
     root: PathBuf,
 }
 
 impl Layout {
-    /// The work directory at this absolute path.
     #[must_use]
     pub fn new(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into() }
@@ -90,19 +88,16 @@ impl Layout {
         self.root.join("journal")
     }
 
-    /// All sandboxes of tasks.
     #[must_use]
     pub fn sandboxes(&self) -> PathBuf {
         self.root.join("sandboxes")
     }
 
-    /// The sandbox of a task.
     #[must_use]
     pub fn sandbox(&self, framework: &FrameworkId, task: &TaskId) -> PathBuf {
         self.sandboxes().join(framework.as_str()).join(task.as_str())
     }
 
-    /// The secret files of all tasks.
     #[must_use]
     pub fn secrets(&self) -> PathBuf {
         self.root.join("secrets")
@@ -120,7 +115,6 @@ impl Layout {
         self.root.join("shared-files")
     }
 
-    /// All persistent volumes.
     #[must_use]
     pub fn volumes(&self) -> PathBuf {
         self.root.join("volumes")
@@ -138,19 +132,16 @@ impl Layout {
         self.root.join("former-volumes")
     }
 
-    /// All sandboxes of custom executors.
     #[must_use]
     pub fn executor_sandboxes(&self) -> PathBuf {
         self.root.join("executors")
     }
 
-    /// The sandbox of a custom executor.
     #[must_use]
     pub fn executor_sandbox(&self, framework: &FrameworkId, executor: &ExecutorId) -> PathBuf {
         self.executor_sandboxes().join(framework.as_str()).join(executor.as_str())
     }
 
-    /// All directories of executors.
     #[must_use]
     pub fn runs(&self) -> PathBuf {
         self.root.join("run")

@@ -27,36 +27,26 @@ pub const PIDS_MAX: &str = "PROFFER_TASK_PIDS_MAX";
 /// The environment variable that names the agent's directory of seccomp profiles.
 pub const SECCOMP_CONFIG_DIR: &str = "PROFFER_SECCOMP_CONFIG_DIR";
 
-/// What an executor is told.
 #[derive(Debug, Clone)]
 pub struct Options {
     pub identity: Identity,
-    /// Where the agent listens.
     pub socket: PathBuf,
-    /// The executor's own directory.
     pub directory: PathBuf,
     /// What keeps its process tasks apart.
     pub isolation: Choice,
-    /// How the Docker engine is used.
     pub docker: docker::Settings,
     /// The most processes and threads of a task that names no limit; 0: unlimited.
     pub pids_max: u32,
-    /// Where fetched files are kept.
     pub cache: PathBuf,
 }
 
-/// Why an executor cannot work.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// It was not started by an agent.
     #[error("{0} is not in the environment; only agents can start executors")]
     Missing(&'static str),
     #[error("{name}")]
-    Id {
-        name: &'static str,
-        /// What is wrong with it.
-        source: InvalidId,
-    },
+    Id { name: &'static str, source: InvalidId },
     #[error(transparent)]
     Isolation(#[from] isolation::Error),
     #[error(transparent)]
@@ -70,7 +60,6 @@ pub enum Error {
 }
 
 impl Options {
-    /// What the environment says.
     pub fn from_environment() -> Result<Self, Error> {
         let text = |name| std::env::var(name).map_err(|_| Error::Missing(name));
         let framework = text("PROFFER_FRAMEWORK_ID")?;
@@ -102,7 +91,6 @@ impl Options {
         })
     }
 
-    /// The agent's work directory.
     #[must_use]
     pub fn layout(&self) -> Layout {
         Layout::around(&self.directory)

@@ -10,7 +10,6 @@ use std::path::Path;
 const LINES_MAX: usize = 10;
 const BYTES_MAX: u64 = 2048;
 
-/// Reads the ends of outputs and reports them.
 #[derive(Debug)]
 pub(super) struct LastLines {
     pub(super) layout: Layout,

@@ -39,14 +39,10 @@ use tracing::{debug, error, info, warn};
 /// Events taken at once at most: enough to write and send in large groups, few enough to answer a ping meanwhile.
 const BATCH: usize = 1024;
 
-/// What reaches the driver.
 #[derive(Debug)]
 pub(crate) enum Event {
-    /// Something for the core.
     Input(Input),
-    /// A link to a master is open.
     LinkOpened(LinkId, LinkHandle),
-    /// An executor's connection is open.
     ExecutorOpened(ConnectionId, mpsc::Sender<Result<Vec<ToExecutor>, Status>>),
     /// An executor said something that is wrong: it receives the error, and its connection is ended.
     ExecutorProtocolError(ConnectionId, Status),
@@ -81,7 +77,6 @@ pub(crate) struct PendingMessage {
     message: FromAgent,
 }
 
-/// The way to an executor.
 pub(crate) struct Connection {
     events: mpsc::Sender<Result<Vec<ToExecutor>, Status>>,
     /// Whose it is, once it has said so: its tasks' sandboxes lie there.

@@ -23,7 +23,6 @@ pub(crate) struct Outbox {
     pub(crate) executors: BTreeMap<ConnectionId, Queue>,
 }
 
-/// Messages for one executor.
 #[derive(Debug, Default)]
 pub(crate) struct Queue {
     pub(crate) messages: Vec<ToExecutor>,

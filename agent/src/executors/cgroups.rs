@@ -75,7 +75,6 @@ impl ExecutorCgroups {
         procs_files
     }
 
-    /// Kills all that is in the group of this start of an executor.
     pub(super) fn end(&self, token: &str) {
         self.0.iter().for_each(|parent| kill_all_in(&parent.join(group_name(token))));
     }
@@ -97,7 +96,6 @@ impl ExecutorCgroups {
     }
 }
 
-/// Kills all processes of a group.
 pub(super) fn kill_all_in(group: &Path) {
     for _ in 0..KILL_ROUNDS_MAX {
         let processes = fs::read_to_string(group.join("cgroup.procs")).unwrap_or_default();

@@ -23,7 +23,6 @@ use std::{
 };
 use tokio::process::Command;
 
-/// Where an executor is started, and as whom.
 #[derive(Debug)]
 pub(super) enum StartDirectory {
     /// The built-in executor, in its directory, as the agent.
@@ -33,7 +32,6 @@ pub(super) enum StartDirectory {
 }
 
 impl StartDirectory {
-    /// Makes the directories that the executor needs.
     pub(super) fn prepare(launcher: &Launcher, start: &ExecutorStart) -> io::Result<Self> {
         let run = launcher.layout.run(&start.framework, &start.info.id);
         fs::create_dir_all(&run)?;
@@ -45,7 +43,6 @@ impl StartDirectory {
         Ok(Self::Custom { draft, user })
     }
 
-    /// Where what is fetched goes.
     pub(super) fn directory(&self) -> &Path {
         match self {
             Self::BuiltIn(run) => run,
@@ -53,7 +50,6 @@ impl StartDirectory {
         }
     }
 
-    /// To whom what is fetched belongs.
     pub(super) fn owner(&self) -> Option<Owner> {
         match self {
             Self::BuiltIn(_) => None,
@@ -100,7 +96,6 @@ fn is_confined(launcher: &Launcher, user: Option<&Account>) -> bool {
     user.is_some() && launcher.layout.is_secured()
 }
 
-/// Adds what all executors need.
 fn finish(
     mut command: Command,
     launcher: &Launcher,

@@ -4,7 +4,6 @@ use super::{process::PidFile, supervisor::Launcher};
 use agent_core::journal::fact::ExecutorStart;
 use std::{fs::File, io, io::Write};
 
-/// Preparations for a process that is about to start.
 #[derive(Debug)]
 pub(super) struct PreExec {
     procs_files: Vec<File>,

@@ -33,7 +33,6 @@ impl Process {
         Some(Self { pid, started: Stat::of(pid)?.start_ticks })
     }
 
-    /// Whether it still runs.
     pub(crate) fn is_alive(self) -> bool {
         Stat::of(self.pid).is_some_and(|stat| stat.start_ticks == self.started && !stat.ended)
     }

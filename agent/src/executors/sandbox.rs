@@ -63,7 +63,6 @@ impl StagingSandbox {
         Ok(directory)
     }
 
-    /// Opens a file for output.
     pub(super) fn output(&self, name: &str) -> io::Result<File> {
         let path = self.path.join(name);
         let file = append(&path)?;

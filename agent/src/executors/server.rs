@@ -26,7 +26,6 @@ const BATCHES_MAX: usize = 4096;
 /// An executor may report as much at once as it has tasks; but one update must fit into a record of the journal.
 const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
-/// Where executors connect.
 #[derive(Debug)]
 struct ExecutorServer {
     events: mpsc::Sender<Event>,
@@ -100,7 +99,6 @@ fn check_user(message: FromExecutor, is_other_user: bool) -> Result<FromExecutor
     }
 }
 
-/// What answers on the socket.
 pub(crate) fn router(events: mpsc::Sender<Event>) -> axum::Router {
     let service = ExecutorServiceServer::new(ExecutorServer { events, connections: AtomicU64::new(1) })
         .max_decoding_message_size(MESSAGE_BYTES_MAX);

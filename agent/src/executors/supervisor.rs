@@ -43,12 +43,10 @@ pub(crate) enum SupervisorRequest {
     Wipe(VolumeId),
 }
 
-/// How executors are started.
 #[derive(Debug, Clone)]
 pub(crate) struct Launcher {
     pub(crate) layout: Layout,
     pub(crate) socket: PathBuf,
-    /// The built-in executor and its arguments.
     pub(crate) program: Vec<String>,
     /// Further environment of built-in executors.
     pub(crate) environment: Vec<(String, String)>,
@@ -57,23 +55,19 @@ pub(crate) struct Launcher {
     pub(crate) limits: ExecutorLimits,
 }
 
-/// Passes requests to the task that manages the processes of executors.
 #[derive(Debug, Clone)]
 pub(crate) struct Supervisor {
     requests: mpsc::Sender<SupervisorRequest>,
     pub(crate) limits: ExecutorLimits,
 }
 
-/// How far the start of an executor is.
 #[derive(Debug)]
 enum Stage {
     /// It is being prepared; once this is cancelled it does not run any more.
     Preparing(CancellationToken),
-    /// Its process runs.
     Runs(Process),
 }
 
-/// Executors whose starts or processes are known, by token.
 type StartsByToken = Arc<Mutex<HashMap<String, Stage>>>;
 
 impl Supervisor {

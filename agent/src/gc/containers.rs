@@ -55,7 +55,6 @@ impl Owners {
             || noted.is_some_and(|(process, _)| process.is_alive())
     }
 
-    /// The task whose sandbox it is.
     fn task(&self, sandbox: &Path) -> Option<TaskKey> {
         let framework: FrameworkId = sandbox.parent()?.file_name()?.to_str()?.parse().ok()?;
         let task = sandbox.file_name()?.to_str()?.parse().ok()?;

@@ -62,7 +62,6 @@ struct ExecutorState {
     resources: String,
 }
 
-/// Who may call what on an agent's HTTP port.
 #[must_use]
 pub fn routes() -> Table {
     Table::new(

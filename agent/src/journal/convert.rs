@@ -9,7 +9,6 @@ use proffer_proto::{
 use proto_types::{Epoch, ExecutorId, FrameworkId, GpuDevice, Role, TaskId, TaskInfo, TaskKey, task::ExecutorInfo};
 use std::{collections::BTreeMap, fmt::Display, sync::Arc};
 
-/// Why a record cannot be understood.
 #[derive(Debug, thiserror::Error)]
 pub enum RecordError {
     #[error("this version does not know the type of the record")]
@@ -22,7 +21,6 @@ pub enum RecordError {
     Value(#[from] Invalid),
 }
 
-/// The stored form of a fact.
 pub(super) fn to_stored(fact: &Fact) -> v1::JournalRecord {
     let record = match fact {
         Fact::Identified { agent, cluster } => {
@@ -83,7 +81,6 @@ fn launched(launch: &LaunchRecord) -> v1::TaskLaunched {
     }
 }
 
-/// The fact that a record stores.
 pub(super) fn from_stored(record: v1::JournalRecord) -> Result<Fact, RecordError> {
     Ok(match record.record.ok_or(RecordError::Unknown)? {
         Record::Header(_) => return Err(RecordError::Header),

@@ -27,7 +27,6 @@ pub struct Downgrade {
     pub dir: PathBuf,
 }
 
-/// Why a journal was not rewritten.
 #[derive(Debug, thiserror::Error)]
 pub enum DowngradeError {
     #[error("{} has no journal. Name an agent's work directory with --dir", .0.display())]
@@ -42,11 +41,7 @@ pub enum DowngradeError {
         "version {PREVIOUS_VERSION} cannot read task {task}, because it uses {feature}. Start the agent again, and stop \
          the task or drain the agent first"
     )]
-    Task {
-        task: String,
-        /// What version 0.1 does not know.
-        feature: String,
-    },
+    Task { task: String, feature: String },
     #[error(transparent)]
     WorkDirectory(WorkDirectoryError),
     #[error(transparent)]

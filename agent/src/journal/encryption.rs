@@ -15,13 +15,11 @@ use std::{
 /// The key's file, in the journal's directory.
 const KEY: &str = "key";
 
-/// The length of a key in bytes.
 const KEY_LENGTH: usize = 32;
 
 /// Only the agent's user may read what is in the journal's directory.
 pub(super) const PRIVATE: u32 = 0o600;
 
-/// Encrypts and decrypts records with one key.
 #[derive(Debug)]
 pub(super) struct Cipher(LessSafeKey);
 
@@ -45,7 +43,6 @@ impl Cipher {
         Ok(Self(LessSafeKey::new(key)))
     }
 
-    /// The record with its content encrypted.
     pub(super) fn encrypt(&self, record: &JournalRecord) -> JournalRecord {
         let nonce: [u8; NONCE_LEN] = rand::random();
         let mut content = record.encode_to_vec();
@@ -65,7 +62,6 @@ impl Cipher {
     }
 }
 
-/// Where the key of a journal is.
 pub(super) fn path(directory: &Path) -> PathBuf {
     directory.join(KEY)
 }

@@ -25,7 +25,6 @@ pub(crate) fn write(buffer: &mut Vec<u8>, record: &impl prost::Message) -> Resul
     Ok(())
 }
 
-/// What stands at the beginning of some bytes.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Frame<'a> {
     /// A whole record, and how many bytes it takes with its head.
@@ -33,11 +32,9 @@ pub(crate) enum Frame<'a> {
     End,
     /// The beginning of a record that was not written to its end.
     Torn,
-    /// Something that is no record.
     Damaged,
 }
 
-/// Reads the record at the beginning of `bytes`.
 pub(crate) fn read(bytes: &[u8]) -> Frame<'_> {
     if bytes.is_empty() {
         return Frame::End;

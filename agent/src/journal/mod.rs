@@ -49,7 +49,6 @@ const RETRY_BYTES: u64 = 8 << 20;
 /// The write buffer keeps this capacity after a burst of large launches.
 const BUFFER_BYTES: usize = 4 << 20;
 
-/// Why a journal cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
     #[error("cannot use the journal's directory {}", .0.display())]
@@ -72,10 +71,8 @@ pub enum JournalError {
     Newer(PathBuf, #[source] Newer),
 }
 
-/// What was found when the journal was opened.
 #[derive(Debug, Default)]
 pub struct Opened {
-    /// The facts, in order.
     pub facts: Vec<Fact>,
     /// The boot id of the machine when the newest file was begun; empty: there was none.
     pub boot_id: String,
@@ -87,7 +84,6 @@ pub struct Opened {
     format: u32,
     /// The version of Proffer that wrote the file.
     version: String,
-    /// Whether a record was decrypted.
     decrypted: bool,
 }
 
@@ -110,7 +106,6 @@ pub struct Journal {
 }
 
 impl JournalError {
-    /// Whether the disk is full, which passes when room is made.
     pub(crate) fn is_full(&self) -> bool {
         let (Self::Directory(_, error) | Self::Write(_, error)) = self else { return false };
         matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
@@ -258,19 +253,16 @@ impl Journal {
         Ok(())
     }
 
-    /// The file that is written now, to be synced on another thread.
     #[must_use]
     pub fn file(&self) -> Arc<File> {
         Arc::clone(&self.file)
     }
 
-    /// The error that the file could not be synced.
     #[must_use]
     pub fn unsynced(&self, error: io::Error) -> JournalError {
         JournalError::Write(self.path.clone(), error)
     }
 
-    /// Whether the file has grown so much that it should be replaced.
     #[must_use]
     pub fn is_large(&self) -> bool {
         self.length >= self.limit
@@ -371,7 +363,6 @@ fn keep_aside(path: &Path, torn: &[u8]) -> String {
 /// if it is not longer either: a wrong length in the middle of a file looks the same.
 const TORN_BYTES_MAX: usize = 1 << 20;
 
-/// How reports on damage begin.
 const DAMAGED: &str = "damaged: ";
 
 /// Reads all records; says how many bytes of the file are whole.

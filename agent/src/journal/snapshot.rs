@@ -16,7 +16,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The first content of a new journal file.
 #[derive(Debug)]
 pub(super) struct Snapshot<'a> {
     pub(super) generation: u64,

@@ -35,14 +35,12 @@ enum StreamError {
     Call(#[from] Status),
 }
 
-/// What a stream is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Purpose {
     Files,
     Session,
 }
 
-/// Serves files and sessions.
 #[derive(Debug, Clone)]
 pub(crate) struct DataStreams {
     layout: Layout,
@@ -65,7 +63,6 @@ impl DataStreams {
         Self { layout, model, completed_tasks, credential, sessions, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
     }
 
-    /// Notes the master that has admitted the agent.
     pub(crate) fn admitted_by(&self, address: &str) {
         self.model.admitted_by(address);
     }

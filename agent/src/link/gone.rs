@@ -4,7 +4,6 @@ use agent_core::{Agent, Closed};
 use proto_types::link::RefusedReason;
 use tokio::sync::watch;
 
-/// Whether the agent is marked as gone, and the reason.
 #[derive(Debug, Clone)]
 pub(crate) struct Gone {
     reason: watch::Sender<Option<String>>,

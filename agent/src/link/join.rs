@@ -15,7 +15,6 @@ const JOIN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Between two requests of an agent that the cluster refuses.
 const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 
-/// The agent's membership at its start.
 pub(crate) struct Joining {
     pub(crate) member: Member,
     layout: Layout,

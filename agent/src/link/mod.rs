@@ -33,7 +33,6 @@ use tracing::{debug, info, warn};
 /// Batches of messages to the master that may wait. A master that lets more gather is too slow; the link is opened anew.
 const BATCHES_MAX: usize = 4096;
 
-/// How long opening the stream may take.
 const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time after which the agent checks whether a silent master still leads. Once the master has named its ping interval, two missed pings count
@@ -53,14 +52,12 @@ const DETECTION_REPORT: Duration = Duration::from_secs(5);
 /// a record of the journal.
 const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
-/// The driver's end of a link.
 #[derive(Debug)]
 pub(crate) struct LinkHandle {
     pub(crate) messages: mpsc::Sender<Vec<FromAgent>>,
     pub(crate) close: oneshot::Sender<Closed>,
 }
 
-/// How a link ended.
 enum Ended {
     /// The leader is elsewhere.
     Elsewhere(String),
@@ -68,19 +65,14 @@ enum Ended {
     Broken(String),
     /// One side does not accept the other's certificate, or the agent has none.
     Unauthenticated(String),
-    /// The agent ended it.
     Closed(Closed),
 }
 
-/// Who knows the leader.
 enum LeaderFinder {
-    /// The masters themselves.
     Masters(Discovery),
-    /// ZooKeeper.
     Election(Detector),
 }
 
-/// What keeps the link.
 pub(crate) struct Connector {
     finder: LeaderFinder,
     member: Member,
@@ -91,7 +83,6 @@ pub(crate) struct Connector {
     completed_tasks: CompletedTasks,
 }
 
-/// How it has gone so far.
 #[derive(Default)]
 struct Attempts {
     links: u64,
@@ -118,7 +109,6 @@ impl Connector {
         Self { finder, member, join_anew, events, files, completed_tasks }
     }
 
-    /// Keeps a link to the leader, for ever.
     pub(crate) async fn run(self) {
         let mut attempts = Attempts::default();
         while !self.events.is_closed() {
@@ -165,7 +155,6 @@ impl Connector {
         }
     }
 
-    /// Waits before the next try.
     async fn pause(&self, address: &str, ended: Ended, attempts: &mut Attempts) {
         let wait = self.on_ended(address, ended, attempts);
         tokio::select! {
@@ -358,7 +347,6 @@ async fn report_completed_tasks(completed_tasks: CompletedTasks, max: u32, sende
     }
 }
 
-/// Waits until somebody leads.
 async fn wait_for_leader(detector: &Detector) -> String {
     let mut logged = String::new();
     loop {

@@ -19,7 +19,6 @@ pub(super) const REFUSED_PAUSE: Duration = Duration::from_secs(10);
 /// However many agents there are, each comes back within this.
 const WITHIN_MAX: Duration = Duration::from_secs(60);
 
-/// How the agent's links went so far.
 #[derive(Debug, Default)]
 pub(super) struct ReconnectDelay {
     failures: u32,
@@ -42,7 +41,6 @@ impl ReconnectDelay {
         self.failures = self.failures.saturating_add(1);
     }
 
-    /// How many links ended since the agent was admitted last.
     pub(super) fn failures(&self) -> u32 {
         self.failures
     }

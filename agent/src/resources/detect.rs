@@ -91,7 +91,6 @@ fn disk_mib(directory: &Path) -> u64 {
     if mib >= 10 * 1024 { mib - 5 * 1024 } else { mib / 2 }
 }
 
-/// The machine's name.
 #[must_use]
 pub fn hostname() -> String {
     let name = nix::unistd::gethostname().ok().and_then(|name| name.into_string().ok());

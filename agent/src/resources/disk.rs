@@ -20,7 +20,6 @@ const FREE_MIN: u64 = 100 << 20;
 
 const FULL_PARTS: u64 = 50;
 
-/// The disk with the work directory, for pages, metrics and usage reports.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Disk {
     pub(crate) size_bytes: u64,
@@ -33,7 +32,6 @@ pub(crate) struct Disk {
     pub(crate) full_since: Option<Wall>,
 }
 
-/// The free space of a disk.
 #[derive(Debug, Clone, Copy)]
 struct DiskSpace {
     /// In bytes.

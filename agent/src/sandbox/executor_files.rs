@@ -67,7 +67,6 @@ fn was_there(made: SystemTime, latest: &TaskStatus) -> bool {
     !latest.state.is_terminal() || made + margin <= ended
 }
 
-/// A task's executor and latest report.
 fn executor_of(model: &Model, completed_tasks: &CompletedTasks, key: &TaskKey) -> Option<(ExecutorId, TaskStatus)> {
     let held = model.read().tasks.get(key).map(|task| (task.executor.clone(), task.latest.clone()));
     held.or_else(|| completed_tasks.end_of(key))

@@ -14,16 +14,13 @@ use std::{
 };
 use tokio::sync::mpsc;
 
-/// Bytes of a file in one message at most.
 pub(crate) const CHUNK_BYTES: usize = 64 << 10;
 
 /// Entries of a directory in one message at most.
 const CHUNK_ENTRIES: usize = 500;
 
-/// How often a followed file is looked at.
 pub(crate) const FOLLOW_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Why a file cannot be given.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum ReadError {
     #[error("the agent has no sandbox of this task; it was removed, or the task never ran here")]
@@ -43,14 +40,12 @@ pub(crate) enum ReadError {
 }
 
 impl ReadError {
-    /// Whether there is no such thing, rather than an error while reading it.
     #[must_use]
     pub(crate) fn is_not_found(&self) -> bool {
         matches!(self, Self::NoSandbox | Self::NotFound(_))
     }
 }
 
-/// Sends what is asked for.
 pub(crate) async fn send(
     root: &Path,
     request: &FileRequest,
@@ -110,7 +105,6 @@ fn entry(path: &Path, metadata: &Metadata) -> FileEntry {
     }
 }
 
-/// What a path of a sandbox leads to.
 fn find(root: &Path, path: &str) -> Result<Found, ReadError> {
     let root = safe_path::root(root).map_err(|_| ReadError::NoSandbox)?;
     Found::at(&root, path).map_err(|error| match error.kind() {
@@ -120,7 +114,6 @@ fn find(root: &Path, path: &str) -> Result<Found, ReadError> {
     })
 }
 
-/// A file that is being read, perhaps while it is written and rotated.
 struct FileReader {
     root: PathBuf,
     path: String,

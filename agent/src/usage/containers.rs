@@ -12,7 +12,6 @@ use tracing::debug;
 /// Requests at a time. Docker answers all waiting requests once per second.
 const REQUESTS_MAX: usize = 64;
 
-/// Time limit of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Measures the containers for ever. The engine is only asked while there are any.

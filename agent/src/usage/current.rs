@@ -10,7 +10,6 @@ use std::{collections::BTreeMap, time::Duration};
 const MISSED_MAX: u32 = 3;
 const AGE_MIN: Duration = Duration::from_secs(15);
 
-/// What an object requested and what it uses.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Amounts {
     pub(crate) requested: v1::Usage,
@@ -22,7 +21,6 @@ pub(crate) struct Amounts {
 pub(crate) struct Current {
     /// The requests of all tasks and executors, and the usage of the whole machine.
     pub(crate) machine: Amounts,
-    /// The disk with the work directory.
     pub(crate) disk: Option<Disk>,
     /// The tasks that have not ended.
     pub(crate) tasks: BTreeMap<TaskKey, Amounts>,

@@ -14,7 +14,6 @@ pub(super) struct Sample {
     pub(super) network: Option<(u64, u64)>,
 }
 
-/// An object's latest sample, and its usage since the one before.
 #[derive(Debug, Clone, Copy, Default)]
 pub(super) struct Meter {
     last: Option<(Sample, Instant)>,

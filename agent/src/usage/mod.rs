@@ -47,7 +47,6 @@ pub(crate) struct Usages {
     news: Arc<Notify>,
 }
 
-/// Where the measurements come from.
 #[derive(Debug)]
 pub(crate) struct Sources {
     pub(crate) isolation: Isolation,
@@ -82,7 +81,6 @@ impl Usages {
         Self { model, disk, interval, meters: Arc::default(), changes: watch::Sender::default(), news: Arc::default() }
     }
 
-    /// Measures and reports until `stop`.
     pub(crate) fn start(&self, sources: Sources, member: Member, stop: &CancellationToken) {
         let rounds = || Rounds::new(self.interval, self.model.starts());
         let hierarchy = match sources.isolation {

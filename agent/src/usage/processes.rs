@@ -12,7 +12,6 @@ use std::{
 /// The unit of CPU times in `/proc`. It is the same on all of Linux's common architectures.
 pub(super) const TICK_MS: u64 = 10;
 
-/// The fields of `/proc/PID/stat` that matter here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct Stat {
     parent: u32,

@@ -12,7 +12,6 @@ const EARLY_INTERVAL: Duration = Duration::from_secs(1);
 /// A rate needs two samples.
 const EARLY_ROUNDS: u8 = 2;
 
-/// The objects that a round measures.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Round {
     All,
@@ -20,7 +19,6 @@ pub(super) enum Round {
     New,
 }
 
-/// The schedule of one kind of measurement.
 #[derive(Debug)]
 pub(super) struct Rounds {
     interval: Duration,
@@ -35,7 +33,6 @@ impl Rounds {
         Self { interval, starts, early_rounds_left: EARLY_ROUNDS, all_due: Instant::now() + interval }
     }
 
-    /// Waits for the next round.
     pub(super) async fn next(&mut self) -> Round {
         tokio::select! {
             biased;

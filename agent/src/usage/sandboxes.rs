@@ -27,7 +27,6 @@ const PAUSE_MAX: Duration = Duration::from_secs(2);
 /// A large sandbox is left alone for this long per step that its walk took: a minute for 60,000 files.
 const PAUSE_PER_STEP: Duration = Duration::from_secs(1);
 
-/// The work that is left.
 #[derive(Debug, Default)]
 struct WalkQueue {
     /// Sandboxes that wait for their first step.
@@ -42,7 +41,6 @@ struct WalkQueue {
     paused: BTreeMap<TaskKey, Instant>,
 }
 
-/// Measures the sandboxes for ever.
 pub(super) async fn keep_measuring(usages: Usages, layout: Layout, rounds: Rounds) {
     let (sender, mut wanted) = tokio::sync::mpsc::channel(1);
     let work = async {

@@ -13,10 +13,8 @@ use std::{
 /// Where a machine keeps its id. A copied disk of another machine has everything else in common with the original.
 const MACHINE_ID: &str = "/etc/machine-id";
 
-/// What tells a directory from its copies.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct DirectoryIdentity {
-    /// Its number in its file system.
     inode: u64,
     /// When it was made, in nanoseconds since 1970: no copy can have that of another. None: the file system does not say.
     created: Option<u128>,

@@ -31,12 +31,10 @@ pub enum WorkDirectoryError {
     )]
     Copied {
         path: PathBuf,
-        /// Where it was copied from.
         original: String,
         /// What says so.
         note: PathBuf,
     },
-    /// Its path cannot be told to executors.
     #[error("the path of the work directory {} is not UTF-8", .0.display())]
     NotUtf8(PathBuf),
 }
@@ -83,7 +81,6 @@ impl WorkDirectory {
         Ok(Self { layout, _lock: lock })
     }
 
-    /// Where things lie in it.
     #[must_use]
     pub fn layout(&self) -> &Layout {
         &self.layout

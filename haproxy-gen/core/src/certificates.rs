@@ -7,9 +7,7 @@ use std::time::Duration;
 /// The time in which a certificate is valid, in milliseconds since 1970.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Validity {
-    /// The first valid moment.
     pub begins_ms: u64,
-    /// The moment of expiry.
     pub expires_ms: u64,
 }
 
@@ -25,7 +23,6 @@ impl Validity {
     }
 }
 
-/// A version of a file that HAProxy can load.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Version {
     /// The name of haproxy-gen's copy. It follows from the content.
@@ -35,17 +32,14 @@ pub struct Version {
 }
 
 impl Version {
-    /// Why clients reject this version now.
     #[must_use]
     pub fn fault(&self, now: Wall) -> Option<String> {
         self.validity?.fault(now).map(|fault| format!("the certificate {fault}"))
     }
 }
 
-/// The state of a certificate file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certificate {
-    /// The file's path.
     pub file: String,
     /// The version that HAProxy gets. None: the file was never usable.
     pub served: Option<Version>,

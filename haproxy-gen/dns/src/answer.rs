@@ -25,14 +25,11 @@ pub(crate) struct Reply {
     /// Whether signatures were checked on the way.
     pub(crate) authentic: bool,
     pub(crate) answers: Vec<Record>,
-    /// Whose word it is.
     pub(crate) authorities: Vec<Record>,
-    /// What will be asked for next.
     pub(crate) additionals: Vec<Record>,
 }
 
 impl Reply {
-    /// An answer that says only how it went.
     pub(crate) fn bare(code: ResponseCode) -> Self {
         Self { code, ..Self::default() }
     }
@@ -60,7 +57,6 @@ impl Authority {
         Self { domain, server, mailbox, ttl_s, serial_base, published }
     }
 
-    /// The base of the zone's serial numbers.
     pub(crate) fn serial_base(&self) -> u32 {
         self.serial_base
     }
@@ -70,7 +66,6 @@ impl Authority {
         self.domain.zone_of(name)
     }
 
-    /// Answers a question about a name here.
     pub(crate) fn answer(&self, query: &Query) -> Reply {
         let names = self.published.read();
         let whole = Reply { authoritative: true, ..Reply::default() };
@@ -156,7 +151,6 @@ impl Authority {
     }
 }
 
-/// A name as it is sent.
 fn name(name: &dns::Name) -> Name {
     // What the core takes for a name is one; the root is where nothing is.
     Name::from_labels(name.to_string().split('.').map(str::as_bytes)).unwrap_or_else(|_| Name::root())

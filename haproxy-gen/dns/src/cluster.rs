@@ -24,11 +24,8 @@ pub(crate) type HostPort = (String, u16);
 /// A cluster as far as names go.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Cluster {
-    /// The agents that are there, by id.
     pub(crate) agents: OrdMap<String, Agent>,
-    /// Where masters listen that are known.
     pub(crate) masters: Vec<HostPort>,
-    /// Where the one listens that leads.
     pub(crate) leader: Option<HostPort>,
     /// Where schedulers are found, by the id of their framework: its name, and where.
     pub(crate) schedulers: OrdMap<String, (String, HostPort)>,
@@ -144,14 +141,12 @@ fn set<T: Clone + PartialEq>(map: &mut OrdMap<String, T>, id: String, value: Opt
     true
 }
 
-/// Reads `host:port`.
 fn place(text: &str) -> Option<HostPort> {
     let (host, port) = text.rsplit_once(':')?;
     let host = host.trim_start_matches('[').trim_end_matches(']');
     Some((host.to_owned(), port.parse().ok()?)).filter(|_| !host.is_empty())
 }
 
-/// Where a page is found.
 fn web_place(url: &str) -> Option<HostPort> {
     let url = reqwest::Url::parse(url).ok()?;
     let host = url.host_str()?.trim_start_matches('[').trim_end_matches(']').to_owned();

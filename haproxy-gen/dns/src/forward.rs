@@ -47,13 +47,10 @@ const POLL_UNSETTLED: Duration = Duration::from_secs(2);
 /// The file in `--dir` with the last working upstreams.
 const STATE_FILE: &str = "upstreams.json";
 
-/// The port of name servers.
 const PORT: u16 = 53;
 
-/// The connections to name servers.
 type Pool = NameServerPool<TokioRuntimeProvider>;
 
-/// Who is asked about names elsewhere.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Forward {
     /// The name servers of `/etc/resolv.conf`.
@@ -96,7 +93,6 @@ pub(crate) struct Forwarder {
     own: SocketAddr,
     id: String,
     is_system: bool,
-    /// Where the last working upstreams are stored, if they are.
     state_file: Option<PathBuf>,
     upstreams: watch::Sender<Upstreams>,
     fault: watch::Sender<Option<UpstreamFault>>,
@@ -172,7 +168,6 @@ impl Forwarder {
         self.fault.subscribe()
     }
 
-    /// Whether questions about names elsewhere are answered at all.
     pub(crate) fn can_forward(&self) -> bool {
         self.targets.load().pool.is_some()
     }

@@ -48,16 +48,13 @@ use std::{collections::BTreeMap, net::SocketAddr, sync::Arc, time::Duration};
 use web::WebState;
 use web_console::Cluster;
 
-/// Its name in announcements and on pages.
 const ROLE: &str = "dns";
 
-/// How long a connection may be silent.
 const SILENCE_MAX: Duration = Duration::from_secs(10);
 
 /// Answers that may wait for a connection to take them.
 const ANSWERS_WAITING_MAX: usize = 32;
 
-/// Why names cannot be served.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -73,19 +70,15 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the command was asked for wrongly, rather than failing.
     #[must_use]
     pub fn is_usage(&self) -> bool {
         matches!(self, Self::Listen(_) | Self::Join(_) | Self::Names(_) | Self::Master(_))
     }
 }
 
-/// Where names are served.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Bound {
-    /// Over DNS, by UDP and TCP.
     pub dns: SocketAddr,
-    /// Over HTTP.
     pub http: SocketAddr,
 }
 

@@ -12,10 +12,8 @@ use std::time::Duration;
 /// The bounds of what takes time, in seconds: own names take microseconds, others a journey.
 const SECONDS: [f64; 8] = [0.000_03, 0.000_3, 0.003, 0.01, 0.03, 0.1, 1.0, 4.0];
 
-/// Whether a query is for the cluster's names or for external ones.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum NameScope {
-    /// Those that are known here.
     Own,
     /// Those about which others are asked.
     Other,

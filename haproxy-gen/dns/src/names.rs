@@ -8,10 +8,8 @@ use std::sync::Arc;
 use tokio::sync::watch;
 use web_console::Ticks;
 
-/// The names at one moment.
 #[derive(Debug, Clone)]
 pub(crate) struct Names {
-    /// All records.
     pub(crate) zone: Zone,
     /// The apps that they follow from.
     pub(crate) snapshot: Arc<Snapshot>,
@@ -34,18 +32,15 @@ pub(crate) struct PublishedNames {
 }
 
 impl PublishedNames {
-    /// Shows the first names.
     pub(crate) fn new(names: Names) -> Self {
         Self { names: Arc::new(ArcSwap::from_pointee(names)), changes: watch::Sender::default() }
     }
 
-    /// Shows other names.
     pub(crate) fn show(&self, names: Names) {
         self.names.store(Arc::new(names));
         self.changes.send_replace(());
     }
 
-    /// The last names.
     pub(crate) fn read(&self) -> Arc<Names> {
         self.names.load_full()
     }

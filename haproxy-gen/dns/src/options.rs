@@ -74,7 +74,6 @@ fn ttl(text: &str) -> Result<Duration, String> {
 }
 
 impl Options {
-    /// The flags for joining.
     pub(crate) fn join_options(&self) -> JoinOptions<'_> {
         JoinOptions {
             options: &self.membership,
@@ -91,7 +90,6 @@ impl Options {
         u32::try_from(self.ttl.as_secs()).unwrap_or(u32::MAX)
     }
 
-    /// What shapes the names.
     pub(crate) fn names(&self) -> Result<DnsOptions, NameError> {
         let mut names = DnsOptions::new(&self.domain, &self.framework_name)?;
         names.healthy_only = !self.ignore_health;

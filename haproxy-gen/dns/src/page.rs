@@ -10,16 +10,13 @@ use web_console::{Area, Body, Cell, Filter, List, PageRequest, Section};
 /// The most addresses that are shown of one name. SRV records are long, so only one is shown.
 const ADDRESSES_MAX: usize = 4;
 
-/// What the page is made of.
 #[derive(Clone)]
 pub(crate) struct Parts {
     pub(crate) console: Console,
     pub(crate) published: PublishedNames,
-    /// Where it listens for DNS.
     pub(crate) dns: SocketAddr,
 }
 
-/// The page, and what it loads.
 pub(crate) fn router(parts: Parts) -> Router {
     let changes = |State(parts): State<Parts>| async move { parts.console.changes(parts.published.ticks()) };
     Router::new()

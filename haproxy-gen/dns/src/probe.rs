@@ -19,7 +19,6 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 
 const ATTEMPTS: usize = 3;
 
-/// A random label.
 pub(crate) fn random_id() -> String {
     format!("{:016x}", rand::random::<u64>())
 }

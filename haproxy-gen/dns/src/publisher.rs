@@ -26,7 +26,6 @@ use tokio::{
 /// How often addresses of hosts are looked up again although nothing happened.
 const POLL: Duration = Duration::from_secs(60);
 
-/// The addresses of hosts.
 type Addresses = BTreeMap<String, IpAddr>;
 
 /// The one task that owns the names.
@@ -41,7 +40,6 @@ pub(crate) struct Publisher {
     found: Addresses,
     /// When to check the addresses of hosts again.
     poll_at: Instant,
-    /// The apps without a name, and the agents.
     unnamed_apps: BTreeMap<AppId, Unnamed>,
     unnamed_agents: Vec<Unnamed>,
     metrics: Metrics,
@@ -76,7 +74,6 @@ impl Publisher {
         }
     }
 
-    /// The latest names.
     pub(crate) fn published(&self) -> PublishedNames {
         self.published.clone()
     }
@@ -180,7 +177,6 @@ impl Publisher {
     }
 }
 
-/// The hosts whose addresses are wanted.
 fn hosts<'a>(zone: &'a Zone, cluster: &'a Cluster) -> BTreeSet<&'a str> {
     let of_place = |(host, _): &'a HostPort| host.as_str();
     let machines = cluster.agents.values().map(|agent| agent.host.as_str());

@@ -13,18 +13,15 @@ use prometheus_client::registry::Registry;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
 
-/// The state of the HTTP handlers.
 #[derive(Clone)]
 pub(crate) struct WebState {
     pub(crate) published: PublishedNames,
     /// The settings, by the names that Mesos-DNS has for them.
     pub(crate) config: Arc<Value>,
     pub(crate) framework: Arc<str>,
-    /// The base of the zone's serial numbers.
     pub(crate) serial_base: u32,
 }
 
-/// Who may call what on the name server's HTTP port.
 #[must_use]
 pub fn routes() -> Table {
     let paths = [
@@ -40,7 +37,6 @@ pub fn routes() -> Table {
     Table::new(&[&paths.map(|path| Route::new("GET", path, Need::View))[..], &web_console::ROUTES].concat())
 }
 
-/// All that can be asked.
 pub(crate) fn router(state: WebState, metrics: Arc<Registry>) -> Router {
     let own = Router::new()
         .route("/v1/version", get(version))

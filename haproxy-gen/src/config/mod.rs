@@ -33,15 +33,12 @@ pub(crate) use haproxy_gen_core::source::Apps;
 
 const ALL_IPV6: BindAddress = BindAddress::One(IpAddr::V6(Ipv6Addr::UNSPECIFIED));
 
-/// A configuration, and the model that it says.
 #[derive(Debug, Clone)]
 pub(crate) struct Generated {
-    /// The model, and what was left out of it.
     pub(crate) built: Built,
     pub(crate) rendered: Rendered,
 }
 
-/// What HAProxy did not take.
 #[derive(Debug)]
 struct Refusal {
     complaint: String,
@@ -196,7 +193,6 @@ impl Generator {
         self.certificates.stamps(&originals.cloned().collect::<Vec<_>>())
     }
 
-    /// The states of the certificate files.
     pub(crate) fn certificates(&self) -> &[Certificate] {
         self.certificates.states()
     }

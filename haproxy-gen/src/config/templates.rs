@@ -16,10 +16,8 @@ use tokio::time::Instant;
 /// When templates that failed are checked again. A file that they name may have been repaired.
 const RETRY: Duration = Duration::from_secs(30);
 
-/// Why templates cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
-    /// The directory or a file in it cannot be read.
     #[error("--templates: {}", path.display())]
     Read {
         path: PathBuf,
@@ -29,7 +27,6 @@ pub(crate) enum Error {
     /// A file has the name of no template.
     #[error("--templates: {} is not a template name; the names are {}", .0.display(), names())]
     Unknown(PathBuf),
-    /// One does not read, or gives something that is no configuration.
     #[error("--templates")]
     Template(#[from] TemplateError),
     /// One is empty, as it is while it is being written.
@@ -92,7 +89,6 @@ impl Templates {
         render(&good, model, params)
     }
 
-    /// Notes that HAProxy accepts the last configuration.
     pub(crate) fn accept(&mut self) {
         self.good = self.good.take().or(self.first.take());
     }

@@ -14,7 +14,6 @@ pub(crate) enum UpdateError {
     Files(#[from] files::Error),
     #[error(transparent)]
     Program(#[from] program::Error),
-    /// HAProxy does not run or does not answer.
     #[error(transparent)]
     Haproxy(#[from] control::Error),
     #[error("HAProxy rejects the configuration, and no app is the cause: {}", alerts(.0))]

@@ -66,17 +66,14 @@ const POLL_STOPPING_LONG: Duration = Duration::from_secs(1);
 /// The longest rest after a round. It is as long as the round took, so that HAProxy has as much time for its own work.
 const REST_MAX: Duration = Duration::from_millis(200);
 
-/// With what HAProxy runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Loaded {
     topology: Topology,
     /// What the files were that it names.
     stamps: Digest,
-    /// Where it listens for services.
     binds: Binds,
 }
 
-/// Ports, with their addresses.
 pub(crate) type Binds = BTreeSet<(u16, BindAddress)>;
 
 impl Loaded {
@@ -85,7 +82,6 @@ impl Loaded {
     }
 }
 
-/// What the driver begins with.
 pub(crate) struct Parts {
     pub(crate) files: Files,
     pub(crate) program: Program,
@@ -97,7 +93,6 @@ pub(crate) struct Parts {
     pub(crate) drain_timeout: Duration,
     pub(crate) reload_interval: Duration,
     pub(crate) expiry_warning: Duration,
-    /// Whether a HAProxy that is run here ends with this process.
     pub(crate) stop_haproxy: bool,
     pub(crate) metrics: Metrics,
     pub(crate) published: Arc<PublishedStatus>,
@@ -288,7 +283,6 @@ impl Driver {
         self.reload_at + reload_pause(old_workers).saturating_sub(self.parts.reload_interval)
     }
 
-    /// The tasks that are on their way out.
     fn stopping(&mut self, apps: &Apps, model: &Model) -> BTreeSet<TaskId> {
         while let Some(task) = self.parts.drain_reports.next_unknown() {
             self.stopping_tasks.forget(&task);

@@ -104,7 +104,6 @@ impl Driver {
         Err(error.into())
     }
 
-    /// What HAProxy has once it has read this.
     pub(super) fn of(&self, generated: &Generated) -> Loaded {
         let services = generated.built.model.services.values().filter(|service| service.listens);
         Loaded {

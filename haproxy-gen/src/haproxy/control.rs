@@ -11,7 +11,6 @@ use haproxy_gen_core::apply::{Batch, Failed, Running, ServerKey, Unreadable, ans
 use std::{collections::BTreeMap, path::PathBuf, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// The name of the socket for commands.
 pub(crate) const RUNTIME_SOCKET: &str = "haproxy.sock";
 
 /// The name of the master's socket, if haproxy-gen runs HAProxy.
@@ -26,7 +25,6 @@ const LAST_REQUEST: Duration = Duration::from_secs(30);
 /// Between two looks whether it does.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Why HAProxy is not as it should be.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
@@ -58,7 +56,6 @@ impl Error {
     }
 }
 
-/// The HAProxy that haproxy-gen controls.
 #[derive(Debug)]
 pub(crate) struct Haproxy {
     runtime: Socket,
@@ -84,7 +81,6 @@ impl Haproxy {
         Self { runtime: Socket(directory.join(RUNTIME_SOCKET)), master, process, request, loaded_at: None }
     }
 
-    /// Its master, for those who only ask.
     pub(crate) fn master(&self) -> &Master {
         &self.master
     }

@@ -8,19 +8,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Former configurations that are kept.
 const PREVIOUS_MAX: usize = 10;
 
-/// The configuration.
 const CONFIG: &str = "haproxy.cfg";
 
 /// The next configuration, while HAProxy has a look at it. Its complaints are read by this ending.
 const CANDIDATE: &str = "candidate.cfg";
 
-/// Where former configurations are kept.
 const PREVIOUS: &str = "previous";
 
-/// A file that cannot be read or written.
 #[derive(Debug, thiserror::Error)]
 #[error("{}", path.display())]
 pub(crate) struct Error {
@@ -33,14 +29,12 @@ pub(crate) struct Error {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct Texts(Vec<(String, Option<String>)>);
 
-/// The directory of HAProxy's files.
 #[derive(Debug, Clone)]
 pub(crate) struct Files {
     directory: PathBuf,
 }
 
 impl Files {
-    /// Makes the directory if there is none.
     pub(crate) fn open(directory: &Path) -> Result<Self, Error> {
         let failed = |source| Error { path: directory.to_owned(), source };
         fs::create_dir_all(directory.join(PREVIOUS)).map_err(failed)?;
@@ -51,7 +45,6 @@ impl Files {
         &self.directory
     }
 
-    /// Where the configuration is.
     pub(crate) fn config(&self) -> PathBuf {
         self.path(CONFIG)
     }
@@ -76,7 +69,6 @@ impl Files {
         }
     }
 
-    /// The configuration and the maps.
     pub(crate) fn texts(&self) -> Result<Texts, Error> {
         let names = Map::ALL.iter().map(|map| map.file_name()).chain([CONFIG]);
         names.map(|name| Ok((name.to_owned(), self.read(name)?))).collect::<Result<_, _>>().map(Texts)
@@ -129,7 +121,6 @@ impl Files {
         Ok(renewed != config)
     }
 
-    /// Puts back what was there.
     pub(crate) fn restore(&self, texts: &Texts) -> Result<(), Error> {
         for (name, text) in &texts.0 {
             match text {

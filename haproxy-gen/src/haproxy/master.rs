@@ -11,7 +11,6 @@ use proto_types::wording::span;
 use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, sleep};
 
-/// How long a reload may take.
 const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// How long a worker from before a reload may take to say what it has. What else there is to do waits for it.
@@ -20,7 +19,6 @@ const SESSIONS_TIMEOUT: Duration = Duration::from_secs(1);
 /// How often to check how a reload does.
 const PAUSE: Duration = Duration::from_millis(20);
 
-/// Why the master is of no help.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error(transparent)]
@@ -38,7 +36,6 @@ fn why(said: &str) -> String {
     if said.is_empty() { "see HAProxy's log".to_owned() } else { alerts(said) }
 }
 
-/// The master process.
 #[derive(Debug, Clone)]
 pub(crate) struct Master(pub(crate) Socket);
 
@@ -48,14 +45,12 @@ impl Master {
         Ok(parse_processes(&self.0.ask("show proc;quit").await?)?)
     }
 
-    /// The sessions that one of its workers has with servers.
     pub(crate) async fn sessions_of(&self, worker: &Process) -> Result<BTreeMap<ServerKey, u64>, Error> {
         // Servers only.
         let answer = self.0.ask_within(SESSIONS_TIMEOUT, &format!("@!{} show stat -1 4 -1;quit", worker.pid)).await?;
         Ok(parse_stats(&answer)?.sessions)
     }
 
-    /// The servers of one of its workers.
     pub(crate) async fn servers_of(&self, worker: &Process) -> Result<BTreeMap<ServerKey, RunningServer>, Error> {
         Ok(parse_servers(
             &self.0.ask_within(SESSIONS_TIMEOUT, &format!("@!{} show servers state;quit", worker.pid)).await?,

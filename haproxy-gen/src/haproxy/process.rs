@@ -20,7 +20,6 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-/// Where its process id is written down.
 const PID_FILE: &str = "haproxy.pid";
 
 /// How long connections have to finish when HAProxy is to end.
@@ -32,7 +31,6 @@ const POLL: Duration = Duration::from_millis(200);
 /// How large what HAProxy says may grow before it is begun anew.
 const LOG_BYTES_MAX: u64 = 1 << 20;
 
-/// Why it does not run.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("cannot start {}", program.display())]
@@ -45,16 +43,13 @@ pub(crate) enum Error {
     Ended(String),
 }
 
-/// The master process.
 #[derive(Debug)]
 enum Running {
-    /// Started by this haproxy-gen.
     Child(Child),
     /// Started by one before.
     Found(Pid),
 }
 
-/// A HAProxy that is run here.
 #[derive(Debug)]
 pub(crate) struct Process {
     program: Program,
@@ -78,7 +73,6 @@ impl Process {
         process
     }
 
-    /// Its process id, if it runs.
     pub(crate) fn pid(&self) -> Option<Pid> {
         match self.running.as_ref()? {
             Running::Child(child) => child.id().and_then(|pid| i32::try_from(pid).ok()).map(Pid::from_raw),
@@ -102,12 +96,10 @@ impl Process {
         is_ours.then(|| Pid::from_raw(pid))
     }
 
-    /// Whether it runs, as far as is known.
     pub(crate) fn runs(&self) -> bool {
         self.running.is_some()
     }
 
-    /// Starts it with the configuration as it is.
     pub(crate) async fn start(&mut self) -> Result<Worker, Error> {
         let mark = self.mark();
         let child = self.spawn().map_err(|source| Error::Start { program: self.program.0.clone(), source })?;

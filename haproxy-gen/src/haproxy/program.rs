@@ -16,7 +16,6 @@ const OLDEST: Version = Version(2, 6);
 /// How long reading a configuration may take. One of ten thousand services takes a few seconds.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// A version of HAProxy.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Version(u32, u32);
 
@@ -26,7 +25,6 @@ impl fmt::Display for Version {
     }
 }
 
-/// Why the program is of no use.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("cannot run {}; install HAProxy {OLDEST} or later, or pass --haproxy PROGRAM", program.display())]
@@ -43,7 +41,6 @@ pub(crate) enum Error {
     Old { program: PathBuf, version: Version },
 }
 
-/// HAProxy as a program.
 #[derive(Debug, Clone)]
 pub(crate) struct Program(pub(crate) PathBuf);
 

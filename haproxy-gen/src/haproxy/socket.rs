@@ -11,10 +11,8 @@ use tokio::{
 /// How long an answer may take. The longest, about many thousands of servers, take less than a second.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The longest answer.
 const ANSWER_BYTES_MAX: u64 = 256 << 20;
 
-/// Why HAProxy does not answer.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("no HAProxy listens at {}", .0.display())]
@@ -32,12 +30,10 @@ pub(crate) enum Error {
     },
 }
 
-/// A socket of HAProxy.
 #[derive(Debug, Clone)]
 pub(crate) struct Socket(pub(crate) PathBuf);
 
 impl Socket {
-    /// The answer to a line of commands.
     pub(crate) async fn ask(&self, line: &str) -> Result<String, Error> {
         self.ask_within(ANSWER_TIMEOUT, line).await
     }

@@ -14,7 +14,6 @@ use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url, header}
 use serde_json::Value;
 use std::{fmt::Write as _, sync::Arc, time::Duration};
 
-/// How long a connection may take to open.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long an answer may take: a Marathon with thousands of tasks takes its time.
@@ -29,7 +28,6 @@ const ANSWER_BYTES_MAX: usize = 512 << 20;
 /// How often a question may be sent elsewhere, as instances that do not lead do.
 const REDIRECTS_MAX: usize = 3;
 
-/// Why there is no answer.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Error {
     /// Nobody answers, or not to the end.
@@ -59,7 +57,6 @@ impl Error {
     }
 }
 
-/// What was answered when all apps were asked for.
 #[derive(Debug)]
 pub(super) struct Listing {
     pub(super) reading: ParsedApps,
@@ -77,7 +74,6 @@ pub(super) struct Api {
     instances: Instances,
 }
 
-/// What a client shows that has joined no cluster.
 pub(crate) fn no_credential() -> Credential {
     Credential::of_keyring(Arc::default(), "without a credential")
 }
@@ -92,7 +88,6 @@ impl Api {
         Self { sender, foreign, instances: source.instances() }
     }
 
-    /// How many instances there are.
     pub(super) fn count(&self) -> usize {
         self.instances.count()
     }

@@ -9,5 +9,4 @@ const PAUSE_MIN: Duration = Duration::from_millis(100);
 /// The longest wait, and so how long a source that came back may go unnoticed.
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(2);
 
-/// The pauses between attempts.
 pub const BACKOFF: Backoff = Backoff::new(PAUSE_MIN, PAUSE_MAX);

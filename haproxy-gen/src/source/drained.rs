@@ -18,7 +18,6 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
-/// How many tasks are told of at once.
 const CONCURRENT_MAX: usize = 16;
 
 /// Tasks that the source did not know and that are not forgotten yet.
@@ -54,7 +53,6 @@ fn name(text: &str) -> Result<String, String> {
     is_name.then(|| text.to_owned()).ok_or_else(|| "write 1 to 255 letters, digits, dots, - and _".to_owned())
 }
 
-/// The drained tasks that are reported to the source.
 #[derive(Debug)]
 pub struct DrainReports {
     unused: watch::Sender<BTreeSet<TaskId>>,
@@ -88,13 +86,11 @@ pub fn report_drained(source: &Source, identity: BalancerIdentity, stop: Cancell
     DrainReports { unused: sender, unknown }
 }
 
-/// Sends the reports.
 struct DrainReporter {
     api: Api,
     identity: BalancerIdentity,
     /// When each is told of again.
     reported: BTreeMap<TaskId, Instant>,
-    /// Why the source rejects the reports.
     refusal: Option<String>,
     unknown: mpsc::Sender<TaskId>,
 }

@@ -20,7 +20,6 @@ const OPENING_MAX: Duration = Duration::from_secs(15);
 /// How long a stream may be silent: a sign of life comes every ten seconds.
 const SILENCE_MAX: Duration = Duration::from_secs(25);
 
-/// A message from the event stream's reader.
 #[derive(Debug)]
 pub(super) enum StreamMessage {
     /// A stream is open. What happened before it is told only if it goes on where the last one ended.
@@ -33,8 +32,9 @@ pub(super) enum StreamMessage {
         numbered: bool,
         event: Event,
     },
-    /// No stream is open.
-    Closed { why: String },
+    Closed {
+        why: String,
+    },
 }
 
 /// Reads event streams until the receiver is dropped.

@@ -41,7 +41,6 @@ struct Answered {
     took: Duration,
 }
 
-/// What the source said.
 enum Answer {
     All(Arc<Listing>),
     /// None: there is no such app.

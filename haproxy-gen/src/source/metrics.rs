@@ -5,7 +5,6 @@ use prometheus_client::{
     registry::Registry,
 };
 
-/// What is measured of a source.
 #[derive(Debug, Clone, Default)]
 pub struct SourceMetrics {
     pub(super) events: Counter,

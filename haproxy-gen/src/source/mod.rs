@@ -118,7 +118,6 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// The facts about the source from which the core computes problems.
     #[must_use]
     pub fn findings(&self) -> Findings<'_> {
         let apps = self.apps.as_ref().map(Apps::len);

@@ -9,12 +9,9 @@ use tokio::time::{Duration, Instant};
 /// With more apps than this, one question for all is cheaper.
 const APPS_MAX: usize = 16;
 
-/// A request to the source.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Request {
-    /// Which apps are there?
     All,
-    /// How is this one?
     App(AppId),
 }
 
@@ -28,17 +25,14 @@ pub(super) struct RequestQueue {
 }
 
 impl RequestQueue {
-    /// Nothing is to be asked yet.
     pub(super) fn new(now: Instant) -> Self {
         Self { all: false, apps: BTreeSet::new(), due: now, backoff: BACKOFF }
     }
 
-    /// Which apps there are is to be asked.
     pub(super) fn want_all(&mut self) {
         self.all = true;
     }
 
-    /// How these apps are is to be asked.
     pub(super) fn want(&mut self, apps: impl IntoIterator<Item = AppId>) {
         self.apps.extend(apps);
         self.all |= self.apps.len() > APPS_MAX;

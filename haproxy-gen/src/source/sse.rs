@@ -3,7 +3,6 @@
 /// The longest event. Marathon up to 1.7 carries two whole clusters in some of them.
 const BYTES_MAX: usize = 64 << 20;
 
-/// One event as it came.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Frame {
     /// Its id; none if the source does not number its events.

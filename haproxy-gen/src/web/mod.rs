@@ -26,7 +26,6 @@ use proffer_server::{
 use prometheus_client::registry::Registry;
 use std::sync::Arc;
 
-/// The state of the HTTP handlers.
 #[derive(Clone)]
 pub(crate) struct WebState {
     pub(crate) published: Arc<PublishedStatus>,
@@ -36,7 +35,6 @@ pub(crate) struct WebState {
     pub(crate) stop: CancellationToken,
 }
 
-/// Who may call what on haproxy-gen's HTTP port.
 #[must_use]
 pub fn routes() -> Table {
     let page = |path| Route::new("GET", path, Need::View);
@@ -55,7 +53,6 @@ pub fn routes() -> Table {
     Table::new(&[&own[..], &web_console::ROUTES].concat())
 }
 
-/// All that can be asked.
 pub(crate) fn router(state: WebState, metrics: Arc<Registry>) -> Router {
     let map = |map| get(move |State(state): State<WebState>| async move { text(state.files.read_map(map)) });
     let own = Router::new()

@@ -14,7 +14,6 @@ use proto_types::{
 use std::{net::SocketAddr, sync::Arc};
 use web_console::{Area, Body, Cell, Filter, List, Page, PageRequest, Places, Section, Tone};
 
-/// The path of the list of servers.
 pub(crate) const SERVERS: &str = "/ui/servers";
 
 const TABS: [(&str, &str); 2] = [("Services", "/"), ("Servers", SERVERS)];
@@ -27,7 +26,6 @@ const NOT_KNOWN: &str = "Marathon has not answered yet, so the apps are not know
 
 type Shared = State<(Console, Arc<PublishedStatus>)>;
 
-/// The pages, and what they load.
 pub(crate) fn router(console: Console, published: Arc<PublishedStatus>) -> Router {
     let changes =
         |State((console, published)): Shared| async move { console.changes(web_console::ticks(published.watch())) };

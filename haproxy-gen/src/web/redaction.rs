@@ -1,6 +1,5 @@
 //! Hides the secrets in HAProxy's configuration from viewers.
 
-/// What stands in the place of a secret.
 const HIDDEN: &str = "***";
 
 /// Words after which a line goes on with a secret. Custom templates may use any of them.

@@ -6,7 +6,6 @@ use std::time::Duration;
 /// finer, and an idle master wakes for nothing.
 pub const TICK: Duration = Duration::from_millis(250);
 
-/// What an operator may set.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     /// How long an offer may be held.
@@ -33,7 +32,6 @@ pub struct Config {
     pub gone_agents_age: Duration,
     /// Events kept for each scheduler, so that a broken stream can go on where it broke off.
     pub event_ring: usize,
-    /// The version of Proffer, for people.
     pub version: String,
 }
 

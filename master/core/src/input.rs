@@ -22,53 +22,58 @@ pub struct ConnectionId(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct CallId(pub u64);
 
-/// Everything that a master reacts to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     /// Time has passed. Comes at least every [`crate::config::TICK`].
     Tick,
     /// Allocate to whom it may concern, if anything changed. The shell paces this.
     Allocate,
-    /// An agent said something.
-    Agent { link: LinkId, principal: Principal, message: FromAgent },
-    /// An agent's link is gone.
-    AgentLinkClosed { link: LinkId },
+    Agent {
+        link: LinkId,
+        principal: Principal,
+        message: FromAgent,
+    },
+    AgentLinkClosed {
+        link: LinkId,
+    },
     /// A scheduler opened its event stream.
     Subscribe {
         connection: ConnectionId,
         principal: Principal,
-        /// What it is and wants.
         request: Box<Subscribe>,
     },
-    /// A scheduler's event stream is gone.
     SchedulerClosed {
         connection: ConnectionId,
         /// Whether the shell cut it off because the scheduler read too slowly.
         too_slow: bool,
     },
-    /// A scheduler called.
-    Call { call: CallId, principal: Principal, session: SessionId, body: Call },
-    /// An operator called.
-    Operate { call: CallId, principal: Principal, body: OperatorCall },
+    Call {
+        call: CallId,
+        principal: Principal,
+        session: SessionId,
+        body: Call,
+    },
+    Operate {
+        call: CallId,
+        principal: Principal,
+        body: OperatorCall,
+    },
 }
 
-/// What operators ask for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperatorCall {
-    /// Why does this framework get no offers?
     ExplainFramework(FrameworkId),
-    /// Where does this task stand?
     ExplainTask {
         /// Whose; none: of the only framework that has it.
         framework: Option<FrameworkId>,
         task: TaskId,
     },
-    /// What is the matter with this role?
     ExplainRole(Role),
-    /// Where does this agent stand, and who has its resources?
     ExplainAgent(AgentId),
-    /// Sets a role's weight, limit and guarantee.
-    UpdateRole { role: Role, change: Box<RoleChange> },
+    UpdateRole {
+        role: Role,
+        change: Box<RoleChange>,
+    },
     /// Sets resources of an agent aside for a role.
     Reserve {
         agent: AgentId,
@@ -76,15 +81,16 @@ pub enum OperatorCall {
         reservation: Box<ReservationInfo>,
     },
     /// Gives them back. Data on their volumes is removed.
-    Unreserve { agent: AgentId, reservation: ReservationId },
+    Unreserve {
+        agent: AgentId,
+        reservation: ReservationId,
+    },
     KillTask {
         /// Whose; none: of the only framework that has it.
         framework: Option<FrameworkId>,
         task: TaskId,
-        /// How long it gets.
         policy: KillPolicy,
     },
-    /// Removes a framework for good.
     TeardownFramework(FrameworkId),
     /// Has no more offers made of an agent; its tasks run on.
     DeactivateAgent(AgentId),
@@ -97,24 +103,19 @@ pub enum OperatorCall {
         deadline: Option<Duration>,
         /// Whether the agent is gone for good once it is drained.
         mark_gone: bool,
-        /// Whether running jobs may finish.
         let_jobs_finish: bool,
     },
-    /// Has an agent offered again.
     ReactivateAgent(AgentId),
     /// Says that an agent never comes back.
     MarkAgentGone(AgentId),
-    /// Plans the maintenance of agents.
     ScheduleMaintenance {
         agents: Vec<AgentId>,
-        /// When they will not be there.
         unavailability: Unavailability,
     },
     /// Takes back what is planned for agents, or ends the maintenance that has begun.
     CancelMaintenance(Vec<AgentId>),
     /// Stores encrypted records about users, tokens and machines by their keys, and removes those that are none.
     StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
-    /// Stores changes to the list of servers.
     StoreServers(Vec<ServerChange>),
     /// Where is this task? So that the shell can ask its agent for files.
     LocateTask {
@@ -139,13 +140,11 @@ pub struct RoleChange {
     pub force: bool,
 }
 
-/// What came of an operator's call.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperatorReply {
     Explanation(proto_types::scheduling::Explanation),
     /// Of `KillTask`: whose task it is.
     Killed(FrameworkId),
-    /// Of `LocateTask`.
     Located {
         framework: FrameworkId,
         agent: AgentId,

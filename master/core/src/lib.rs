@@ -121,7 +121,6 @@ impl Master {
             || self.allocator.may_have_more_to_spare(self)
     }
 
-    /// What the last round of allocation looked at and did.
     #[must_use]
     pub fn last_round(&self) -> RoundReport {
         self.last_round

@@ -190,7 +190,6 @@ impl Master {
         Ok(Some(written))
     }
 
-    /// Where the task is or was.
     fn locate(&self, key: &TaskKey) -> Result<OperatorReply, Refusal> {
         let active = self.frameworks.task(key).map(|task| &task.agent);
         let agent = active.or_else(|| self.past_task(key).map(|past| &past.agent));

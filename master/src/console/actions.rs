@@ -52,7 +52,6 @@ pub(super) fn of_agent(context: &PageContext, id: &AgentId, agent: &AgentView) -
     actions
 }
 
-/// The form that starts a drain.
 pub(super) fn drain(context: &PageContext, id: &AgentId, agent: &AgentView) -> Action {
     let (name, tasks) = (&agent.info.hostname, count(agent.tasks.into(), "task"));
     let explanation = format!(

@@ -68,7 +68,6 @@ pub(super) fn state(agent: &AgentView) -> (Tone, &'static str) {
     }
 }
 
-/// The agent with this id.
 pub(super) fn find<'a>(snapshot: &'a Snapshot, id: &str) -> Result<(&'a AgentId, &'a Arc<AgentView>), Failure> {
     let found = AgentId::new(id).ok().and_then(|id| snapshot.agents.get_key_value(&id));
     found.ok_or_else(|| Failure::not_found(format!("there is no agent {id}; the history may still have its events")))

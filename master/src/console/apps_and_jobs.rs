@@ -14,7 +14,6 @@ use web_console::{
     places::{BATCH, MARATHON},
 };
 
-/// How long a page waits for a framework.
 const TIMEOUT: Duration = Duration::from_secs(3);
 
 static SENDER: LazyLock<Sender> = LazyLock::new(|| {
@@ -34,7 +33,6 @@ pub(super) struct AppsAndJobs {
     pub(super) gaps: Vec<String>,
 }
 
-/// Why a framework was not searched.
 #[derive(Debug, thiserror::Error)]
 enum SearchError {
     #[error("it is down")]

@@ -70,7 +70,6 @@ impl PageContext {
         Failure::not_found(message)
     }
 
-    /// What an object uses now.
     pub(super) fn used(&self, subject: &Subject) -> Option<v1::Usage> {
         self.shared.usages.latest(Some(subject))?.used
     }

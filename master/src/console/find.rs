@@ -14,7 +14,6 @@ use web_console::{
     places::{BATCH, encode},
 };
 
-/// An object that was found, and its state.
 type Found = (Subject, Cell);
 
 pub(super) async fn page(context: PageContext) -> Response {

@@ -5,7 +5,6 @@ use axum::response::Response;
 use proffer_proto::v1;
 use web_console::{Area, Body, Cell, Page, Section};
 
-/// The kind of the event that a task's end is.
 pub(super) const TASK_ENDED: &str = "task_ended";
 
 const TABS: [(&str, &str); 3] =

@@ -7,7 +7,6 @@ use proffer_proto::v1;
 use proto_types::{TaskState, wording};
 use web_console::{Area, Body, Cell, Figure, Page, Section, Tone, clock, is_loopback, places};
 
-/// The most roles and events on this page.
 const ROWS_MAX: u32 = 8;
 
 pub(super) async fn page(context: PageContext) -> Response {

@@ -41,7 +41,6 @@ pub(super) async fn list_page(context: PageContext) -> Response {
     context.render(&page.section(Section::new("", list)), Area::Roles)
 }
 
-/// The roles with the largest shares.
 pub(super) fn largest(context: &PageContext, most: usize) -> Body {
     let mut roles: Vec<_> = context.snapshot.roles.iter().filter(|(_, view)| !view.frameworks.is_empty()).collect();
     roles.sort_by_key(|(_, view)| Reverse(view.share_milli));

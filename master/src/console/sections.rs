@@ -30,7 +30,6 @@ pub(super) fn unless_empty(value: impl ToString, cell: fn(String) -> Cell) -> Ve
 }
 
 impl PageContext {
-    /// The problems that concern any of these objects.
     pub(super) fn problems_of(&self, subjects: &[Subject]) -> Section {
         let is_one = |named: &v1::Subject| {
             let is_in = |own: &proto_types::FrameworkId| ["", own.as_str()].contains(&named.framework_id.as_str());

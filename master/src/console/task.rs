@@ -13,7 +13,6 @@ use web_console::{
     output::{self, Chunks, Source},
 };
 
-/// The most labels that are shown.
 const LABELS_MAX: usize = 30;
 
 pub(super) async fn page(
@@ -135,7 +134,6 @@ async fn output_of(context: &PageContext, key: &TaskKey, end: Option<&v1::Histor
     output::live(context, &task, end.map_or("", |end| &end.output), &context.request).await
 }
 
-/// Follows a task's output.
 pub(super) async fn follow(context: PageContext) -> Result<Response, Failure> {
     let task = output::Task::of(&context.request)?;
     let key = key_of(&task.framework, &task.id).ok_or_else(|| Failure::not_found("there is no such task"))?;

@@ -31,7 +31,6 @@ pub(crate) struct Handle {
     term: ArcSwapOption<Term>,
     /// Who leads if this master does not; none: nobody else can.
     leader: Option<watch::Receiver<LeaderState>>,
-    /// Where this master is.
     address: String,
     /// The last epoch in which this master led.
     led: watch::Sender<Epoch>,
@@ -97,7 +96,6 @@ impl Handle {
         (leader.address != self.address).then(|| leader.address.clone())
     }
 
-    /// What callers of a master that does not lead hear.
     pub(crate) fn not_leader(&self) -> Status {
         status::not_leader(self.leader().as_deref())
     }
@@ -119,7 +117,6 @@ impl Handle {
         self.numbers.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// A scheduler's call and its reply.
     pub(crate) async fn call(&self, principal: Principal, session: SessionId, body: Call) -> Result<Reply, Status> {
         let call = CallId(self.next());
         let (answer, reply) = oneshot::channel();
@@ -127,7 +124,6 @@ impl Handle {
         self.ask(Message::Call { call, answer, input }, reply).await
     }
 
-    /// An operator's call and its reply.
     pub(crate) async fn operate(&self, principal: Principal, body: OperatorCall) -> Result<OperatorReply, Status> {
         let call = CallId(self.next());
         let (answer, reply) = oneshot::channel();

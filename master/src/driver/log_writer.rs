@@ -6,14 +6,12 @@ use proto_types::registry::RegistryChange;
 use std::time::{Duration, Instant};
 use tokio::{sync::mpsc, task::JoinHandle};
 
-/// What to write.
 #[derive(Debug)]
 enum Job {
     Append(Vec<RegistryChange>, LogIndex),
     Compact(Vec<RegistryChange>, LogIndex),
 }
 
-/// What became of a job.
 #[derive(Debug)]
 pub(crate) enum WriteResult {
     /// Everything up to here is stored.
@@ -28,7 +26,6 @@ pub(crate) enum WriteResult {
     Failed(TermError),
 }
 
-/// The driver's end of the writer.
 #[derive(Debug)]
 pub(crate) struct LogWriter {
     jobs: mpsc::Sender<Job>,
@@ -90,7 +87,6 @@ impl LogWriter {
         self.busy = self.jobs.try_send(job).is_ok();
     }
 
-    /// What became of the batch in flight.
     pub(crate) async fn written(&mut self) -> WriteResult {
         let written = self.results.recv().await.unwrap_or(WriteResult::Failed(TermError::Ended));
         self.busy = false;

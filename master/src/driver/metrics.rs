@@ -13,7 +13,6 @@ const SECONDS: [f64; 10] = [0.0001, 0.0003, 0.001, 0.003, 0.01, 0.03, 0.1, 0.3, 
 /// The bounds of how much a round looks at.
 const AGENTS: [f64; 8] = [1.0, 3.0, 10.0, 30.0, 100.0, 1000.0, 10_000.0, 100_000.0];
 
-/// What a master counts.
 #[derive(Debug)]
 pub(crate) struct Metrics {
     pub(crate) inputs: Counter,

@@ -98,7 +98,6 @@ pub(crate) enum Message {
     Input(Input),
 }
 
-/// Something for an agent.
 #[derive(Debug)]
 pub(crate) enum LinkMessage {
     Control(ToAgent),

@@ -54,7 +54,6 @@ impl Outbox {
         released
     }
 
-    /// Effects that wait.
     pub(crate) fn held(&self) -> usize {
         self.held
     }

@@ -21,7 +21,6 @@ const ITEM_BYTES: usize = 256;
 /// Bytes, about, that may wait for their reader.
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 
-/// What a queue holds.
 pub(crate) trait Item: Sized {
     /// How many bytes it counts towards the queue's limit.
     fn weight(&self) -> usize;
@@ -30,13 +29,11 @@ pub(crate) trait Item: Sized {
     fn join(&mut self, next: Self) -> Option<Self>;
 }
 
-/// Why nothing can be put into a queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum PushError {
     /// Too much waits in it. The reader is cut off.
     #[error("it reads too slowly: more than {} MiB of messages were waiting", BYTES_MAX >> 20)]
     Full,
-    /// Its reader is gone.
     #[error("it has disconnected")]
     Gone,
 }
@@ -54,11 +51,9 @@ struct State<T> {
 
 type Shared<T> = Arc<Mutex<State<T>>>;
 
-/// The driver's end.
 #[derive(Debug)]
 pub(crate) struct Writer<T>(Shared<T>);
 
-/// The reader's end, a stream.
 #[derive(Debug)]
 pub(crate) struct Reader<T> {
     shared: Shared<T>,
@@ -136,7 +131,6 @@ impl<T> State<T> {
 }
 
 impl<T> Reader<T> {
-    /// Is cancelled when nobody reads any more.
     pub(crate) fn dropped(&self) -> CancellationToken {
         self.dropped.clone()
     }

@@ -17,7 +17,6 @@ const FRAMEWORK_STATE: &str = "framework_state";
 /// The kinds of these events. The detail `state` says more.
 pub(super) const KINDS: [&str; 2] = [AGENT_STATE, FRAMEWORK_STATE];
 
-/// The events for a change of an agent.
 pub(super) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) -> Vec<v1::HistoryEvent> {
     let hostname = &new.info.hostname;
     let described = |(state, words, is_failure): (&str, String, bool)| v1::HistoryEvent {
@@ -75,7 +74,6 @@ fn disk(old: &AgentView, new: &AgentView) -> Step {
     }
 }
 
-/// Follows the frameworks of one term.
 #[derive(Default)]
 pub(super) struct Frameworks {
     /// Those whose scheduler went away in this term.
@@ -83,7 +81,6 @@ pub(super) struct Frameworks {
 }
 
 impl Frameworks {
-    /// The event for a change of a framework.
     pub(super) fn changed(
         &mut self,
         id: &FrameworkId,

@@ -19,7 +19,6 @@ use std::{
 
 const LEADER_ELECTED: &str = "leader_elected";
 
-/// The kinds of events about masters.
 pub(super) const KINDS: [&str; 2] = [LEADER_ELECTED, RESTORED];
 
 /// Transitions that are handled without yielding.
@@ -28,7 +27,6 @@ const BATCH_MAX: usize = 256;
 /// Lets transitions gather, so that a busy driver does not have to wake this task for each one.
 const PAUSE: Duration = Duration::from_millis(10);
 
-/// Records every term of this master, for ever.
 pub(super) async fn run(handle: Arc<Handle>, member: Member) {
     let mut terms = handle.terms();
     loop {
@@ -85,12 +83,10 @@ fn elected(model: &ReadModel) -> v1::HistoryEvent {
     }
 }
 
-/// The event that the registry was restored.
 pub(crate) fn restored(summary: String) -> v1::HistoryEvent {
     event(RESTORED, Vec::new(), summary)
 }
 
-/// An event of this moment with a random id.
 pub(super) fn event(kind: &str, subjects: Vec<Subject>, summary: String) -> v1::HistoryEvent {
     let subjects = subjects.into_iter().map(Into::into).collect();
     v1::HistoryEvent { kind: kind.to_owned(), subjects, summary, ..v1::HistoryEvent::default() }

@@ -10,7 +10,6 @@ const LIMIT_MAX: u32 = 1000;
 /// The most kinds or words in one request. Each is compared with every event that is scanned.
 const TERMS_MAX: usize = 32;
 
-/// The search that a request asks for.
 pub(super) fn filter(request: v1::ListEventsRequest) -> Result<EventFilter, Invalid> {
     let invalid = |field: &str, message: &str| Invalid { field: field.to_owned(), message: message.to_owned() };
     let words = || request.words.split_whitespace();

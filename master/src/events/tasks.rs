@@ -18,7 +18,6 @@ use std::{
 
 const TASK_UNREACHABLE: &str = "task_unreachable";
 
-/// The kinds of these events.
 pub(super) const KINDS: [&str; 2] = [Event::TASK_ENDED, TASK_UNREACHABLE];
 
 /// The detail with the principal of the task's framework.
@@ -27,7 +26,6 @@ pub(super) const LAUNCHED_BY: &str = "launched_by";
 /// How much of a status message the summary shows.
 const MESSAGE_CHARACTERS_MAX: usize = 300;
 
-/// Follows the tasks of one term.
 #[derive(Default)]
 pub(super) struct Tasks {
     /// When the tasks that are not over began to run, by their agents' clocks.
@@ -35,7 +33,6 @@ pub(super) struct Tasks {
 }
 
 impl Tasks {
-    /// The event for a task's new state.
     pub(super) fn changed(
         &mut self,
         key: &TaskKey,

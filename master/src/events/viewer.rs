@@ -5,7 +5,6 @@ use access::{Identity, Kind, Permission};
 use history::{Audience, Event, Subject};
 use proto_types::{TaskKey, subject::SubjectKind};
 
-/// A caller who reads the history.
 #[derive(Clone, Copy)]
 pub(super) struct Viewer<'a>(pub(super) &'a Identity);
 

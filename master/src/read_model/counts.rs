@@ -11,9 +11,7 @@ pub(crate) struct Counts {
     pub(crate) agents: BTreeMap<AgentState, u64>,
     /// Agents that are not gone, by the name of what operators want of them.
     pub(crate) duties: BTreeMap<&'static str, u64>,
-    /// Connected agents whose disk is full.
     pub(crate) full_disks: u64,
-    /// Connected agents that do not answer.
     pub(crate) silent_agents: u64,
     pub(crate) tasks: BTreeMap<TaskState, u64>,
     pub(crate) frameworks_connected: u64,

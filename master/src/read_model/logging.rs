@@ -3,7 +3,6 @@
 use master_core::effect::{AgentState, AgentView, FrameworkView};
 use proto_types::{AgentId, FrameworkId, agent::AdminState};
 
-/// An agent is new or changed.
 pub(crate) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) {
     if old.map(|old| old.duty.name()).unwrap_or(AdminState::Active.name()) != new.duty.name() {
         let (hostname, duty) = (&new.info.hostname, new.duty.name());
@@ -34,7 +33,6 @@ pub(crate) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) {
     }
 }
 
-/// A framework is new or changed.
 pub(crate) fn framework(id: &FrameworkId, old: Option<&FrameworkView>, new: &FrameworkView) {
     let name = &new.info.name;
     let (was_removed, was_connected) = old.map_or((false, false), |old| (old.removed, old.connected));

@@ -13,7 +13,6 @@ pub(crate) use diff::difference;
 pub(crate) use pages::{ListError, Page, PageRequest};
 pub(crate) use transitions::{Transition, TransitionReceiver};
 
-
 use arc_swap::ArcSwap;
 use imbl::{OrdMap, OrdSet};
 use master_core::{
@@ -97,7 +96,6 @@ impl ReadModel {
         })
     }
 
-    /// The present state.
     pub(crate) fn snapshot(&self) -> Arc<Snapshot> {
         self.shown.load_full()
     }

@@ -10,10 +10,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-/// Items of a page if nobody says how many.
 const SIZE_DEFAULT: usize = 100;
 
-/// Items of a page at most.
 const SIZE_MAX: usize = 1000;
 
 /// Bytes of a page's items at most, so that a page stays below the 1 MiB of a message. One item always fits.
@@ -25,7 +23,6 @@ const PINS_MAX: usize = 64;
 /// How long a version is kept after it was last asked for.
 const PIN_TIME: Duration = Duration::from_secs(120);
 
-/// Which page is wanted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub(crate) struct PageRequest {
     size: usize,
@@ -34,14 +31,12 @@ pub(crate) struct PageRequest {
     after: Option<String>,
 }
 
-/// A page, and the token for the next.
 #[derive(Debug)]
 pub(crate) struct Page<T> {
     pub(crate) items: Vec<T>,
     pub(crate) next: String,
 }
 
-/// Why there is no such page.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum ListError {
     #[error("{0:?} is not a page token of this master; leave it out to start from the first page")]

@@ -48,7 +48,6 @@ impl Transition {
     }
 }
 
-/// The transitions of one term, from its first change on.
 #[derive(Debug)]
 pub(super) struct Transitions {
     sender: mpsc::Sender<Transition>,

@@ -86,7 +86,6 @@ impl AgentHandler {
     }
 }
 
-/// The agent's half of a link.
 struct AgentReader {
     link: LinkId,
     principal: Principal,

@@ -8,10 +8,8 @@ use proffer_server::gate::Caller;
 use prost::Message;
 use proto_types::subject::SubjectKind;
 
-/// The bytes in front of a message of gRPC.
 const PREFIX_BYTES: usize = 5;
 
-/// The longest name in a refusal.
 const NAME_CHARACTERS_MAX: usize = 300;
 
 /// The object of a change that the gate has refused, as its handler would have named it.

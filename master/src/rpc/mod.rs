@@ -42,7 +42,6 @@ const RENAMED: [(&str, &str); 4] = [
     ("/proffer.v1.TerminalService/Copy", "/proffer.v1.ExecService/Copy"),
 ];
 
-/// The services of a master, and their names.
 pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     let Shared { handle, security, transfers, .. } = shared;
     let turns = Arc::new(Semaphore::new(agent::REGISTRATIONS_MAX));

@@ -16,7 +16,6 @@ use proto_types::{
 use std::{fmt::Display, str::FromStr};
 use tonic::{Request, Response, Status, service::Routes};
 
-/// The kinds of objects that have usage.
 const KINDS: [SubjectKind; 7] = [
     SubjectKind::Task,
     SubjectKind::Executor,

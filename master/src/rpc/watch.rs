@@ -22,17 +22,13 @@ use std::{
 use tokio::sync::broadcast::{Receiver, error::RecvError};
 use tonic::Status;
 
-/// Between signs of life of a silent watch.
 const HEARTBEAT: Duration = Duration::from_secs(15);
 
-/// What a watcher is sent.
 pub(super) type Changes = Pin<Box<dyn Stream<Item = Result<v1::WatchEvent, Status>> + Send>>;
 
-/// Which parts of the state a watcher wants.
 #[derive(Debug, Clone)]
 pub(super) struct Kinds(BTreeSet<WatchKind>);
 
-/// How far a watcher is.
 struct Watcher {
     /// Not held, so that the end of its term is noticed.
     model: Weak<ReadModel>,
@@ -54,7 +50,6 @@ enum Stage {
     Ended,
 }
 
-/// What is told next.
 enum Piece {
     Everything(u64, Vec<Change>),
     Changes(u64, Vec<Change>),

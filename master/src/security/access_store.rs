@@ -40,7 +40,6 @@ pub(super) type Records = OrdMap<String, Arc<[u8]>>;
 /// without the key may begin anew: `proffer up` with another directory does that.
 pub(super) const OPEN: &str = "open";
 
-/// The directory of one term.
 #[derive(Debug)]
 pub(crate) struct AccessStore {
     pub(super) member: Member,
@@ -55,7 +54,6 @@ pub(crate) struct AccessStore {
     is_adopted: bool,
     /// What the members that follow the cluster say about themselves, by principal.
     pub(crate) followers: Mutex<BTreeMap<String, Arc<v1::FollowRequest>>>,
-    /// Cancelled when the term is over.
     pub(crate) ended: CancellationToken,
     /// Changes with the directory.
     pub(crate) changes: watch::Sender<()>,
@@ -80,10 +78,8 @@ pub(crate) struct ForeignAgentId {
     owner: Principal,
 }
 
-/// The right to change the directory.
 pub(super) type WriteLock = OwnedMutexGuard<()>;
 
-/// A refusal as a status.
 pub(crate) fn refused(refusal: Refusal) -> Status {
     let message = refusal.to_string();
     match refusal {
@@ -156,7 +152,6 @@ impl AccessStore {
         })
     }
 
-    /// The directory as it is stored.
     pub(crate) fn directory(&self) -> impl std::ops::Deref<Target = Directory> + Send + use<> {
         struct Shown(Arc<State>);
         impl std::ops::Deref for Shown {
@@ -259,7 +254,6 @@ impl AccessStore {
         self.is_adopted
     }
 
-    /// Whether every caller needs a credential.
     pub(crate) fn is_secured(&self) -> bool {
         !self.policy.is_insecure && !self.directory().is_open()
     }
@@ -272,7 +266,6 @@ impl AccessStore {
         [self.model.leader.clone()].into_iter().chain(addresses).collect()
     }
 
-    /// The holder of a credential.
     pub(crate) fn identify(&self, proof: &Proof) -> Result<Verified, Denial> {
         let directory = self.directory();
         let (mut identity, expires_ms) = match proof {

@@ -14,17 +14,14 @@ use tonic::{Request, Status};
 /// The metadata in which a caller without a credential may say who they are.
 const PRINCIPAL: &str = "proffer-principal";
 
-/// What somebody wants to do.
 #[derive(Debug, Clone, Copy)]
 pub(crate) enum Action<'a> {
     /// Run a framework with this description, with this cluster's users.
     Schedule(&'a FrameworkInfo, &'a AccessStore),
     /// Give their running framework this description.
     Describe(&'a FrameworkInfo),
-    /// Remove a framework.
     Teardown(&'a FrameworkId),
     Kill(&'a TaskKey),
-    /// Read the files of a task.
     Read(&'a TaskKey),
 }
 
@@ -46,7 +43,6 @@ pub(crate) fn caller<T>(request: &Request<T>) -> Result<(Caller, Principal), Sta
     Ok((caller, if is_claimed { Principal::anonymous() } else { principal }))
 }
 
-/// Whether the caller may do this.
 pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>) -> Result<(), Status> {
     let visibility = Visibility::of(caller.identity());
     let is_own = match action {
@@ -73,7 +69,6 @@ pub(crate) fn to_control(snapshot: &Snapshot, key: &TaskKey) -> Permission {
     info.map_or(Permission::Operate, |info| tasks::to_control(&info.labels))
 }
 
-/// A refusal as a status.
 pub(crate) fn forbidden(Forbidden(why): Forbidden) -> Status {
     Status::permission_denied(why)
 }

@@ -15,7 +15,6 @@ const LIFETIME: Duration = Duration::from_secs(3653 * 24 * 3600);
 /// when local time is taken for UTC.
 const BACKDATING: Duration = Duration::from_secs(12 * 3600);
 
-/// Who gets a certificate.
 #[derive(Debug)]
 pub(super) struct Holder<'a> {
     pub(super) unit: Unit,

@@ -12,7 +12,6 @@ use proto_types::Principal;
 use std::sync::Arc;
 use tonic::Status;
 
-/// The file with the token of the first administrator.
 pub(super) const ADMINISTRATOR_FILE: &str = "administrator.token";
 
 /// The name of the first administrator, except on a single machine.

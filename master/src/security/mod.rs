@@ -29,7 +29,6 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::watch;
 use tonic::Status;
 
-/// Why a master may not lead a cluster.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Another master was first.
@@ -49,7 +48,6 @@ pub enum Error {
          copy of them in {0}. Check --zk, or first start the master that led last. To start over, remove {0}"
     )]
     NoRecords(String),
-    /// Its files cannot be used.
     #[error(transparent)]
     Member(#[from] membership::Error),
     #[error("cannot create the cluster's certificate authority: {0}")]
@@ -67,7 +65,6 @@ pub(crate) struct Policy {
     pub(crate) is_local: bool,
     /// How long certificates are valid.
     pub(crate) lifetime: Duration,
-    /// The directory with the master's credentials.
     pub(crate) directory: PathBuf,
     /// Where further masters have to stand for election.
     pub(crate) zookeeper: Option<coordination::Address>,
@@ -93,7 +90,6 @@ pub(crate) struct Security {
     pub(crate) member: Member,
     pub(crate) policy: Policy,
     handle: Arc<Handle>,
-    /// That of the present term.
     access: ArcSwapOption<AccessStore>,
 }
 
@@ -111,7 +107,6 @@ impl Security {
         self.access.load_full()
     }
 
-    /// The access store of the present term.
     pub(crate) async fn access(&self) -> Result<Arc<AccessStore>, Status> {
         if !self.handle.leads() {
             self.handle.inputs().await?;

@@ -44,7 +44,6 @@ impl Visibility {
             || task.info.as_ref().is_some_and(|info| self.is_for(&info.labels))
     }
 
-    /// Whether the caller runs a framework.
     pub(crate) fn owns_framework(&self, snapshot: &Snapshot, id: &FrameworkId) -> bool {
         snapshot.frameworks.get(id).is_some_and(|framework| self.is(framework.principal.as_str()))
     }

@@ -25,7 +25,6 @@ const TOKEN_NOTICE_MS: u64 = 7 * DAY_MS;
 struct Topic {
     kind: ProblemKind,
     severity: Severity,
-    /// Its title as a problem.
     title: &'static str,
     /// Stands before the names.
     what: &'static str,
@@ -142,7 +141,6 @@ fn dated(name: &str, expires_ms: u64) -> String {
 }
 
 impl AccessStore {
-    /// What an operator should do something about.
     pub(crate) fn warnings(&self) -> Vec<Warning> {
         self.findings().map(Finding::warning).collect()
     }

@@ -16,7 +16,6 @@ const REPORTING_TIME: Duration = Duration::from_secs(10);
 const SILENCE_MAX_MS: u64 = 10 * 60 * 1000;
 
 impl StatusMonitor {
-    /// The current addresses, and every change.
     pub(crate) fn addresses(&self) -> Result<watch::Receiver<Arc<v1::ClusterAddresses>>, Status> {
         // The first status of a term sets them.
         self.status()?;

@@ -8,7 +8,6 @@ use proffer_server::gate::Caller;
 use proto_types::{FrameworkId, problem::Severity, server::ServerState, time::Wall};
 use tonic::Status;
 
-/// The role under which standby masters announce themselves.
 pub(super) const MASTER: &str = "master";
 
 const PROBLEMS_MAX: usize = 200;
@@ -18,7 +17,6 @@ const WORD_MAX: usize = 40;
 const NAME_MAX: usize = 300;
 const TEXT_MAX: usize = 2000;
 
-/// An announcement that may be shown.
 #[derive(Debug)]
 pub(super) struct Checked {
     pub(super) key: ServerKey,
@@ -26,7 +24,6 @@ pub(super) struct Checked {
     pub(super) announcement: v1::Announcement,
 }
 
-/// Checks an announcement of this caller.
 pub(super) fn check(caller: &Caller, mut announcement: v1::Announcement) -> Result<Checked, Status> {
     authorise(caller, &announcement)?;
     let v1::Announcement { role, address, url, framework_id, server_id, .. } = &announcement;

@@ -44,7 +44,6 @@ pub(crate) struct StatusMonitor {
     term: Mutex<Option<Term>>,
     shown: ArcSwapOption<v1::ClusterStatus>,
     addresses: watch::Sender<Arc<v1::ClusterAddresses>>,
-    /// Asks for an update.
     update_wanted: Notify,
     /// Held while changes of servers are stored, so that they keep their order.
     storing: tokio::sync::Mutex<()>,
@@ -101,7 +100,6 @@ impl StatusMonitor {
         self.changes.subscribe()
     }
 
-    /// Notes what a server says about itself.
     pub(crate) fn receive_announcement(&self, caller: &Caller, announcement: v1::Announcement) -> Result<(), Status> {
         let (checked, model) = (announcement::check(caller, announcement)?, self.handle.model()?);
         // This master sent it while it stood by.
@@ -130,7 +128,6 @@ impl StatusMonitor {
         self.changes.send_modify(|number| *number += 1);
     }
 
-    /// Computes the status anew, and shows it.
     fn update(&self, model: &ReadModel, access: &AccessStore) -> Option<Arc<v1::ClusterStatus>> {
         let used = self.usages.latest(None).and_then(|record| record.used).unwrap_or_default();
         let directory = access.directory();

@@ -16,7 +16,6 @@ use tokio::{
 /// Between two looks at everything that changes without notice, such as the time left until a certificate expires.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The least pause between two updates.
 const PAUSE_MIN: Duration = Duration::from_millis(25);
 
 /// The pause is also this many times as long as the update took.

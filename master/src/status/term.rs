@@ -28,7 +28,6 @@ const PROBLEMS_MAX: usize = 1000;
 /// the rest of the pause does not count.
 const STEP_MAX: Duration = Duration::from_secs(2);
 
-/// What the leader knows about problems during one term.
 #[derive(Debug)]
 pub(super) struct Term {
     pub(super) epoch: Epoch,
@@ -42,7 +41,6 @@ pub(super) struct Term {
     agent_versions: BTreeMap<String, u32>,
 }
 
-/// The election with which this model's term began.
 pub(super) fn election(model: &ReadModel) -> Election {
     let time = model.elected.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
     Election { time: Wall(u64::try_from(time).unwrap_or(u64::MAX)), epoch: model.epoch, leader: model.leader.clone() }
@@ -143,7 +141,6 @@ impl Term {
         }
     }
 
-    /// The problems, servers and versions of the status.
     pub(super) fn status(&mut self) -> v1::ClusterStatus {
         let now = self.now();
         let own = self.detector.problems(&self.observations, now);

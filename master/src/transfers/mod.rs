@@ -43,14 +43,12 @@ pub(crate) struct Transfers {
     streams: OpenStreams,
 }
 
-/// A stream that somebody waits for.
 struct PendingStream {
     answer: oneshot::Sender<OpenedStream>,
     /// What the caller of a session sends. None: files are wanted.
     inputs: Option<ToAgent>,
 }
 
-/// The stream that an agent has opened.
 struct OpenedStream {
     data: Streaming<v1::AgentData>,
     is_session: bool,
@@ -58,7 +56,6 @@ struct OpenedStream {
     wanted: oneshot::Sender<()>,
 }
 
-/// Where a task is or was.
 #[derive(Debug)]
 pub(crate) struct TaskLocation {
     pub(crate) key: TaskKey,
@@ -86,7 +83,6 @@ impl Transfers {
         Ok(inputs.take_until(unwanted).boxed())
     }
 
-    /// Whether the stream with this token is for a session.
     pub(crate) fn is_session(&self, token: &str) -> bool {
         self.asked().get(token).is_some_and(|asked| asked.inputs.is_some())
     }

@@ -21,7 +21,6 @@ const STREAMS_MAX: usize = 256;
 /// Who has a stream, and whether it is a session.
 type Holder = (Principal, bool);
 
-/// The open streams of each agent.
 #[derive(Clone, Default)]
 pub(super) struct OpenStreams(Arc<Mutex<BTreeMap<AgentId, Vec<Holder>>>>);
 

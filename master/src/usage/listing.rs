@@ -19,7 +19,6 @@ use tonic::Status;
 /// A page ends after this many bytes of records, so that it stays below the 1 MiB of a message.
 const PAGE_BYTES: usize = 256 << 10;
 
-/// The objects of a list.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Selection {
     /// None: the cluster.
@@ -30,7 +29,6 @@ pub(crate) struct Selection {
     pub(crate) within: Option<Subject>,
 }
 
-/// One request for a page.
 struct Listing<'a> {
     usages: &'a Usages,
     snapshot: &'a Snapshot,

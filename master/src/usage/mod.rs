@@ -46,7 +46,6 @@ const PAUSE_FACTOR: u32 = 200;
 /// Without reports, the sums are computed again after this time, because tasks end and values become stale.
 const REFRESH: Duration = Duration::from_secs(10);
 
-/// The usage of everything in the cluster.
 #[derive(Debug)]
 pub(crate) struct Usages {
     handle: Arc<Handle>,
@@ -69,7 +68,6 @@ impl Usages {
         Self { handle: Arc::clone(handle), reports, sums, reported: Notify::new(), started: Instant::now() }
     }
 
-    /// Adds the metrics of the cluster, frameworks, apps and jobs.
     pub(crate) fn register(self: &Arc<Self>, registry: &mut Registry) {
         registry.register_collector(Box::new(metrics::Metrics(Arc::clone(self))));
     }

@@ -16,18 +16,15 @@ const ENDED_MAX: usize = 10_000;
 const POINTS_BY_OBJECTS: [(usize, usize); 2] = [(2000, 128), (20_000, 64)];
 const POINTS_MIN: usize = 32;
 
-/// Usage at one time.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Latest {
     pub(super) requested: v1::Usage,
     pub(super) used: v1::Usage,
-    /// When it arrived.
     pub(super) time: Now,
     /// How long it counts as current.
     pub(super) lifetime: Duration,
 }
 
-/// One object's latest usage and its last hour.
 #[derive(Debug)]
 pub(super) struct ObjectUsage {
     pub(super) latest: Latest,

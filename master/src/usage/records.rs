@@ -63,7 +63,6 @@ impl Usages {
         }
     }
 
-    /// Whether a caller may see the usage of an object, or of the cluster.
     pub(crate) fn is_visible(&self, snapshot: &Snapshot, visibility: &Visibility, subject: Option<&Subject>) -> bool {
         match subject {
             _ if visibility.is_complete() => true,

@@ -35,7 +35,6 @@ const CLOCK_TOLERANCE_MS: u64 = 2000;
 const PROBLEMS_MAX: usize = 16;
 const TEXT_MAX: usize = 1000;
 
-/// Everything that agents have reported.
 #[derive(Debug, Default)]
 pub(super) struct Reports {
     pub(super) agents: BTreeMap<AgentId, Agent>,
@@ -125,7 +124,6 @@ impl Reports {
         self.tasks.entry(key.clone()).or_insert_with(|| ObjectUsage::new(latest)).note(latest, objects);
     }
 
-    /// Removes old series.
     pub(super) fn forget_old(&mut self, now: Monotonic) {
         forget_old(&mut self.agents, |agent| &agent.machine.latest, now);
         forget_old(&mut self.tasks, |task| &task.latest, now);
@@ -140,7 +138,6 @@ impl Reports {
         differences.collect()
     }
 
-    /// The problems that the connected agents have reported last.
     pub(super) fn setups(&self, snapshot: &Snapshot) -> Vec<SetupProblem> {
         let all = self.agents.iter().flat_map(|(id, agent)| agent.problems.iter().map(move |problem| (id, problem)));
         let setups = all.filter_map(|(id, problem)| {

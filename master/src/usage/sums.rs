@@ -21,7 +21,6 @@ const LIFETIME: Duration = Duration::from_secs(60);
 #[derive(Debug, Default)]
 pub(super) struct Sums(pub(super) BTreeMap<Option<Subject>, Sum>);
 
-/// One object's sum.
 #[derive(Debug)]
 pub(super) struct Sum {
     pub(super) track: ObjectUsage,
@@ -29,7 +28,6 @@ pub(super) struct Sum {
     pub(super) owner: Labels,
 }
 
-/// Sums while they are computed.
 #[derive(Debug, Default)]
 pub(super) struct Totals {
     parents: BTreeMap<Subject, (Total, Labels)>,
@@ -56,7 +54,6 @@ impl Total {
 }
 
 impl Totals {
-    /// Adds an active task with its current usage.
     pub(super) fn add_task(&mut self, key: &TaskKey, task: &TaskView, used: v1::Usage) {
         let Some(info) = &task.info else { return };
         let total = Total { requested: v1::Usage::requested(|name| info.resources.scalar(name)), used };
@@ -137,7 +134,6 @@ impl Sums {
             .max_by_key(|(_, sum)| sum.track.latest.time.monotonic)
     }
 
-    /// The sums of one kind, beginning with `first`.
     pub(super) fn beginning_at(&self, first: Subject) -> impl Iterator<Item = (&Subject, &Sum)> {
         let kind = first.kind;
         self.0

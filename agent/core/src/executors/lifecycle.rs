@@ -262,7 +262,6 @@ impl Agent {
         }
     }
 
-    /// An executor is no more, and its tasks with it.
     pub(crate) fn end_with_tasks(
         &mut self,
         framework: &FrameworkId,

@@ -13,7 +13,6 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, time::Duration};
 
-/// Where an executor stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Phase {
     /// Started, not yet subscribed.
@@ -25,7 +24,6 @@ pub(crate) enum Phase {
     RestartBackoff,
     /// It was told to end. With a connection, as long as that lasts.
     ShuttingDown(Option<ConnectionId>),
-    /// Its process is being killed.
     Killing,
 }
 
@@ -38,7 +36,6 @@ pub(crate) struct Executor {
     pub(crate) gpus: Vec<GpuDevice>,
     pub(crate) token: String,
     pub(crate) phase: Phase,
-    /// Of its phase.
     pub(crate) timer: Option<TimerKey>,
     /// Its tasks that are not over.
     pub(crate) tasks: BTreeSet<TaskId>,
@@ -49,7 +46,6 @@ pub(crate) struct Executor {
     pub(crate) fault: Option<(Reason, String)>,
     /// How its process ended, while what it said last is still on its way.
     pub(crate) exited: Option<String>,
-    /// Since when it is, or was last, connected.
     pub(crate) connected_at: Option<Monotonic>,
 }
 
@@ -84,7 +80,6 @@ impl Executor {
         }
     }
 
-    /// Any connection it has.
     pub(crate) fn any_connection(&self) -> Option<ConnectionId> {
         match self.phase {
             Phase::Connected(connection) | Phase::ShuttingDown(Some(connection)) => Some(connection),

@@ -9,7 +9,6 @@ use crate::{Fact, LogIndex};
 /// How far the records of this run are safe.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Durability {
-    /// Records written.
     written: u64,
     /// The last record written that has to outlive the machine.
     wanted: u64,
@@ -20,7 +19,6 @@ pub struct Durability {
 }
 
 impl Durability {
-    /// One more record is written.
     pub fn wrote(&mut self, fact: &Fact) {
         self.written += 1;
         if fact.should_be_synced() {
@@ -37,7 +35,6 @@ impl Durability {
         begin
     }
 
-    /// The sync that was started is done.
     pub fn end_sync(&mut self) {
         self.synced = self.synced.max(self.under_way.take().unwrap_or_default());
     }

@@ -9,23 +9,28 @@ use std::{collections::BTreeMap, sync::Arc};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Fact {
     /// The agent got its id and cluster.
-    Identified { agent: AgentId, cluster: ClusterId },
+    Identified {
+        agent: AgentId,
+        cluster: ClusterId,
+    },
     /// An operator said that the agent is gone: its id is dead, and nobody waits for what it holds.
     Abandoned,
     /// The agent saw a higher epoch; from here on it refuses lower ones.
     EpochSeen(Epoch),
-    /// An executor is about to be started.
     ExecutorStarting(Box<ExecutorStart>),
-    /// An executor ended.
-    ExecutorEnded { framework: FrameworkId, executor: ExecutorId },
+    ExecutorEnded {
+        framework: FrameworkId,
+        executor: ExecutorId,
+    },
     /// Tasks are about to be handed to their executor.
     TaskLaunched(Box<LaunchRecord>),
-    /// An update was made.
     UpdateMade(Box<UpdateRecord>),
     /// Updates up to a number were acknowledged, or are not kept until they are. After its terminal one a task is
     /// forgotten.
-    UpdateAcknowledged { key: TaskKey, sequence: u64 },
-    /// A framework is gone.
+    UpdateAcknowledged {
+        key: TaskKey,
+        sequence: u64,
+    },
     FrameworkShutDown(FrameworkId),
     /// Ids of tasks that are over and forgotten, and must not start again.
     TasksForgotten {
@@ -35,7 +40,6 @@ pub enum Fact {
     },
 }
 
-/// One start of an executor.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExecutorStart {
     pub framework: FrameworkId,
@@ -43,7 +47,6 @@ pub struct ExecutorStart {
     pub info: ExecutorInfo,
     /// Proves to the agent that it started the executor; another one for each start.
     pub token: String,
-    /// For which role its resources were offered.
     pub role: Role,
     /// As whom it runs; none: as the agent.
     pub user: Option<String>,
@@ -56,13 +59,10 @@ pub struct LaunchRecord {
     pub framework: FrameworkId,
     pub executor: ExecutorId,
     pub tasks: Vec<Arc<TaskInfo>>,
-    /// Whether they live and die together.
     pub group: bool,
-    /// For which role their resources were offered.
     pub role: Role,
     /// As whom they run if they name nobody.
     pub user: Option<String>,
-    /// The GPUs of those that have any.
     pub gpus: BTreeMap<TaskId, Vec<GpuDevice>>,
 }
 
@@ -73,7 +73,6 @@ pub struct UpdateRecord {
     pub status: TaskStatus,
     /// The executor's number of it; 0: the agent made it.
     pub number: u64,
-    /// For which role the task's resources were offered.
     pub role: Role,
 }
 

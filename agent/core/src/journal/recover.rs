@@ -23,10 +23,8 @@ use std::{
 /// of them, since a master that has an update of a number takes another one of that number for a repetition.
 pub(crate) const UPDATES_LOST_MAX: u64 = 1_000_000;
 
-/// What the journal held.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Recovered {
-    /// The facts, in order.
     pub facts: Vec<Fact>,
     /// Whether the machine was started since: nothing that ran then runs now.
     pub rebooted: bool,
@@ -35,7 +33,6 @@ pub struct Recovered {
 }
 
 impl Agent {
-    /// The agent as its journal knows it, and what it does first.
     #[must_use]
     pub fn recover(config: Config, recovered: Recovered, now: Now) -> (Self, Vec<Effect>) {
         let info = Arc::new(config.info.clone());

@@ -16,7 +16,6 @@ impl Agent {
         self.assign_free(resources, &mut None)
     }
 
-    /// GPUs for all of these tasks that need any.
     pub(crate) fn assign_gpus_to_all(&self, tasks: &[Arc<TaskInfo>]) -> BTreeMap<TaskId, Vec<GpuDevice>> {
         let mut free = None;
         let assigned = tasks.iter().map(|task| (task.id.clone(), self.assign_free(&task.resources, &mut free)));
@@ -45,7 +44,6 @@ impl Agent {
         self.config.gpu_indexes.get(gpu).copied().map(GpuDevice::from_index)
     }
 
-    /// The GPUs of all that is not over.
     pub(crate) fn held_gpus(&self) -> impl Iterator<Item = &GpuDevice> {
         let tasks = self.frameworks.with_gpus.iter().filter_map(|key| self.frameworks.task(key));
         let executors = self.frameworks.all.values().flat_map(|framework| framework.executors.values());

@@ -19,7 +19,6 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
-/// Why tasks are not started.
 struct Refusal {
     state: TaskState,
     reason: Reason,

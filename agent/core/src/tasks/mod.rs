@@ -44,9 +44,7 @@ pub(crate) struct Task {
     pub(crate) latest: TaskStatus,
     /// The executor's number of its newest update that was taken; starts anew with each start of the executor.
     pub(crate) number: u64,
-    /// Unacknowledged updates, in order.
     pub(crate) unacknowledged: UpdateQueue,
-    /// The number of the newest update.
     pub(crate) sequence: u64,
     /// The record of the newest update or of the launch.
     pub(crate) written: Option<LogIndex>,
@@ -55,7 +53,6 @@ pub(crate) struct Task {
     /// By when a custom executor must have ended it; stays when that has come.
     pub(crate) kill_limit: Option<TimerKey>,
     pub(crate) retry: Option<TimerKey>,
-    /// How often the unacknowledged updates were sent again.
     pub(crate) retries: u32,
 }
 
@@ -86,7 +83,6 @@ impl Task {
         self.latest.state.is_terminal()
     }
 
-    /// Takes a new update, whose sequence is the next.
     pub(crate) fn push(&mut self, status: TaskStatus) {
         self.sequence = status.sequence;
         self.latest = status.clone();

@@ -52,7 +52,6 @@ fn chain_of(framework: &FrameworkId, task: &TaskInfo) -> TaskKey {
 }
 
 impl Chains {
-    /// Notes the end of a task.
     pub(crate) fn on_ended(&mut self, framework: &FrameworkId, task: &TaskInfo) {
         if !self.all.is_empty() {
             self.to_advance.push(chain_of(framework, task));
@@ -70,7 +69,6 @@ impl Chains {
         self.deferred_written = self.deferred_written.max(written);
     }
 
-    /// Takes the deferred updates out, with the last record that they rest on.
     pub(crate) fn take_deferred(&mut self) -> (Option<LogIndex>, Vec<(FrameworkId, TaskStatus)>) {
         (self.deferred_written.take(), std::mem::take(&mut self.deferred))
     }
@@ -112,7 +110,6 @@ impl Agent {
         self.chains.to_advance.push(first);
     }
 
-    /// Launches the next successor of each chain whose current task is over.
     pub(crate) fn advance_chains(&mut self) {
         while let Some(first) = self.chains.to_advance.pop() {
             let Some(chain) = self.chains.all.get_mut(&first) else { continue };

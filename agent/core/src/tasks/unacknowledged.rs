@@ -13,7 +13,6 @@ const UPDATES_MAX: Bounds = Bounds { count: 64, weight: BATCH_MAX / 2 };
 /// The same for updates that carry data, which may be the results that the scheduler is after.
 const UPDATES_WITH_DATA_MAX: Bounds = Bounds { count: 10_000, weight: 8 * BATCH_MAX };
 
-/// How many updates, and of what weight.
 struct Bounds {
     count: usize,
     weight: usize,
@@ -24,7 +23,6 @@ struct Bounds {
 pub(crate) struct UpdateQueue {
     updates: VecDeque<TaskStatus>,
     weight: usize,
-    /// The number of updates that carry data.
     with_data: usize,
 }
 
@@ -37,7 +35,6 @@ impl Deref for UpdateQueue {
 }
 
 impl UpdateQueue {
-    /// Adds the newest update.
     pub(crate) fn push(&mut self, status: TaskStatus) {
         self.weight += status.weight();
         self.with_data += usize::from(!status.data.is_empty());

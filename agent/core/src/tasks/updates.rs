@@ -85,7 +85,6 @@ impl Agent {
         Some(self.record_update(key, number, status))
     }
 
-    /// Makes an update of the agent's own, and sends it.
     pub(crate) fn make_update(&mut self, key: &TaskKey, state: TaskState, reason: Reason, message: &str) {
         let status = TaskStatus::new(key.task.clone(), state, Source::Agent, self.now.wall).because(reason, message);
         let status = self.record_update(key, 0, status);
@@ -153,7 +152,6 @@ impl Agent {
         self.on_task_over(&key.framework, &executor);
     }
 
-    /// Sends the updates that were kept back.
     pub(crate) fn send_deferred(&mut self) {
         self.send_updates(None, Vec::new());
     }

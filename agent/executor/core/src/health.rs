@@ -20,7 +20,6 @@ pub(crate) struct Health {
     has_started: bool,
 }
 
-/// What an answer changes.
 #[derive(Debug, PartialEq, Eq)]
 struct Change {
     /// The new state, if it is news.
@@ -56,7 +55,6 @@ impl Health {
 }
 
 impl Executor {
-    /// Starts a probe if one is due.
     pub(crate) fn probe_if_due(&mut self, id: &TaskId) {
         let now = self.now.monotonic;
         let Some(task) = self.tasks.get_mut(id).filter(|task| task.kill.is_none()) else { return };

@@ -8,22 +8,18 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
-/// Everything that an executor reacts to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     FromAgent(ToExecutor),
     /// The connection to the agent stands: the executor says who it is.
     Connected,
-    /// It is gone.
     Disconnected,
-    /// Time has passed.
     Tick,
     /// The agent launches a task that cannot be read.
     Unreadable {
         task: TaskId,
         message: String,
     },
-    /// A task's sandbox is ready, or why not.
     Prepared {
         task: TaskId,
         /// What could not be fetched, for people.
@@ -39,12 +35,10 @@ pub enum Input {
         task: TaskId,
         message: String,
     },
-    /// A task's first process runs.
     Started {
         task: TaskId,
         container: ContainerStatus,
     },
-    /// A task could not be started.
     StartFailed {
         task: TaskId,
         message: String,
@@ -52,7 +46,6 @@ pub enum Input {
     /// A task's usage is known. Its end follows.
     Measured {
         task: TaskId,
-        /// Its CPU time and peak memory.
         usage: Usage,
     },
     /// The kernel killed processes of a task for lack of memory, and the task still runs.
@@ -63,12 +56,10 @@ pub enum Input {
         /// Whether the task stayed within its limit.
         is_machine_full: bool,
     },
-    /// A task's first process is over.
     Exited {
         task: TaskId,
         exit: Exit,
     },
-    /// A probe has an answer.
     Probed {
         task: TaskId,
         /// Healthy, or why not.
@@ -81,14 +72,14 @@ pub enum Input {
     },
 }
 
-/// How a process ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Exit {
-    /// By itself, with this code.
     Code(i32),
     /// By itself, with a code other than 0 that is not the whole story.
-    Explained { code: i32, why: String },
-    /// By this signal.
+    Explained {
+        code: i32,
+        why: String,
+    },
     Signal(i32),
     /// The kernel killed it for lack of memory; why, for people.
     OutOfMemory(String),
@@ -96,7 +87,6 @@ pub enum Exit {
     AfterOomKill {
         /// Its exit code, unless a signal ended it.
         code: Option<i32>,
-        /// The signal that ended it.
         signal: Option<i32>,
         /// Why the other process was killed, for people.
         why: String,
@@ -118,15 +108,12 @@ pub enum Adoption {
     Lost(String),
 }
 
-/// Everything that an executor does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Say this to the agent.
     ToAgent(FromExecutor),
     /// Fetch what the task needs.
     Prepare(Arc<TaskLaunch>),
     Start(Arc<TaskLaunch>),
-    /// Look for the task of an earlier start.
     Adopt(Arc<TaskLaunch>),
     /// Nobody wants the task to start any more: stop what of it only takes time. A start that is stopped has failed; one
     /// that cannot be stopped goes on, and both are told.
@@ -137,10 +124,8 @@ pub enum Effect {
         /// SIGKILL instead of SIGTERM.
         hard: bool,
     },
-    /// Run one probe of the task's health check.
     Probe(Arc<TaskLaunch>, ContainerStatus),
     /// The task is over and its agent knows: nothing of it is needed any more.
     Release(TaskId),
-    /// End this executor.
     Exit,
 }

@@ -45,7 +45,6 @@ pub const MESSAGE_BYTES_MAX: usize = 16 * 1024;
 /// From the polite to the hard kill until the agent says otherwise.
 const KILL_GRACE: Duration = Duration::from_secs(5);
 
-/// Who an executor is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     pub framework: FrameworkId,
@@ -77,7 +76,6 @@ pub struct Executor {
 }
 
 impl Executor {
-    /// An executor without tasks.
     #[must_use]
     pub fn new(identity: Identity, now: Now) -> Self {
         Self {

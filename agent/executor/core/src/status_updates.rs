@@ -63,7 +63,6 @@ impl Executor {
     }
 }
 
-/// A report on the task in this state.
 pub(crate) fn status(task: &Task, state: TaskState, now: Wall) -> TaskStatus {
     let mut status = TaskStatus::new(task.launch.task.id.clone(), state, Source::Executor, now);
     if let Phase::Running { container, health } = &task.phase {
@@ -73,7 +72,6 @@ pub(crate) fn status(task: &Task, state: TaskState, now: Wall) -> TaskStatus {
     status
 }
 
-/// A report that the task runs.
 pub(crate) fn running(task: &Task, now: Wall) -> TaskStatus {
     TaskStatus { message: task.warning.clone(), ..status(task, TaskState::Running, now) }
 }

@@ -30,7 +30,6 @@ pub(crate) struct Task {
     pub(crate) usage: Option<Usage>,
 }
 
-/// Where a task stands.
 #[derive(Debug)]
 pub(crate) enum Phase {
     /// Its sandbox is being filled.
@@ -47,14 +46,12 @@ pub(crate) enum Phase {
     Ended,
 }
 
-/// A kill on its way.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Kill {
     pub(crate) why: KillReason,
     pub(crate) stage: Stage,
 }
 
-/// How far a kill is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Stage {
     /// Load balancers take the task out of use; until then it serves on. What it gets after that is said already.
@@ -65,14 +62,11 @@ pub(crate) enum Stage {
     Hard { again: Monotonic },
 }
 
-/// Why a task is killed.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum KillReason {
-    /// Somebody asked for it.
     Asked,
     /// Another task of its group ended otherwise than well.
     Group,
-    /// It ran as long as it may.
     TooLong,
     /// Its health check failed too often; with the last answer.
     Unhealthy(String),

@@ -36,7 +36,6 @@ impl Tasks {
         self.by_id.insert(id, task);
     }
 
-    /// Hands a task out for a change.
     pub(crate) fn get_mut(&mut self, id: &TaskId) -> Option<&mut Task> {
         if self.lent.as_ref() != Some(id) {
             self.index_lent();
@@ -69,13 +68,11 @@ impl Tasks {
         self.groups.remove(&group).unwrap_or_default()
     }
 
-    /// The earliest deadline of all tasks.
     pub(crate) fn next_deadline(&self) -> Option<Monotonic> {
         let of_lent = self.lent.as_ref().and_then(|id| self.deadline_of(id));
         self.deadlines.first().map(|(due, _)| *due).into_iter().chain(of_lent).min()
     }
 
-    /// The tasks whose deadline has come.
     pub(crate) fn due(&mut self, now: Monotonic) -> BTreeSet<TaskId> {
         self.index_lent();
         self.deadlines.iter().take_while(|(due, _)| *due <= now).map(|(_, id)| id.clone()).collect()

@@ -118,7 +118,6 @@ impl Executor {
         self.end(id, status);
     }
 
-    /// The end of a task that was being killed.
     pub(crate) fn end_killed(&mut self, id: &TaskId, exit: Option<Exit>) {
         let Some(task) = self.tasks.get(id) else { return };
         let Some(kill) = &task.kill else { return };

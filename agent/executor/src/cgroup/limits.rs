@@ -6,7 +6,6 @@ use std::{fs, io, path::Path};
 /// The default limit on a task's processes and threads: enough for any honest task, and too few to exhaust a machine's ids.
 pub const PIDS_MAX_DEFAULT: u32 = 32_768;
 
-/// The limits of a cgroup.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Limits {
     /// Its share of a busy machine, in thousandths of a cpu.

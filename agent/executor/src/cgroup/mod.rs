@@ -18,7 +18,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The mount point of cgroups.
 pub const CGROUPS: &str = "/sys/fs/cgroup";
 
 /// The unit that systemd delegates to agents that run as root.
@@ -39,10 +38,8 @@ pub const OTHERS: &str = "proffer-others";
 /// Tries to move all processes out of a cgroup, in which they may start others meanwhile.
 const MOVES_MAX: usize = 16;
 
-/// The controllers that limit tasks.
 const CONTROLLERS: [&str; 3] = ["cpu", "memory", "pids"];
 
-/// Why no cgroups can be created.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("no cpu and memory controllers are mounted at {}", .0.display())]
@@ -55,7 +52,6 @@ pub enum Error {
     Create { path: PathBuf, source: io::Error },
 }
 
-/// Where cgroups are made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Hierarchy {
     /// Version 1: a tree for each controller.
@@ -67,7 +63,6 @@ pub enum Hierarchy {
     },
     /// Version 2: one tree.
     V2 {
-        /// The base directory of Proffer's cgroups.
         root: PathBuf,
         /// Those of cpu, memory and pids that can be used. At least one.
         controllers: Vec<&'static str>,
@@ -134,7 +129,6 @@ impl Hierarchy {
         self.controllers().contains(&controller)
     }
 
-    /// Those of cpu, memory and pids that cannot be used.
     #[must_use]
     pub fn missing(&self) -> Vec<&'static str> {
         CONTROLLERS.into_iter().filter(|name| !self.has(name)).collect()
@@ -186,7 +180,6 @@ impl Hierarchy {
         self.base("memory").join(name).join(file)
     }
 
-    /// The file that says what the memory is used for.
     pub(crate) fn memory_stat(&self, name: &Path) -> PathBuf {
         self.base("memory").join(name).join("memory.stat")
     }
@@ -201,7 +194,6 @@ impl Hierarchy {
         Some((proffer_os::memory::without_cache(bytes, stat), mapped))
     }
 
-    /// The processes of a cgroup that were killed for lack of memory.
     #[must_use]
     pub fn oom_kills(&self, name: &Path) -> OomKills {
         OomKills::read(&self.base("memory").join(name))

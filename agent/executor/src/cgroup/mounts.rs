@@ -60,19 +60,16 @@ impl Tree {
         self.controllers.is_empty() || self.controllers.starts_with("name=")
     }
 
-    /// Whether the tree has this controller of version 1.
     #[must_use]
     pub fn has(&self, controller: &str) -> bool {
         self.controllers.split(',').any(|own| own == controller)
     }
 
-    /// Whether it is the tree of version 2.
     #[must_use]
     pub fn is_unified(&self) -> bool {
         self.controllers.is_empty()
     }
 
-    /// The directory of its topmost group.
     #[must_use]
     pub fn mount(&self) -> &Path {
         &self.mount

@@ -34,7 +34,6 @@ pub struct Engine {
     pub(crate) shared: Arc<Shared>,
 }
 
-/// How an engine is reached and used.
 #[derive(Debug, Clone, Default)]
 pub struct Settings {
     /// Its socket; none: the usual one.
@@ -45,7 +44,6 @@ pub struct Settings {
     pub seccomp_profiles: Option<PathBuf>,
     /// The parent cgroup for containers, as an absolute path in its tree. None: the engine chooses.
     pub cgroup_parent: Option<String>,
-    /// When output goes to another file.
     pub rotation: Rotation,
 }
 
@@ -124,7 +122,6 @@ impl Engine {
         Ok(self.connect().await?.0)
     }
 
-    /// The client, and what it talks to.
     pub(crate) async fn connect(&self) -> Result<(Docker, EngineKind), Error> {
         let negotiate = || async {
             let docker = self.docker()?;

@@ -4,7 +4,6 @@ use bollard::errors::Error as Api;
 use proto_types::wording::span;
 use std::{error::Error as _, io, path::PathBuf, time::Duration};
 
-/// Why a container could not be handled.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// Nobody listens, or too slowly. It may pass.
@@ -12,18 +11,10 @@ pub enum Error {
     Unreachable(String),
     /// The image is neither here nor anywhere.
     #[error("image {image:?} does not exist here and cannot be pulled: {reason}")]
-    MissingImage {
-        image: String,
-        /// The engine's words.
-        reason: String,
-    },
+    MissingImage { image: String, reason: String },
     /// The image was to be pulled anew.
     #[error("image {image:?} cannot be pulled: {reason}")]
-    Pull {
-        image: String,
-        /// The engine's words.
-        reason: String,
-    },
+    Pull { image: String, reason: String },
     /// Somebody else listens there.
     #[error("port {0} of this machine is already in use")]
     PortTaken(String),

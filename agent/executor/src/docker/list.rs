@@ -17,7 +17,6 @@ use std::{
     time::Duration,
 };
 
-/// A container that was started earlier.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Found {
     pub id: String,
@@ -26,7 +25,6 @@ pub struct Found {
     pub ran: Duration,
     /// How it ended; none: it runs or never ran.
     pub exit: Option<Exit>,
-    /// Its address, if it has one of its own.
     pub ip_address: Option<String>,
 }
 
@@ -69,7 +67,6 @@ impl Engine {
         Ok(contained.collect())
     }
 
-    /// Removes all of these that it can.
     pub async fn remove_all(&self, containers: impl IntoIterator<Item = ListedContainer>) -> Result<(), Error> {
         let mut result = Ok(());
         for container in containers {

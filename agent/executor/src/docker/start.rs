@@ -23,14 +23,11 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
 const MISSING_AFTER_PULL: &str = "the image is missing although it was pulled";
 
-/// A container to start.
 #[derive(Debug, Clone)]
 pub struct Spec {
     /// Its name, unique on this machine.
     pub name: String,
-    /// The task that it is.
     pub task: Arc<TaskInfo>,
-    /// What of the task concerns containers.
     pub docker: container::Docker,
     /// Its environment, the command's own included.
     pub environment: Vec<(String, String)>,
@@ -40,25 +37,21 @@ pub struct Spec {
     pub user: Option<String>,
     /// Labels by which the container is found again.
     pub labels: Vec<(String, String)>,
-    /// The GPUs that the agent has assigned.
     pub gpus: Vec<GpuDevice>,
     /// The names of containers whose network or memory it shares. They may still have to be started.
     pub joins: Vec<String>,
 }
 
-/// A container that was started.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Started {
     pub id: String,
     /// Its main process; 0: not asked for.
     pub pid: u32,
-    /// Its address, if it has one of its own.
     pub ip_address: Option<String>,
     /// What the engine has warned of, such as a limit that it cannot set.
     pub warnings: Vec<String>,
 }
 
-/// Why a container was not launched.
 enum Failure {
     /// Its image is not here.
     LacksImage(String),
@@ -241,7 +234,6 @@ async fn try_to_start(
     }
 }
 
-/// Does it as long as it is wanted.
 async fn unless_cancelled<T>(
     cancelled: &CancellationToken,
     work: impl Future<Output = Result<T, Error>>,

@@ -17,7 +17,6 @@ const POLL_INTERVAL: Duration = Duration::from_secs(60);
 const ENGINE_TIMEOUT: Duration = Duration::from_secs(30);
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
-/// How a container ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Exit {
     /// Its exit code; 128 and the number of the signal, if one ended it.
@@ -28,23 +27,19 @@ pub struct Exit {
     pub error: String,
 }
 
-/// What the engine says of a container.
 #[derive(Debug)]
 pub(crate) struct State {
     pub(crate) running: bool,
     /// Whether it was never started.
     pub(crate) created: bool,
-    /// For how long it runs.
     pub(crate) ran: Duration,
     /// Its end, meaningful if neither.
     pub(crate) exit: Exit,
     /// Its main process, 0 if none.
     pub(crate) pid: u32,
-    /// Its address in its network.
     pub(crate) ip_address: Option<String>,
 }
 
-/// Asks for a container's state.
 pub(crate) async fn state(docker: &Docker, id: &str) -> Result<State, Error> {
     let found = inspect(docker, id).await?;
     let ip_address = match shares_network_of(&found) {

@@ -9,7 +9,6 @@ pub(crate) enum EngineKind {
     /// Docker's own, and everything that is not known to differ.
     #[default]
     Docker,
-    /// Podman's service.
     Podman,
 }
 

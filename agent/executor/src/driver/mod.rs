@@ -21,7 +21,6 @@ use runtimes::Runtimes;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::{sync::mpsc, time::Instant};
 
-/// Events that may wait for the driver.
 const EVENTS_MAX: usize = 4096;
 
 /// Events taken in at one wakeup; what they cause leaves as one message.

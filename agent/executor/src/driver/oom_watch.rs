@@ -32,7 +32,6 @@ impl OomWatch {
         Self { options: Arc::new(options.clone()), running: Arc::default() }
     }
 
-    /// Follows the starts and ends of tasks.
     pub(crate) fn note(&self, input: &Input) {
         match input {
             Input::Started { task, container }
@@ -47,7 +46,6 @@ impl OomWatch {
         }
     }
 
-    /// Reports new kills until the executor ends.
     pub(crate) async fn run(self, events: mpsc::Sender<Event>) {
         let mut seen = Seen::new();
         loop {

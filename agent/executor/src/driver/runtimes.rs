@@ -68,7 +68,6 @@ impl Runtimes {
         self.containers.on_disconnected();
     }
 
-    /// Fetches what the task needs into its sandbox.
     pub(crate) fn prepare(&mut self, group: Vec<Arc<TaskLaunch>>, launch: Arc<TaskLaunch>) {
         // The other tasks of its pod may end during the fetch, and their memory has to stay. The start reports errors.
         let _ = self.namespaces.open(&launch.task);
@@ -117,7 +116,6 @@ impl Runtimes {
         });
     }
 
-    /// Says that a task cannot be started.
     fn fail(&self, task: TaskId, message: String) {
         let events = self.events.clone();
         tokio::spawn(async move { events.send(Event::Input(Input::StartFailed { task, message })).await });
@@ -172,7 +170,6 @@ impl Runtimes {
         });
     }
 
-    /// Where the task is asked how it is.
     fn target(&self, launch: &TaskLaunch, container: &ContainerStatus) -> Result<Target, docker::Error> {
         let local = IpAddr::V4(Ipv4Addr::LOCALHOST);
         let address = container.ip_address.as_ref().and_then(|text| text.parse().ok()).unwrap_or(local);

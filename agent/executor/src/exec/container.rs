@@ -35,14 +35,12 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(5), Duration::from_m
 /// The engine's default, Ctrl-P and Ctrl-Q, would hold back a key that shells use.
 const DETACH_KEYS: &str = "ctrl-^,ctrl-_,ctrl-^,ctrl-_";
 
-/// A container that runs.
 #[derive(Clone)]
 pub(super) struct Container {
     pub(super) docker: Docker,
     pub(super) id: String,
 }
 
-/// Begins an exec session to the container with this sandbox.
 pub async fn start_in_container(engine: &Engine, sandbox: &Path, start: ExecStart) -> Result<ExecSession, Error> {
     let listed = engine.list(vec![format!("{SANDBOX_LABEL}={}", sandbox.display())]).await;
     let mut listed = listed?.into_iter();
@@ -65,7 +63,6 @@ pub async fn start_in_container(engine: &Engine, sandbox: &Path, start: ExecStar
     }
 }
 
-/// The engine's answer.
 pub(super) async fn ask<T>(question: impl Future<Output = Result<T, Api>>) -> Result<T, Error> {
     timeout(ENGINE_TIMEOUT, Box::pin(question)).await.map_err(|_| Error::EngineTimeout)?.map_err(Error::from)
 }

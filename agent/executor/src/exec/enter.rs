@@ -73,7 +73,6 @@ fn step<T>(what: &str, result: io::Result<T>) -> io::Result<T> {
     result.map_err(|error| io::Error::other(format!("cannot {what}: {error}")))
 }
 
-/// The first process of a task.
 struct Task(i32);
 
 impl Task {
@@ -246,7 +245,6 @@ fn credentials(status: &str) -> Option<(Account, u64)> {
     Some((account(numbers("Uid:").next()?, numbers("Gid:").next()?, numbers("Groups:")), capabilities))
 }
 
-/// Drops all other capabilities.
 fn keep_capabilities(kept: u64) -> io::Result<()> {
     /// The version of the call with 64 capabilities, and this process.
     const HEADER: [u32; 2] = [0x2008_0522, 0];

@@ -20,7 +20,6 @@ pub enum Error {
     Spawn(io::Error),
     #[error("the process that supervises the command was killed")]
     SupervisorKilled,
-    /// The message of a supervisor that has failed.
     #[error("{0}")]
     Supervisor(String),
     #[error(

@@ -48,13 +48,10 @@ const NOT_RUNNING: &str = "the task is not running";
 /// What a worker writes, and at last its exit code or why it failed.
 pub type Outputs = BoxStream<'static, Result<Output, Error>>;
 
-/// An exec session that has begun.
 pub struct ExecSession {
-    /// The worker's standard input.
     pub input: Pin<Box<dyn AsyncWrite + Send>>,
     /// Dropping this ends the worker and all that it has started.
     pub outputs: Outputs,
-    /// Its terminal, if it has one.
     pub window: Option<Window>,
 }
 

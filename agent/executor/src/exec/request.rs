@@ -3,7 +3,6 @@
 use proffer_proto::{storage::v1::ProcessUser, v1::ExecStart};
 use std::collections::BTreeMap;
 
-/// One session.
 #[derive(Clone, PartialEq, prost::Message)]
 pub(super) struct Request {
     /// What the worker does. None: the engine runs the worker, and this is for a cleaner.

@@ -20,7 +20,6 @@ use std::{
 /// How long the engine may take to resize a terminal. Input waits meanwhile.
 const RESIZE_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A terminal whose size can be changed.
 #[derive(Debug)]
 pub enum Window {
     /// The outer end of a terminal of this machine.

@@ -18,10 +18,8 @@ use tokio::{
     process::Command,
 };
 
-/// How long a transfer may stand still.
 const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// How long a connection may take to open.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes read from a file of this machine at once.
@@ -30,12 +28,10 @@ const PIECE: usize = 64 * 1024;
 /// Where something comes from.
 pub(super) enum Source {
     Web(String),
-    /// On this machine.
     Local(PathBuf),
 }
 
 impl Source {
-    /// What a URI means.
     pub(super) fn of(uri: &str) -> Result<Self, Fault> {
         if uri.starts_with('/') {
             return Ok(Self::Local(PathBuf::from(uri)));

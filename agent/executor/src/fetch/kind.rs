@@ -5,13 +5,11 @@ use std::{
     io::{self, Read},
 };
 
-/// Endings of archives that are unpacked.
 const ARCHIVES: [&str; 9] = [".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tbz", ".tar.xz", ".txz", ".zip"];
 
 /// Longest ending of a file's name that says what the file is, in bytes.
 const ENDING_MAX: usize = 10;
 
-/// The kind that a file's names suggest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     Archive,
@@ -19,7 +17,6 @@ pub(super) enum Kind {
     Gzip,
     /// It is something else, even if it is built like an archive: a `.jar` stays as it is.
     Other,
-    /// They don't say.
     Unknown,
 }
 
@@ -61,7 +58,6 @@ impl Kind {
     }
 }
 
-/// How the content of a file is packed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Packing {
     None,

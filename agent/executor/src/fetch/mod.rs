@@ -37,10 +37,8 @@ pub struct Error {
     pub fault: Fault,
 }
 
-/// Why something could not be fetched.
 #[derive(Debug, thiserror::Error)]
 pub enum Fault {
-    /// It is nothing that can be fetched.
     #[error("the URI must be http://, https://, file:// or an absolute path on the agent")]
     Scheme,
     /// A `file://` of another machine.
@@ -49,23 +47,19 @@ pub enum Fault {
     /// There is no place for it.
     #[error("{0:?} is not a valid file name in the sandbox; set output_file")]
     Name(String),
-    /// The server's answer is not the file.
     #[error("{0}")]
     Answer(reqwest::StatusCode),
     /// No answer, or it broke off.
     #[error("{}", root_cause(.0.as_ref()))]
     Transfer(Box<dyn std::error::Error + Send + Sync>),
-    /// Nothing came for too long.
     #[error("no data arrived for {}", span(*.0))]
     Stalled(Duration),
-    /// It cannot be read on this machine.
     #[error("{}", io_message(.0))]
     Read(io::Error),
     #[error("cannot execute /bin/cat: {}", io_message(.0))]
     Reader(io::Error),
     #[error("cannot write {name:?}: {}", io_message(.cause))]
     Write { name: String, cause: io::Error },
-    /// It is not what was asked for.
     #[error("its SHA-256 is {found}, not {wanted}")]
     Checksum { found: String, wanted: String },
     /// It cannot be unpacked, or must not be.
@@ -73,7 +67,6 @@ pub enum Fault {
     Unpack(io::Error),
     #[error("cannot change its owner to the task's user: {}", io_message(.0))]
     Own(io::Error),
-    /// The process is ending.
     #[error("the operation was interrupted")]
     Interrupted,
 }
@@ -95,7 +88,6 @@ pub async fn fetch(uris: &[Uri], sandbox: &Path, owner: Option<Owner>, cache: &P
     all.try_collect::<Vec<()>>().await.map(drop)
 }
 
-/// One fetch.
 struct Fetch {
     uri: Uri,
     sandbox: PathBuf,

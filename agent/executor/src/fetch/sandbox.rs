@@ -18,7 +18,6 @@ const ROOM: u64 = 16 * 1024 * 1024 * 1024;
 /// How the names of files begin that are still being fetched. Root opens them by name, so no archive may replace them.
 pub(super) const UNFINISHED: &str = ".proffer-fetch";
 
-/// A sandbox that is filled, and what was made in it.
 pub(super) struct Sandbox<'a> {
     root: &'a Path,
     made: Vec<PathBuf>,
@@ -78,7 +77,6 @@ impl<'a> Sandbox<'a> {
         Ok(self.directory(&above)?.join(name))
     }
 
-    /// Makes a file, in the place of another one if need be.
     pub(super) fn file(&mut self, path: &Path) -> io::Result<File> {
         let place = self.vacate(path)?;
         let file = OpenOptions::new().write(true).create_new(true).open(&place)?;
@@ -152,7 +150,6 @@ pub(super) struct Temporary {
 }
 
 impl Temporary {
-    /// Makes one whose name begins with this.
     pub(super) fn new(beginning: &Path) -> io::Result<Self> {
         static NUMBER: AtomicU64 = AtomicU64::new(0);
         let process = std::process::id();

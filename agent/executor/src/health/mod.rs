@@ -59,20 +59,23 @@ impl Error {
     }
 }
 
-/// Where a task is asked.
 pub(crate) struct Target {
-    /// Where it listens.
     pub(crate) address: IpAddr,
-    /// Where commands run.
     pub(crate) commands: Commands,
 }
 
 /// Where commands that ask about a task run.
 pub(crate) enum Commands {
     /// As a process beside it.
-    Process { sandbox: PathBuf, environment: Vec<(String, String)>, user: Option<String> },
-    /// In its container.
-    Container { docker: Docker, id: String },
+    Process {
+        sandbox: PathBuf,
+        environment: Vec<(String, String)>,
+        user: Option<String>,
+    },
+    Container {
+        docker: Docker,
+        id: String,
+    },
 }
 
 /// Asks once. The caller ends it by dropping it; nothing of it is left running then.

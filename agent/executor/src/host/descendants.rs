@@ -87,7 +87,6 @@ fn number(text: &[u8]) -> Option<i32> {
     std::str::from_utf8(text).ok()?.parse().ok()
 }
 
-/// The parent of a process.
 pub(crate) fn parent_of(pid: i32) -> Option<i32> {
     let mut path = [0_u8; 32];
     // The rest stays zero, which ends the path.

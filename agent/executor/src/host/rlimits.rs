@@ -4,7 +4,6 @@ use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use proto_types::task::Rlimit;
 use std::io;
 
-/// A limit of the processes of a task or executor.
 #[derive(Debug, Clone, Copy)]
 pub struct Limit {
     pub resource: Resource,
@@ -33,7 +32,6 @@ impl Limit {
 #[error("{0:?} is not a known rlimit")]
 pub struct UnknownLimit(String);
 
-/// The limit that is meant.
 pub fn resolve(limit: &Rlimit) -> Result<Limit, UnknownLimit> {
     let resource = match limit.name.strip_prefix("RLIMIT_").unwrap_or(&limit.name) {
         "AS" => Resource::RLIMIT_AS,

@@ -53,7 +53,6 @@ impl Found {
         File::open(self.handle())
     }
 
-    /// Reads the directory that it is.
     pub fn entries(&self) -> io::Result<fs::ReadDir> {
         fs::read_dir(self.handle())
     }
@@ -64,13 +63,11 @@ impl Found {
     }
 }
 
-/// Whether the error is that a path leads out.
 #[must_use]
 pub fn leads_out(error: &io::Error) -> bool {
     error.raw_os_error() == Some(Errno::EXDEV as i32)
 }
 
-/// Opens a directory, to begin paths at.
 pub fn root(path: &Path) -> io::Result<File> {
     let flags = NAME | OFlag::O_DIRECTORY | OFlag::O_NOFOLLOW;
     Ok(nix::fcntl::open(path, flags, Mode::empty())?.into())

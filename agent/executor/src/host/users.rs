@@ -9,7 +9,6 @@ use std::{collections::BTreeMap, ffi::CString, io, sync::LazyLock};
 /// The user that masters give to tasks which name none.
 const NOBODY: &str = "nobody";
 
-/// Why a user is not known.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("there is no user {0:?} on this agent")]
@@ -25,7 +24,6 @@ fn describe(errno: &Errno) -> &'static str {
     if *errno == Errno::ENOENT { "a service in /etc/nsswitch.conf is not available" } else { errno.desc() }
 }
 
-/// The owner of files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Owner {
     pub uid: u32,
@@ -36,7 +34,6 @@ pub struct Owner {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Account {
     pub user: Uid,
-    /// The user's own group.
     pub group: Gid,
     /// All groups, the own one among them.
     pub groups: Vec<Gid>,
@@ -45,7 +42,6 @@ pub struct Account {
 }
 
 impl Account {
-    /// To whom files are to belong.
     #[must_use]
     pub fn owner(&self) -> Owner {
         Owner { uid: self.user.as_raw(), gid: self.group.as_raw() }
@@ -63,7 +59,6 @@ impl Account {
     }
 }
 
-/// The user that this process runs as.
 #[must_use]
 pub fn own() -> u32 {
     Uid::effective().as_raw()

@@ -17,7 +17,6 @@ pub const KEEP_OUTPUT_DEFAULT: u32 = 256;
 /// Files that an output is kept in, with the one that is written to. The oldest is removed as a whole.
 const FILES: usize = 4;
 
-/// How large files of output grow.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Rotation {
     /// A file that would grow beyond this is put aside first.

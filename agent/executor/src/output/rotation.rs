@@ -27,7 +27,6 @@ use std::{
 };
 use tokio::{sync::Notify, time::Instant};
 
-/// What tasks write to.
 const FILES: [&str; 2] = ["stdout", "stderr"];
 
 /// Between looks at the sizes of files.
@@ -36,14 +35,12 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Before the next try when a file could not be put aside, such as on a full disk: each try copies it.
 const RETRY_PAUSE: Duration = Duration::from_secs(60);
 
-/// The tasks whose output is looked at.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Rotations {
     sandboxes: Arc<Mutex<BTreeMap<TaskId, Watched>>>,
     added: Arc<Notify>,
 }
 
-/// The output of a task.
 #[derive(Debug, Clone)]
 struct Watched {
     sandbox: PathBuf,
@@ -53,7 +50,6 @@ struct Watched {
 }
 
 impl Rotations {
-    /// Looks at the output of tasks from now on.
     pub(crate) fn start() -> Self {
         let rotations = Self::default();
         tokio::spawn(rotations.clone().run());

@@ -22,7 +22,6 @@ const INDEX_BYTES_MAX: u64 = 200;
 /// Bytes that are compared at once.
 const COMPARED: usize = 1 << 16;
 
-/// Where the file that is written to lies in the whole output.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub(crate) struct Position {
     /// Bytes of the output before the first byte of the file.
@@ -38,27 +37,19 @@ impl Position {
     }
 }
 
-/// A move of output to an older segment.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) struct Move {
-    /// Where the file lies before.
     pub(crate) from: Position,
-    /// Where it lies afterwards.
     pub(crate) to: Position,
-    /// The length of the file before.
     pub(crate) length: u64,
 }
 
-/// The content of the index.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Index {
-    /// The file lies here.
     At(Position),
-    /// Output is being moved.
     Moving(Move),
 }
 
-/// A piece of the output.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Piece {
     /// Where it begins. That is later than what was asked for if older output was removed.

@@ -31,10 +31,8 @@ use tokio::{
     task::JoinHandle,
 };
 
-/// Requests that may wait for the launcher.
 const REQUESTS_MAX: usize = 4096;
 
-/// Requests written together.
 const BATCH_MAX: usize = 256;
 
 /// Tries to reach a launcher that was just started, and the pause between them.
@@ -50,7 +48,6 @@ const OWN_PROGRAM: &str = "/proc/self/exe";
 /// Starts that were asked for and have no answer yet: the sandbox by task.
 type Unanswered = Arc<Mutex<BTreeMap<String, PathBuf>>>;
 
-/// The executor's end of its launcher.
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
     requests: mpsc::Sender<Request>,
@@ -58,7 +55,6 @@ pub(crate) struct Client {
     settled: watch::Receiver<bool>,
 }
 
-/// The connection to the launcher, which starts one when needed.
 struct Connection {
     isolation: Choice,
     requests: mpsc::Receiver<Request>,
@@ -66,7 +62,6 @@ struct Connection {
     unanswered: Unanswered,
 }
 
-/// Why the launcher does not run.
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error("cannot start the launcher")]
@@ -79,12 +74,9 @@ enum Error {
     Timeout,
 }
 
-/// How a connection came to its end.
 #[derive(Debug, PartialEq, Eq)]
 enum End {
-    /// The launcher was told to end.
     Requested,
-    /// The launcher is gone, or has given the connection up.
     Lost,
 }
 

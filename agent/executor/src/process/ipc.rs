@@ -14,7 +14,6 @@ use std::{collections::BTreeMap, fs::File, io, os::fd::AsRawFd, sync::Arc};
 /// The paths through which another process enters the IPC namespace and the mount namespace.
 pub(crate) type NamespacePaths = [String; 2];
 
-/// The private namespaces of an executor's tasks.
 #[derive(Debug, Default)]
 pub(crate) struct Namespaces {
     by_task: BTreeMap<TaskId, Arc<Namespace>>,
@@ -79,7 +78,6 @@ fn create(shm_size: u32) -> io::Result<[File; 2]> {
     thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-/// Gives this thread a mount namespace of its own.
 pub(crate) fn separate_mounts() -> nix::Result<()> {
     unshare(CloneFlags::CLONE_NEWNS)?;
     // Later mounts of the machine are visible here too, but not the other way round.

@@ -14,7 +14,6 @@ pub(crate) use spec::spec;
 use crate::host::{rlimits::UnknownLimit, users};
 use std::io;
 
-/// Why a task cannot run as a process on this agent.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("the task has no command")]

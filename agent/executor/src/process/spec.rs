@@ -63,7 +63,6 @@ pub(crate) async fn spec(
     Ok(spec)
 }
 
-/// The working directory of a process task.
 pub(crate) fn directory(sandbox: &Path, relative: Option<&str>) -> String {
     relative.map_or_else(|| sandbox.to_owned(), |relative| sandbox.join(relative)).display().to_string()
 }

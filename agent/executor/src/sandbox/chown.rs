@@ -51,7 +51,6 @@ pub(crate) fn give_contents(directory: &Path, previous: Option<u32>, owner: Owne
     Ok(())
 }
 
-/// A directory with its entries.
 fn listed(directory: File) -> io::Result<(File, ReadDir)> {
     let entries = fs::read_dir(format!("/proc/self/fd/{}", directory.as_raw_fd()))?;
     Ok((directory, entries))

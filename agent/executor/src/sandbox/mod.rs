@@ -22,7 +22,6 @@ const TRAVERSABLE: u32 = 0o711;
 /// The mode of a sandbox that is being filled.
 const CLOSED: u32 = 0o700;
 
-/// Why a sandbox cannot be prepared.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("cannot create the sandbox {}", .path.display())]
@@ -42,9 +41,7 @@ pub(crate) enum Error {
 /// Who gets at a sandbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Access {
-    /// The executor's own user.
     Own,
-    /// This user.
     Of(Owner),
     /// Whoever the image names, which nobody knows here.
     Anybody,
@@ -83,7 +80,6 @@ impl Access {
         }
     }
 
-    /// To whom it is given.
     pub(crate) fn owner(self) -> Option<Owner> {
         match self {
             Self::Of(owner) => Some(owner),
@@ -99,7 +95,6 @@ pub(crate) fn substitute_in_container(launch: &TaskLaunch) -> Option<String> {
     Layout::around(&launch.sandbox).is_secured().then(|| format!("{}:{}", own.user, own.group))
 }
 
-/// Makes a sandbox, if it is not there.
 pub(crate) fn make(sandbox: &Path, access: Access) -> io::Result<()> {
     match create(sandbox, access.mode(sandbox)) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists && sandbox.is_dir() => {}

@@ -40,7 +40,6 @@ const ONE_USER: u32 = 0o700;
 /// A link whose text is the number of that user.
 const SOLE_USER: &str = "user";
 
-/// Where the directory is, for a task with this sandbox.
 pub(crate) fn source(sandbox: &Path, directory: &Directory) -> PathBuf {
     let layout = Layout::around(sandbox);
     match &directory.source {
@@ -142,7 +141,6 @@ fn join(layout: &Layout, common: &Path, task: &str, users: Users) -> io::Result<
     make_files(layout, common, &layout.shared_files(), users)
 }
 
-/// Whom the files of a place are for.
 #[derive(Debug, Clone, Copy)]
 enum Users {
     /// A task, and those that came before it.
@@ -250,7 +248,6 @@ fn owner_of(access: Access) -> Option<Owner> {
     }
 }
 
-/// The number of that user, as text.
 fn user_number(access: Access) -> Option<String> {
     owner_of(access).map(|owner| owner.uid.to_string())
 }

@@ -25,7 +25,6 @@ pub(super) struct Ages {
 }
 
 impl Ages {
-    /// Notes when a sandbox was last changed.
     pub(super) fn insert(&mut self, changed: SystemTime, key: TaskKey) {
         self.by_time.insert((changed, key));
     }

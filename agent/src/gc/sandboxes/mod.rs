@@ -34,7 +34,6 @@ const TRASH: &str = "removed";
 #[derive(Debug)]
 pub(crate) struct Retired(pub(crate) Box<PastTask>);
 
-/// When sandboxes go.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Policy {
     /// How long they are kept on an empty disk.
@@ -177,7 +176,6 @@ fn remove_shared(common: &Path, layout: &Layout, sandboxes: &Path) -> u32 {
     removed
 }
 
-/// All files that tasks have in common.
 fn shared_files(layout: &Layout) -> io::Result<BTreeSet<PathBuf>> {
     let mut files = BTreeSet::new();
     for framework in fs::read_dir(layout.shared())? {

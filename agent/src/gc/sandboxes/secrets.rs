@@ -5,7 +5,6 @@ use crate::model::Model;
 use agent_executor::layout::Layout;
 use proto_types::TaskKey;
 
-/// Removes the secret files of all tasks that are over.
 pub(super) fn collect(layout: &Layout, model: &Model) {
     for (directory, framework) in directories(&layout.secrets()) {
         for (path, task) in directories(&directory) {

@@ -9,7 +9,6 @@ use membership::Member;
 use proffer_server::gate::{Need, Route};
 use web_console::{Area, Frame, PageRequest, Places, Section, ticks};
 
-/// The routes of the page.
 pub(crate) const ROUTES: [Route; 1] = [Route::new("GET", "/", Need::View)];
 
 /// The sources of the page. Cheap to clone.

@@ -4,7 +4,6 @@ use super::scan::{DetectedGpu, entries};
 use serde::Deserialize;
 use std::{fs, path::Path};
 
-/// Where engines look for the files.
 const DIRECTORIES: [&str; 2] = ["etc/cdi", "var/run/cdi"];
 
 const KIND: &str = "nvidia.com/gpu";

@@ -36,7 +36,6 @@ pub fn detected() -> Vec<GpuDevice> {
     DetectedGpus::scan(Path::new("/")).usable()
 }
 
-/// The GPUs at the start of an agent.
 #[derive(Debug)]
 pub(crate) struct Gpus {
     pub(crate) detected: DetectedGpus,
@@ -45,7 +44,6 @@ pub(crate) struct Gpus {
 }
 
 impl Gpus {
-    /// Finds the GPUs, and tells the executors.
     pub(crate) fn find(options: &Options, isolation: &Isolation, layout: &Layout) -> Result<Self, AgentError> {
         let named = options.gpu_devices.as_deref().map(named).transpose().map_err(AgentError::GpuDevices)?;
         let detected = DetectedGpus::scan(&std::path::absolute(&options.gpu_root).unwrap_or_default());

@@ -11,7 +11,6 @@ use std::{
     path::Path,
 };
 
-/// A GPU that a driver describes.
 #[derive(Debug, Default)]
 pub(super) struct DetectedGpu {
     /// Empty: the driver tells none.
@@ -31,7 +30,6 @@ impl DetectedGpu {
     }
 }
 
-/// The GPUs of a machine.
 #[derive(Debug)]
 pub(crate) struct DetectedGpus {
     gpus: Vec<DetectedGpu>,
@@ -63,7 +61,6 @@ impl DetectedGpus {
         Self { is_amd: is_amd && !gpus.is_empty(), gpus, cdi_names }
     }
 
-    /// The GPUs that have their device files.
     pub(crate) fn usable(&self) -> Vec<GpuDevice> {
         self.gpus.iter().filter(|gpu| gpu.is_usable()).filter_map(|gpu| gpu.names.first()?.parse().ok()).collect()
     }
@@ -105,7 +102,6 @@ pub(super) fn device(path: &Path, expected: Option<DeviceNumber>) -> GpuFile {
     GpuFile { path: path.display().to_string(), number }
 }
 
-/// The names in a directory.
 pub(super) fn entries(directory: &Path) -> BTreeSet<String> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries.filter_map(|entry| entry.file_name().into_string().ok()).collect()

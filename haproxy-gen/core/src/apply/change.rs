@@ -22,7 +22,6 @@ fn is_as_good(state: ServerState, wanted: ServerState) -> bool {
     state == wanted || (wanted == ServerState::Drain && state == ServerState::Maintenance)
 }
 
-/// What brings a new server in and gives it traffic.
 pub(super) fn add_commands(service: &Service, server: &Server, options: &str) -> Vec<Command> {
     let backend = &service.name;
     let key = ServerKey { backend: backend.clone(), server: server.name.clone() };

@@ -6,7 +6,6 @@ use crate::{
 };
 use std::{fmt, net::IpAddr};
 
-/// A server in a backend.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct ServerKey {
     pub backend: String,
@@ -22,43 +21,33 @@ impl fmt::Display for ServerKey {
 /// One command. Its text is what HAProxy reads.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Command {
-    /// Brings a server into a backend, where it waits in maintenance.
     AddServer {
         backend: String,
         server: Box<Server>,
-        /// The words after its address.
         options: String,
     },
     /// Gives the servers of a backend (by its name, which is also the key) the cookies by which clients come back. HAProxy
     /// 2.6 gives a server that comes at run time an empty one, which leads nowhere, until the key is set again.
     SetCookieKey(String),
-    /// Begins its health checks.
     EnableHealth(ServerKey),
-    /// Gives it traffic, or no more.
     SetState(ServerKey, ServerState),
-    /// Gives it another share.
     SetWeight(ServerKey, u16),
-    /// Sends its traffic elsewhere.
     SetAddress(ServerKey, IpAddr, u16),
-    /// Ends what it still has.
     ShutdownSessions(ServerKey),
     /// Takes it out of its backend; it must be in maintenance and without connections.
     DeleteServer(ServerKey),
-    /// Adds an entry to a map.
     AddMap {
         /// The map's path.
         map: String,
         key: String,
         value: String,
     },
-    /// Changes the value of an entry.
     SetMap {
         /// The map's path.
         map: String,
         key: String,
         value: String,
     },
-    /// Takes an entry out of a map.
     DeleteMap {
         /// The map's path.
         map: String,

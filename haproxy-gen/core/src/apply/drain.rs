@@ -51,12 +51,10 @@ impl Drains {
         commands
     }
 
-    /// The server is wanted again, or gone.
     pub(super) fn forget(&mut self, key: &ServerKey) {
         self.deadlines.remove(key);
     }
 
-    /// Forgets the servers that are gone.
     pub(super) fn keep_only(&mut self, running: &Running) {
         self.deadlines.retain(|key, _| running.servers.contains_key(key));
     }

@@ -30,7 +30,6 @@ pub fn reload_pause(old_workers: usize) -> Duration {
     }
 }
 
-/// What is known of an old worker.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct OldWorker {
     /// The states of its servers, by backend and name.
@@ -48,7 +47,6 @@ pub struct Redirect {
 }
 
 impl OldWorker {
-    /// A worker that has these servers.
     #[must_use]
     pub fn new(servers: BTreeMap<ServerKey, RunningServer>) -> Self {
         let mut worker = Self::default();
@@ -65,7 +63,6 @@ impl OldWorker {
         services.filter_map(|service| self.redirect(service, rendered, running)).collect()
     }
 
-    /// Notes that the worker got the commands.
     pub fn note(&mut self, redirect: Redirect) {
         let ServerKey { backend, server } = redirect.target;
         self.backends.entry(backend.clone()).or_default().entry(server.clone()).or_insert(ServerState::Maintenance);

@@ -20,7 +20,6 @@ pub struct Plan {
 }
 
 impl Plan {
-    /// Whether nothing is to be done.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.batches.is_empty() && self.reload.is_empty()
@@ -51,7 +50,6 @@ impl fmt::Display for Reason {
     }
 }
 
-/// What HAProxy is known to have been given, and how.
 #[derive(Debug, Clone, Copy)]
 pub struct Applied<'a> {
     /// The topology of the last configuration that it read; none if that is not known.

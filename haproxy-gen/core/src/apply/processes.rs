@@ -2,7 +2,6 @@
 
 use super::Unreadable;
 
-/// A process of HAProxy.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Process {
     pub pid: u32,
@@ -17,7 +16,6 @@ pub struct Process {
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Processes {
     pub master: Option<Process>,
-    /// Reloads of the master that failed.
     pub failed_reloads: u32,
     /// The workers that take new connections.
     pub workers: Vec<Process>,

@@ -2,11 +2,9 @@
 
 use super::{Batch, Command};
 
-/// A command that HAProxy did not do.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("HAProxy rejected \"{command}\": {answer}")]
 pub struct Failed {
-    /// The command's text.
     pub command: String,
     pub answer: String,
     /// Whether it is only too early: the server still has connections. The next plan tries again.

@@ -8,7 +8,6 @@ use crate::model::Service;
 use proto_types::time::Monotonic;
 use std::{collections::BTreeSet, time::Duration};
 
-/// The commands for the servers of one service, server by server.
 pub(super) fn servers(
     service: &Service,
     options: &str,

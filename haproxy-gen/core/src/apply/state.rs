@@ -11,12 +11,10 @@ use std::{
     ops::Range,
 };
 
-/// A text of HAProxy that is not what it should be.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("cannot parse HAProxy's answer to \"{command}\": {why}")]
 pub struct Unreadable {
     pub command: &'static str,
-    /// What is wrong with the answer.
     pub why: String,
 }
 
@@ -27,7 +25,6 @@ pub struct Running {
     pub pid: u32,
     /// The frontends it has: there it listens.
     pub frontends: BTreeSet<String>,
-    /// The backends it has.
     pub backends: BTreeSet<String>,
     pub servers: BTreeMap<ServerKey, RunningServer>,
     /// Its maps. Each key has all its values: HAProxy lets a key come twice, and takes the first.
@@ -40,7 +37,6 @@ pub struct Running {
     pub responses: BTreeMap<ServerKey, Responses>,
 }
 
-/// The counters of an HTTP server.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Responses {
     /// Responses with any status.
@@ -49,17 +45,14 @@ pub struct Responses {
     pub failed: u64,
 }
 
-/// A server as HAProxy has it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RunningServer {
-    /// Its number.
     pub id: u32,
     /// Its address; none if HAProxy knows it by a name it has not resolved.
     pub address: Option<IpAddr>,
     pub port: u16,
     /// Its share as it was set.
     pub weight: u16,
-    /// What it gets.
     pub state: ServerState,
     /// Sessions it has, and those that wait for it.
     pub sessions: u64,
@@ -69,7 +62,6 @@ pub struct RunningServer {
 /// that the file said so.
 const MAINTENANCE: u32 = 0x01 | 0x02 | 0x20 | 0x40;
 
-/// The same for draining.
 const DRAIN: u32 = 0x08 | 0x10;
 
 /// The question to which [`Running::read`] reads the answer: one line, so that one process answers all of it.
@@ -81,7 +73,6 @@ pub fn state_question(directory: &str) -> String {
 }
 
 impl Running {
-    /// Reads the answer to [`state_question`].
     pub fn read(answer: &str) -> Result<Self, Unreadable> {
         let mut answers = divide(answer);
         let mut next = || answers.next().unwrap_or_default();
@@ -106,7 +97,6 @@ impl Running {
         Ok(running)
     }
 
-    /// The servers of one backend.
     pub fn servers_of<'a>(&'a self, backend: &'a str) -> impl Iterator<Item = (&'a ServerKey, &'a RunningServer)> {
         let first = ServerKey { backend: backend.to_owned(), server: String::new() };
         self.servers.range(first..).take_while(move |(key, _)| key.backend == backend)
@@ -186,7 +176,6 @@ pub struct Stats {
     pub responses: BTreeMap<ServerKey, Responses>,
 }
 
-/// Reads the answer to `show stat`.
 pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
     let mut lines = text.lines().skip_while(|line| line.trim().is_empty());
     if !lines.next().is_some_and(|line| line.starts_with(COLUMNS)) {

@@ -55,7 +55,6 @@ impl StoppingTasks {
         killed.chain(self.abandoned(apps).map(|(task, ..)| task)).cloned().collect()
     }
 
-    /// The servers of these tasks.
     #[must_use]
     pub fn servers_of(&self, tasks: &BTreeSet<TaskId>) -> BTreeSet<String> {
         tasks
@@ -82,7 +81,6 @@ impl StoppingTasks {
         self.served.get(task).is_some_and(|served| served.servers.iter().any(|server| busy.contains(server.as_str())))
     }
 
-    /// The source knows no such task any more.
     pub fn forget(&mut self, task: &TaskId) {
         self.served.remove(task);
     }

@@ -56,7 +56,6 @@ pub struct Availability {
 }
 
 impl Availability {
-    /// The outages that have lasted long enough.
     pub fn update(
         &mut self,
         apps: &Apps,

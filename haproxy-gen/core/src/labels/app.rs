@@ -5,7 +5,6 @@ use super::{
     value::{group, items, name, number, port, shown},
 };
 
-/// What the labels say about a whole app.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AppLabels {
     /// HAPROXY_GROUP: the load balancers it belongs to.
@@ -16,14 +15,12 @@ pub struct AppLabels {
     pub deployment: Deployment,
 }
 
-/// An app's part in a blue/green deployment.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Deployment {
     /// GROUP: what the two apps have in common.
     pub group: Option<String>,
     /// ALT_PORT: the service port of the other one, since Marathon gives each port once.
     pub alternate_port: Option<u16>,
-    /// COLOUR.
     pub colour: Option<String>,
     /// STARTED_AT: when it began, in the form of ISO 8601, which sorts by time.
     pub started: Option<String>,

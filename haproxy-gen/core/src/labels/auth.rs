@@ -2,10 +2,8 @@
 
 use super::{fault::InvalidValue, value::shown};
 
-/// Who may come in.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Auth {
-    /// The realm that browsers show.
     pub realm: String,
     pub user: String,
     /// The password's hash in the form of crypt(3).

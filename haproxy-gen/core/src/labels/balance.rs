@@ -14,7 +14,6 @@ pub struct Balance {
     arguments: String,
 }
 
-/// A method of HAProxy.
 struct Method {
     name: &'static str,
     parameter: Parameter,
@@ -22,7 +21,6 @@ struct Method {
     options: &'static [(&'static str, bool)],
 }
 
-/// The arguments that a method takes or needs.
 #[derive(Clone, Copy, PartialEq)]
 enum Parameter {
     None,
@@ -54,7 +52,6 @@ const METHODS: [Method; 10] = [
 ];
 
 impl Balance {
-    /// One server after the other.
     pub const ROUND_ROBIN: Self = Self { method: "roundrobin", arguments: String::new() };
 
     pub(super) fn parse(text: &str) -> Result<Self, InvalidValue> {

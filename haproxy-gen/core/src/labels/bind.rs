@@ -9,7 +9,6 @@ use std::{
     net::{IpAddr, Ipv4Addr},
 };
 
-/// The address a service listens at.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum BindAddress {
     /// All of them, of both families.
@@ -66,19 +65,16 @@ impl fmt::Display for BindAddress {
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct BindOption(String);
 
-/// What a file on a `bind` line contains.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum FileKind {
     /// A site's certificate and key.
     Certificate,
     /// The authorities for client certificates.
     Authorities,
-    /// A certificate revocation list.
     Revocations,
 }
 
 impl BindOption {
-    /// The file that the option names.
     pub(crate) fn file(&self) -> Option<(FileKind, &str)> {
         match self.0.split_once(' ')? {
             ("crt", path) => Some((FileKind::Certificate, path)),
@@ -88,7 +84,6 @@ impl BindOption {
         }
     }
 
-    /// The same option with another file.
     pub(crate) fn with_file(&self, path: &str) -> Self {
         Self(format!("{} {path}", self.0.split(' ').next().unwrap_or_default()))
     }

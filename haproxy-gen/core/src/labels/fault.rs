@@ -13,11 +13,8 @@ pub enum Effect {
     ListenerLeftOut,
     /// HAProxy listens at the service port only on IPv4.
     Ipv6LeftOut,
-    /// The port is left out.
     PortLeftOut,
-    /// The whole app is left out.
     AppLeftOut,
-    /// One task is left out.
     TaskLeftOut,
 }
 
@@ -35,22 +32,17 @@ impl fmt::Display for Effect {
     }
 }
 
-/// A label that is not taken.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Fault {
     /// The label's key, fit to be shown.
     pub label: String,
     /// The index of the port it is about; none for the whole app.
     pub port: Option<u32>,
-    /// What is wrong with it.
     pub why: String,
-    /// What to do about it.
     pub remedy: String,
-    /// What becomes of the app.
     pub effect: Effect,
 }
 
-/// Why a value is not taken, and what to write instead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) struct InvalidValue {
     pub(super) why: String,

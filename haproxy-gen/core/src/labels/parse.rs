@@ -13,16 +13,13 @@ pub enum OverrideLabels {
     /// The port is left out: what the piece was to do (such as keeping people out) would not be done.
     #[default]
     Refuse,
-    /// The label is ignored.
     Ignore,
 }
 
-/// What labels may do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Policy {
     /// The directories below which labels may name certificates and other files.
     pub certificate_roots: Vec<String>,
-    /// What becomes of pieces of configuration in labels.
     pub overrides: OverrideLabels,
 }
 
@@ -32,17 +29,14 @@ impl Default for Policy {
     }
 }
 
-/// What the labels of an app say.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Labels {
-    /// About the whole app.
     pub app: AppLabels,
     /// About single ports, by index. A port without labels of its own is not here. Without the box, an app with one
     /// port would pay for a whole node of the map, which takes several kilobytes.
     pub ports: BTreeMap<u32, Box<PortLabels>>,
 }
 
-/// What the labels of an app say, and what is wrong with them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Parsed {
     /// What they say. Ports that are left out because of them are not here.
@@ -52,13 +46,11 @@ pub struct Parsed {
 }
 
 impl Parsed {
-    /// Whether the whole app is left out.
     #[must_use]
     pub fn is_left_out(&self) -> bool {
         self.faults.iter().any(|fault| fault.effect == Effect::AppLeftOut)
     }
 
-    /// Whether a port is left out.
     #[must_use]
     pub fn leaves_out(&self, port: u32) -> bool {
         self.faults.iter().any(|fault| fault.effect == Effect::PortLeftOut && fault.port == Some(port))
@@ -68,7 +60,6 @@ impl Parsed {
 /// Endings of the labels by which marathon-lb lets an app bring pieces of configuration.
 const OVERRIDES: [&str; 8] = ["_HEAD", "_ACL", "_OPTIONS", "_GLUE", "_WITH_PATH", "_WITH_AUTH", "_ONLY", "_HTTPS"];
 
-/// Reads the labels of an app that has this number of ports.
 #[must_use]
 pub fn parse(labels: &BTreeMap<String, String>, ports: usize, policy: &Policy) -> Parsed {
     let mut parsed = Parsed::default();

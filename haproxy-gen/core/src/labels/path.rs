@@ -5,7 +5,6 @@ use super::{
     value::{UrlPath, shown, spaced},
 };
 
-/// The most paths of one port.
 const MOST_PATHS: usize = 64;
 
 /// The beginnings of paths under which a port is reached.
@@ -13,7 +12,6 @@ const MOST_PATHS: usize = 64;
 pub struct Paths {
     /// The paths, of which each stands for all below it. Empty: all paths.
     pub beginnings: Vec<UrlPath>,
-    /// Whether upper and lower case are the same.
     pub any_case: bool,
 }
 

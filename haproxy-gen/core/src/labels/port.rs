@@ -13,12 +13,9 @@ const MOST_CERTIFICATES: usize = 12;
 /// The most options of a port, for the same reason.
 const MOST_OPTIONS: usize = 14;
 
-/// How much of the traffic HAProxy understands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Mode {
-    /// HTTP, request by request.
     Http,
-    /// Connections.
     Tcp,
 }
 
@@ -51,9 +48,7 @@ pub struct PortLabels {
     pub bind_address: Option<BindAddress>,
     /// PORT: the service port, instead of the app's.
     pub port: Option<u16>,
-    /// MODE.
     pub mode: Option<Mode>,
-    /// BALANCE.
     pub balance: Option<Balance>,
     /// HTTP_BACKEND_PROXYPASS_PATH: a beginning of paths that servers do not see.
     pub proxypass: Option<UrlPath>,
@@ -100,7 +95,6 @@ impl PortLabels {
         Ok(true)
     }
 
-    /// Labels about the port it listens on.
     fn take_bind(&mut self, label: &str, text: &str, policy: &Policy) -> Result<bool, InvalidValue> {
         match label {
             "PORT" => self.port = Some(port(text)?),

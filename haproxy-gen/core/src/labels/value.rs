@@ -52,7 +52,6 @@ pub(super) fn words(text: &str) -> impl Iterator<Item = &str> {
     items(text).flat_map(spaced)
 }
 
-/// The words of a line.
 pub(super) fn spaced(text: &str) -> impl Iterator<Item = &str> {
     text.split(' ').filter(|word| !word.is_empty())
 }
@@ -113,7 +112,6 @@ impl Host {
         Self(self.0.replace('*', "www"))
     }
 
-    /// Whether it stands for many names.
     #[must_use]
     pub fn is_wildcard(&self) -> bool {
         self.0.starts_with('*')
@@ -131,7 +129,6 @@ impl fmt::Display for Host {
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct UrlPath(String);
 
-/// Why a text is no [`UrlPath`].
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum PathError {
     #[error("\"{}\" is not a path: it must start with \"/\" and contain only letters, digits and \

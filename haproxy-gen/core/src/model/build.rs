@@ -24,9 +24,7 @@ use std::{
 /// What HAProxy is to do.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Model {
-    /// The services, by the name of their backend.
     pub services: BTreeMap<String, Service>,
-    /// Which names and paths lead to them.
     pub routes: Routes,
     /// Service ports that were given to services without one; to be given back with the next [`Options`].
     pub assigned: BTreeMap<PortKey, u16>,
@@ -118,7 +116,6 @@ struct Choice<'a> {
     candidate: &'a Candidate,
     index: u32,
     labels: &'a PortLabels,
-    /// The service port, if it has one.
     port: Option<u16>,
     claimant: Claimant<'a>,
 }

@@ -51,7 +51,6 @@ pub(super) fn certificates_of(
     (working.chain(kept).cloned().collect(), Some(why))
 }
 
-/// The paths that HAProxy gets for these files.
 pub(super) fn copies_of(files: &[String], options: &Options) -> Vec<CertificatePath> {
     files.iter().map(|file| CertificatePath::of_copy(options.certificate_copies.get(file).unwrap_or(file))).collect()
 }

@@ -10,7 +10,6 @@ use std::{
     sync::Arc,
 };
 
-/// An app with its labels.
 #[derive(Debug, Clone)]
 pub(super) struct Labelled {
     pub(super) app: Arc<App>,

@@ -7,14 +7,11 @@ use crate::{
 };
 use std::collections::BTreeMap;
 
-/// Whom a check asks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum CheckPort {
     /// The port that gets the traffic.
     Same,
-    /// Another port of the task, by index.
     Index(u32),
-    /// A fixed port.
     Fixed(u16),
 }
 

@@ -14,7 +14,6 @@ use std::{
 /// A port of an app: the app's id and the port's index.
 pub type PortKey = (AppId, u32);
 
-/// What shapes the model besides what runs.
 #[derive(Debug, Clone)]
 pub struct Options {
     /// The groups that this load balancer serves; `*` for all.
@@ -23,7 +22,6 @@ pub struct Options {
     pub strict: bool,
     /// Whether only tasks that pass a health check get traffic, where there are health checks.
     pub healthy_only: bool,
-    /// What labels may do.
     pub policy: Policy,
     /// The addresses of agents that are known by a name.
     pub hosts: BTreeMap<String, IpAddr>,
@@ -38,7 +36,6 @@ pub struct Options {
     pub refused: BTreeMap<String, String>,
     /// The address of services whose labels name none.
     pub address: BindAddress,
-    /// Ports at which the load balancer itself listens.
     pub reserved_ports: BTreeSet<u16>,
     /// Ports at which other processes of this machine listen, at these addresses: HAProxy would not start with them.
     pub taken_ports: BTreeSet<(u16, BindAddress)>,

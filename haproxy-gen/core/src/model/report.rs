@@ -10,14 +10,11 @@ use std::fmt;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Report {
     pub app: AppId,
-    /// The index of its port, if it is about one.
     pub port: Option<u32>,
     /// The label or field, fit to be shown.
     pub label: String,
     pub why: String,
-    /// What to do about it.
     pub remedy: String,
-    /// What becomes of the app.
     pub effect: Effect,
 }
 

@@ -7,7 +7,6 @@ use crate::{
 };
 use std::{collections::BTreeMap, collections::BTreeSet, net::IpAddr};
 
-/// What the servers of one service have in common.
 pub(super) struct ServerSettings<'a> {
     pub(super) index: u32,
     pub(super) asked: CheckPort,
@@ -16,7 +15,6 @@ pub(super) struct ServerSettings<'a> {
     pub(super) options: &'a Options,
 }
 
-/// The servers for one port of an app and of those that it replaces.
 pub(super) fn servers_of(
     candidate: &Candidate,
     common: &ServerSettings<'_>,
@@ -52,7 +50,6 @@ pub(super) fn servers_of(
 #[error("cannot resolve its host \"{}\"", shown(.0))]
 struct UnresolvedHost(String);
 
-/// Where a task is reached.
 struct Endpoint {
     address: IpAddr,
     port: u16,

@@ -17,35 +17,24 @@ pub struct Service {
     pub app: AppId,
     /// The id that clients write into `X-Marathon-App-Id`.
     pub asked_as: String,
-    /// The index of the port.
     pub index: u32,
-    /// The port it listens on.
     pub port: u16,
     /// Whether it does: somebody else may have that port.
     pub listens: bool,
-    /// The address it listens at.
     pub address: BindAddress,
-    /// Further words of its `bind` line.
     pub bind_options: Vec<BindOption>,
-    /// The certificates of its port.
     pub certificates: Vec<CertificatePath>,
-    /// How much HAProxy understands of it.
     pub mode: Mode,
-    /// How connections are spread.
     pub balance: Balance,
     /// Whether clients come back to the server they had.
     pub sticky: bool,
-    /// The names it is reached by.
     pub vhosts: Vec<Host>,
-    /// The beginnings of the paths it is reached by.
     pub paths: Paths,
     /// Which of two services that match is asked first: the higher one.
     pub precedence: i32,
-    /// Who may come in.
     pub auth: Option<Auth>,
     /// From where it may be reached; from everywhere if empty.
     pub allowed: Vec<Prefix>,
-    /// Whether plain HTTP is sent to HTTPS.
     pub redirect_to_https: bool,
     /// Whether browsers are told to use nothing but HTTPS.
     pub hsts: bool,
@@ -55,20 +44,16 @@ pub struct Service {
     pub revproxy: Option<UrlPath>,
     /// Where the root is redirected to.
     pub redirect: Option<RedirectTarget>,
-    /// How HAProxy checks its servers.
     pub check: Option<Check>,
-    /// The servers, by name.
     pub servers: BTreeMap<String, Server>,
 }
 
-/// How HAProxy checks a server.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct Check {
     /// The path to ask for; none to connect only.
     pub path: Option<UrlPath>,
     /// The name to ask for, since apps may refuse names that they do not know; none for the server's address and port.
     pub host: Option<Host>,
-    /// Whether to ask over TLS.
     pub tls: bool,
     /// Milliseconds between two checks.
     pub interval_ms: u64,
@@ -92,11 +77,9 @@ pub struct Server {
     pub check_port: Option<u16>,
     /// Its share, 0 to 256.
     pub weight: u16,
-    /// What it is to get.
     pub state: ServerState,
 }
 
-/// What a server is to get.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum ServerState {
     /// Everything.

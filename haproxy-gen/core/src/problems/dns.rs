@@ -8,7 +8,6 @@ use std::{fmt, net::SocketAddr};
 /// An app or an agent whose name is no valid DNS name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Unnamed {
-    /// The app, if it is one.
     pub app: Option<AppId>,
     pub why: String,
 }

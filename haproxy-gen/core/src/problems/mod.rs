@@ -28,7 +28,6 @@ pub const SOURCE_GRACE_PERIOD: Duration = Duration::from_secs(15);
 /// How long a certificate file may be broken before that is a problem. It may just be being written.
 const FILE_GRACE_PERIOD: Duration = Duration::from_secs(3);
 
-/// The server that has the problems.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reporter {
     /// `haproxy-gen` or `dns`.
@@ -37,11 +36,9 @@ pub struct Reporter {
     pub address: String,
     /// The addresses of its source, without credentials. Empty: it asks the masters.
     pub source: String,
-    /// Its own directory.
     pub directory: String,
 }
 
-/// What the server knows at one moment.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Findings<'a> {
     /// Why HAProxy does not have the wanted configuration.
@@ -52,13 +49,11 @@ pub struct Findings<'a> {
     pub apps: Option<usize>,
     /// The parts of the source's answers that cannot be read.
     pub unread: &'a [SkippedPart],
-    /// The labels, ports and tasks that HAProxy does not serve as requested.
     pub reports: &'a [Report],
     /// The apps and agents without a DNS name.
     pub unnamed: &'a [Unnamed],
     /// The services with servers that do not work.
     pub outages: &'a [Outage],
-    /// The certificates of sites.
     pub certificates: &'a [Certificate],
     /// How long before its expiry a certificate is a problem.
     pub expiry_warning: Duration,
@@ -112,7 +107,6 @@ pub struct Problems {
 }
 
 impl Problems {
-    /// Starts without problems.
     #[must_use]
     pub fn new(reporter: Reporter) -> Self {
         Self { reporter, since: BTreeMap::new() }

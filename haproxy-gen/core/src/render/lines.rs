@@ -23,7 +23,6 @@ fn words(server: &Server, options: &str) -> String {
     words
 }
 
-/// The line of the file.
 pub(super) fn server_line(server: &Server, options: &str) -> String {
     // A file cannot say "drain". A new worker has no sessions to drain, so that maintenance is the same.
     let disabled = if server.state == ServerState::Ready { "" } else { " disabled" };
@@ -31,7 +30,6 @@ pub(super) fn server_line(server: &Server, options: &str) -> String {
     format!("  server {} {target} {}{disabled}\n", server.name, words(server, options))
 }
 
-/// The command that brings the server into a backend that runs.
 pub(crate) fn add_server(backend: &str, server: &Server, options: &str) -> String {
     let target = server_target(server.address, server.port);
     format!("add server {backend}/{} {target} {}", server.name, words(server, options))

@@ -3,16 +3,12 @@
 use crate::model::Routes;
 use std::collections::BTreeMap;
 
-/// One of the maps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Map {
-    /// By name.
     Domains,
-    /// By name and the beginning of the path.
     Paths,
     /// The same for services that ignore the case of paths; keys are in lower case.
     AnyCasePaths,
-    /// By the id of an app.
     Apps,
 }
 
@@ -37,7 +33,6 @@ impl Map {
     }
 }
 
-/// What is in the maps.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Maps(pub BTreeMap<Map, BTreeMap<String, String>>);
 
@@ -51,12 +46,10 @@ impl Maps {
         ]))
     }
 
-    /// The entries of one map.
     pub fn entries(&self, map: Map) -> impl Iterator<Item = (&str, &str)> {
         self.0.get(&map).into_iter().flatten().map(|(key, value)| (key.as_str(), value.as_str()))
     }
 
-    /// The text of its file.
     #[must_use]
     pub fn text(&self, map: Map) -> String {
         self.entries(map).map(|(key, value)| format!("{key} {value}\n")).collect()

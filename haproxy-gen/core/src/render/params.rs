@@ -13,11 +13,9 @@ pub struct Params {
     pub http_port: Option<u16>,
     /// The port of virtual hosts over TLS. The frontend is only there when there is a certificate for it.
     pub https_port: Option<u16>,
-    /// The port of requests with `X-Marathon-App-Id`.
     pub appid_port: Option<u16>,
     /// The address of the statistics, which show everything and ask for no password.
     pub stats_address: String,
-    /// The port of the statistics.
     pub stats_port: Option<u16>,
     /// Where haproxy-gen itself listens, to answer `/_haproxy_*` by way of the port of the statistics.
     pub own_address: Option<String>,
@@ -33,7 +31,6 @@ pub struct Params {
     pub maxconn: Option<u32>,
     /// The most open files. HAProxy before 3.1 reserves memory for as many as the system allows, which may be a billion.
     pub fd_hard_limit: Option<u32>,
-    /// Whether old workers have a time limit.
     pub hard_stop: bool,
     /// That limit in seconds. Without one, it is the longest time that HAProxy accepts, for operators' templates.
     pub hard_stop_after_s: u32,

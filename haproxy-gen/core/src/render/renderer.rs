@@ -10,12 +10,9 @@ use crate::{
 use minijinja::{Environment, Template, UndefinedBehavior, context, syntax::SyntaxConfig, value::Serde};
 use std::collections::BTreeMap;
 
-/// A configuration, ready to be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rendered {
-    /// The text of `haproxy.cfg`.
     pub config: String,
-    /// What is to be in the maps.
     pub maps: Maps,
     /// The text of the list of the apps' certificates, and its path; none if there are no such.
     pub certificates: Option<(String, String)>,
@@ -25,7 +22,6 @@ pub struct Rendered {
     pub server_options: BTreeMap<String, String>,
 }
 
-/// The templates, checked.
 #[derive(Debug, Clone)]
 pub struct Renderer {
     texts: BTreeMap<Part, String>,
@@ -75,7 +71,6 @@ fn environment<'e>() -> Environment<'e> {
     environment
 }
 
-/// A configuration that is being written.
 struct Draft<'t> {
     templates: BTreeMap<Part, Template<'t, 't>>,
     params: &'t Params,
@@ -125,7 +120,6 @@ impl<'t> Draft<'t> {
         Ok(self.rendered)
     }
 
-    /// The frontends that all services share.
     fn frontends(&mut self, model: &Model) -> Result<(), TemplateError> {
         let list = certificate_list(model);
         if !list.is_empty() && self.params.https_port.is_some() {

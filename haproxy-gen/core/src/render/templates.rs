@@ -2,12 +2,10 @@
 
 use std::fmt;
 
-/// A part of the configuration with a template of its own.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Part {
     /// Global settings, defaults and the statistics.
     Head,
-    /// The users of one service.
     Userlist,
     /// Virtual hosts over plain HTTP.
     HttpFrontend,
@@ -15,9 +13,7 @@ pub enum Part {
     HttpsFrontend,
     /// How both find the backend.
     Routing,
-    /// Requests with `X-Marathon-App-Id`.
     AppidFrontend,
-    /// The port of one service.
     Frontend,
     /// One service, without its servers.
     Backend,
@@ -38,7 +34,6 @@ impl Part {
         Self::ServerOptions,
     ];
 
-    /// The name of its file.
     #[must_use]
     pub fn file_name(self) -> &'static str {
         match self {
@@ -82,7 +77,6 @@ impl fmt::Display for Part {
 #[error("template {part}{}: {why}", .line.map(|line| format!(" line {line}")).unwrap_or_default())]
 pub struct TemplateError {
     pub part: Part,
-    /// The line in it.
     pub line: Option<usize>,
     pub why: String,
 }

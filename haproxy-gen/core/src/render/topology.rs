@@ -12,10 +12,8 @@ pub struct Topology {
 /// A section that is not as it was: a reason to reload.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Change {
-    /// It was not there.
     New(String),
     Different(String),
-    /// It is not there any more.
     Gone(String),
 }
 
@@ -34,7 +32,6 @@ impl Topology {
         self.sections.insert(section, Digest::of(text));
     }
 
-    /// What is different from an earlier one.
     #[must_use]
     pub fn changes_since(&self, before: &Self) -> Vec<Change> {
         let mut changes = Vec::new();
@@ -50,7 +47,6 @@ impl Topology {
         changes
     }
 
-    /// One fingerprint of all of it.
     #[must_use]
     pub fn digest(&self) -> Digest {
         Digest::of(&self.sections)

@@ -11,7 +11,6 @@ pub type Apps = OrdMap<AppId, Arc<App>>;
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct AppId(Arc<str>);
 
-/// Why a text is no app id.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AppIdError {
     #[error("is {0} bytes long, and the limit is {limit}", limit = AppId::LONGEST)]
@@ -61,7 +60,6 @@ impl fmt::Display for AppId {
     }
 }
 
-/// An app with its tasks.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct App {
     pub id: AppId,
@@ -69,11 +67,9 @@ pub struct App {
     pub instances: u32,
     /// All labels, unread.
     pub labels: BTreeMap<String, String>,
-    /// How its tasks are reached.
     pub network: Network,
     /// Its ports, in order: labels and health checks refer to them by index.
     pub ports: Vec<AppPort>,
-    /// Its health checks, in order.
     pub checks: Vec<HealthCheck>,
     /// Its tasks that may get traffic.
     pub tasks: OrdMap<TaskId, Arc<Task>>,
@@ -81,7 +77,6 @@ pub struct App {
     pub unready: Option<OrdSet<TaskId>>,
 }
 
-/// How the tasks of an app are reached.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Network {
     /// At the agent's address, on the ports that the task was given.
@@ -92,10 +87,8 @@ pub enum Network {
     Container,
 }
 
-/// What a port is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum Protocol {
-    /// TCP alone.
     Tcp,
     /// UDP alone: HAProxy cannot carry it.
     Udp,
@@ -103,55 +96,43 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    /// Whether TCP goes over it.
     #[must_use]
     pub fn has_tcp(self) -> bool {
         self != Self::Udp
     }
 
-    /// Whether UDP goes over it.
     #[must_use]
     pub fn has_udp(self) -> bool {
         self != Self::Tcp
     }
 }
 
-/// A port of an app.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct AppPort {
     /// The port at which the load balancer listens; none if none is assigned.
     pub service: Option<u16>,
     /// The port inside the container; none where there is no such thing.
     pub container: Option<u16>,
-    /// Its name, if it has one.
     pub name: Option<String>,
-    /// What it is for.
     pub protocol: Protocol,
 }
 
-/// How a health check asks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum CheckProtocol {
     /// A GET that must be answered with 200 to 399.
     Http,
-    /// The same over TLS.
     Https,
-    /// A connection.
     Tcp,
     /// A command, or another way which HAProxy cannot repeat.
     Other,
 }
 
-/// A health check of an app.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
 pub struct HealthCheck {
-    /// How it asks.
     pub protocol: CheckProtocol,
-    /// The path, for HTTP.
     pub path: Option<String>,
     /// Which of the app's ports it asks.
     pub port_index: Option<u32>,
-    /// A fixed port, instead of an index.
     pub port: Option<u16>,
     /// Milliseconds between two checks.
     pub interval_ms: u64,

@@ -19,14 +19,12 @@ pub struct AppCache {
     away: Option<String>,
 }
 
-/// What an answer or an event changed.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Merge {
     /// Apps that are different now, new or gone.
     pub changed: BTreeSet<AppId>,
     /// Apps that the answer did not properly tell of and that are kept as they were.
     pub kept: BTreeSet<AppId>,
-    /// What could not be read.
     pub refused: Vec<SkippedPart>,
     /// Whether the answer was valid but empty, and is believed only when the next one says so too.
     pub doubted: bool,
@@ -48,7 +46,6 @@ impl AppCache {
         Self { restored: verdicts, ..Self::default() }
     }
 
-    /// The apps, by id.
     #[must_use]
     pub fn apps(&self) -> &Apps {
         &self.apps
@@ -77,7 +74,6 @@ impl AppCache {
         self.apps.values().filter(waits).map(|app| &app.id)
     }
 
-    /// The fingerprint of all that is known.
     #[must_use]
     pub fn digest(&self) -> Digest {
         Digest::of(&self.apps)
@@ -123,7 +119,6 @@ impl AppCache {
         merge
     }
 
-    /// Forgets an app of which the source said that there is none.
     pub fn remove(&mut self, id: &AppId) -> Merge {
         self.away = None;
         let gone = self.apps.remove(id).map(|_| id.clone());

@@ -11,7 +11,6 @@ use std::{
 pub struct Digest([u8; 32]);
 
 impl Digest {
-    /// The fingerprint of anything that can be hashed.
     pub fn of(value: &(impl Hash + ?Sized)) -> Self {
         let mut feed = Feed(Sha256::new());
         value.hash(&mut feed);

@@ -23,27 +23,22 @@ pub const EVENT_TYPES: [&str; 11] = [
     "events_lost",
 ];
 
-/// What an event says.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Event {
     /// A task is in a new state: with what it has if it gets traffic in it, else it is out of the way.
     Task {
         app: AppId,
         id: TaskId,
-        /// The task as the event tells it.
         task: Option<Task>,
     },
-    /// The health of a task changed.
     Health {
         app: AppId,
         /// The instance's id, which is the task's or begins it.
         instance: String,
-        /// Whether it is healthy.
         alive: bool,
     },
     /// Something about these apps is different, or they are gone.
     AppsChanged(BTreeSet<AppId>),
-    /// Something is different.
     Changed,
     /// Of no concern for traffic.
     Other,

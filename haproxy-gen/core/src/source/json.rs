@@ -9,7 +9,6 @@ use std::fmt;
 pub struct Malformed {
     /// Where, as in `apps[3].tasks[0].ports[1]`.
     pub path: String,
-    /// What is wrong with it.
     pub why: String,
 }
 

@@ -4,7 +4,6 @@ use super::{App, AppId, json::JsonNode, json::Malformed, read_app::app_at};
 use serde_json::Value;
 use std::{collections::BTreeMap, sync::Arc};
 
-/// An answer that says nothing about any app.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidResponse {
     /// It is not JSON, or stops in the middle.
@@ -15,27 +14,20 @@ pub enum InvalidResponse {
     NotApps(#[from] Malformed),
 }
 
-/// A part of an answer that could not be read.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SkippedPart {
-    /// The app it belongs to, if that much could be read.
     pub app: Option<AppId>,
     /// Whether only one task of the app is concerned.
     pub task: Option<String>,
-    /// Where and why.
     pub malformed: Malformed,
 }
 
-/// What an answer says.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ParsedApps {
-    /// The apps that could be read.
     pub apps: BTreeMap<AppId, ParsedApp>,
-    /// What could not.
     pub refused: Vec<SkippedPart>,
 }
 
-/// An app as an answer tells it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ParsedApp {
     pub(super) app: Arc<App>,

@@ -36,7 +36,6 @@ pub(super) fn network_at(place: &JsonNode<'_>) -> Result<Network, Malformed> {
     }
 }
 
-/// The ports of an app in their order.
 pub(super) fn ports_at(place: &JsonNode<'_>, network: Network) -> Result<Vec<AppPort>, Malformed> {
     if network != Network::Host {
         if let Some(container) = place.get("container") {

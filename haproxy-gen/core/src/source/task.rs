@@ -2,7 +2,6 @@
 
 use std::{fmt, net::IpAddr};
 
-/// The id of a task.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct TaskId(pub String);
 
@@ -33,10 +32,8 @@ impl TaskState {
     }
 }
 
-/// What the health checks say.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub enum HealthState {
-    /// Nothing (yet).
     Unknown,
     /// At least one is passed.
     Alive,
@@ -50,17 +47,14 @@ pub struct Task {
     pub id: TaskId,
     /// The host name or address of its agent.
     pub host: String,
-    /// The id of its agent.
     pub agent: Option<String>,
     /// The host ports it was given, in the order of the app's ports.
     pub ports: Vec<u16>,
     /// The addresses of its own.
     pub addresses: Vec<IpAddr>,
-    /// Where it is in its life.
     pub state: TaskState,
     /// When it started, as Marathon writes it: texts of one length that sort by time.
     pub started: Option<String>,
-    /// What its health checks say.
     pub verdict: HealthState,
 }
 

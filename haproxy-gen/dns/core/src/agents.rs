@@ -16,7 +16,6 @@ pub struct Agent {
     pub port: u16,
 }
 
-/// An agent with the records that follow from it.
 #[derive(Debug)]
 pub(crate) struct NamedAgent {
     agent: Agent,

@@ -9,7 +9,6 @@ use haproxy_gen_core::source::{App, AppId, Task, TaskId};
 use imbl::{OrdMap, ordmap::DiffItem};
 use std::{net::IpAddr, sync::Arc};
 
-/// An app with the records that follow from it.
 #[derive(Debug, Clone)]
 pub(crate) struct NamedApp {
     app: Arc<App>,
@@ -44,7 +43,6 @@ impl Zone {
         unnamed
     }
 
-    /// Forgets an app.
     pub fn remove_app(&mut self, id: &AppId) {
         let Some(mut named) = self.apps.remove(id) else { return };
         for (id, task) in &Arc::clone(&named.app).tasks {

@@ -10,7 +10,6 @@ pub struct Master {
     pub leading: bool,
 }
 
-/// Where a framework's scheduler is.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Scheduler {
     pub framework: String,
@@ -19,7 +18,6 @@ pub struct Scheduler {
     pub port: Option<u16>,
 }
 
-/// Records by name.
 pub(crate) type Records = BTreeMap<Name, Vec<Record>>;
 
 /// `leader.proffer` has the leading master, `master.proffer` all, `master0.proffer` one.
@@ -59,7 +57,6 @@ pub(crate) fn schedulers(schedulers: &[Scheduler], options: &DnsOptions) -> Reco
     records
 }
 
-/// The name server itself.
 pub(crate) fn server(addresses: &[IpAddr], options: &DnsOptions) -> Records {
     let addresses = addresses.iter().copied().map(Record::address).collect();
     Records::from([(options.server().clone(), addresses)])

@@ -2,7 +2,6 @@
 
 use std::{fmt, sync::Arc};
 
-/// The longest label.
 pub(crate) const LABEL_MAX: usize = 63;
 
 /// The text with each label cut to what fits, as Mesos-DNS does it, and whether nothing was cut.
@@ -16,7 +15,6 @@ pub(crate) fn fit(text: &str) -> (String, bool) {
     (fitting, is_whole)
 }
 
-/// Why a text is no domain name.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NameError {
     #[error("the name \"{}\" is longer than 253 characters", .0.escape_debug())]
@@ -44,7 +42,6 @@ impl Name {
         Ok(Self(reversed(&text.to_ascii_lowercase()).into()))
     }
 
-    /// Whether this is that name or one below it.
     #[must_use]
     pub fn is_within(&self, domain: &Self) -> bool {
         self.0.strip_prefix(&*domain.0).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))

@@ -2,7 +2,6 @@
 
 use super::{Name, NameError};
 
-/// What the operator wants of names.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DnsOptions {
     domain: Name,
@@ -21,13 +20,11 @@ impl DnsOptions {
         Ok(Self { domain, server, framework: framework.to_owned(), healthy_only: true })
     }
 
-    /// The domain that is answered for.
     #[must_use]
     pub fn domain(&self) -> &Name {
         &self.domain
     }
 
-    /// The name of the name server.
     #[must_use]
     pub fn server(&self) -> &Name {
         &self.server

@@ -3,27 +3,19 @@
 use super::Name;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
-/// What is asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Kind {
-    /// Addresses of version 4.
     A,
-    /// Addresses of version 6.
     Aaaa,
-    /// Ports and the names of their hosts.
     Srv,
-    /// All there is.
     Any,
     /// Something that no name here has.
     Other,
 }
 
-/// What a name has.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Record {
-    /// An address of version 4.
     A(Ipv4Addr),
-    /// An address of version 6.
     Aaaa(Ipv6Addr),
     /// A port; all have the priority 0 and the weight 1.
     Srv {
@@ -41,7 +33,6 @@ impl Record {
         }
     }
 
-    /// The address, if it is one.
     #[must_use]
     pub fn ip(&self) -> Option<IpAddr> {
         match self {
@@ -51,7 +42,6 @@ impl Record {
         }
     }
 
-    /// Whether it answers a question of this kind.
     #[must_use]
     pub fn is(&self, kind: Kind) -> bool {
         matches!(

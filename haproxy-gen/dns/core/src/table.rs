@@ -19,11 +19,9 @@ pub(crate) enum Owner {
     Schedulers,
     /// An app in a group, by its name in one label.
     Plain(AppId),
-    /// An app by names that were shortened.
     Shortened(AppId),
 }
 
-/// One owner's records of one name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Entry {
     Records(Vec<Record>),

@@ -9,7 +9,6 @@ use haproxy_gen_core::source::{App, HealthState, Network, Task, TaskState};
 use sha2::{Digest as _, Sha256};
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
 
-/// The addresses of hosts that tasks name.
 pub(crate) type Hosts = Arc<BTreeMap<String, IpAddr>>;
 
 /// The name of an app below that of its framework: groups come reversed, as in `web.shop`.
@@ -29,7 +28,6 @@ fn plain_stem(app: &App) -> Option<String> {
 pub(crate) struct Layout {
     /// The shared names, each with a number.
     pub(crate) shared: BTreeMap<(Owner, Name), usize>,
-    /// Why the app has no name, if it has none.
     pub(crate) unnamed: Option<Unnamed>,
     branches: Vec<Branch>,
 }
@@ -46,7 +44,6 @@ struct Branch {
     services: Vec<(usize, usize)>,
 }
 
-/// The records of one task.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(crate) struct TaskRecords {
     /// The task's own names.
@@ -56,7 +53,6 @@ pub(crate) struct TaskRecords {
 }
 
 impl TaskRecords {
-    /// The task's records of the shared name with this number.
     pub(crate) fn of_shared(&self, number: usize) -> impl Iterator<Item = &Record> {
         let first = self.shared.partition_point(|(other, _)| *other < number);
         self.shared[first..].iter().take_while(move |(other, _)| *other == number).map(|(_, record)| record)
@@ -127,7 +123,6 @@ impl Layout {
 /// Whose addresses a name has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Side {
-    /// Those of tasks.
     Task,
     /// Those of the agents under tasks, whatever addresses these have of their own.
     Agent,

@@ -9,10 +9,8 @@ use std::{collections::BTreeMap, net::SocketAddr};
 /// The most ids in an answer, so that it fits into a datagram.
 const PATH_MAX: usize = 16;
 
-/// The result of a probe.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Probe {
-    /// No answer came.
     Silent,
     /// The answer was an error, such as SERVFAIL or REFUSED.
     Failed,
@@ -33,7 +31,6 @@ enum State {
     Looping,
 }
 
-/// The upstreams of one name server.
 #[derive(Debug, Clone)]
 pub struct Upstreams {
     id: String,
@@ -59,14 +56,12 @@ impl Upstreams {
         self.probed.retain(|server, _| self.configured.contains(server) || self.last_working.contains(server));
     }
 
-    /// The servers to probe.
     #[must_use]
     pub fn candidates(&self) -> Vec<SocketAddr> {
         let earlier = self.last_working.iter().filter(|server| !self.configured.contains(server));
         self.configured.iter().chain(earlier).copied().collect()
     }
 
-    /// Takes the results of a round of probes.
     pub fn note(&mut self, probes: impl IntoIterator<Item = (SocketAddr, Probe)>) {
         for (server, probe) in probes {
             let state = match (&probe, self.state(&server)) {

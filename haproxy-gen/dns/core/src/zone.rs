@@ -12,13 +12,11 @@ use haproxy_gen_core::source::{App, AppId, Task, TaskId};
 use imbl::{OrdMap, OrdSet};
 use std::{collections::BTreeSet, iter::repeat, net::IpAddr, sync::Arc};
 
-/// The answer to a question.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     Records(Vec<Record>),
     /// The name is there, but has nothing of that kind: now, or never, or there are only names below it.
     NoData,
-    /// There is no such name.
     NoSuchName,
     /// The name is not in our domain: it is to be asked of others.
     NotOurs,
@@ -42,7 +40,6 @@ pub struct Zone {
 }
 
 impl Zone {
-    /// A zone without records.
     #[must_use]
     pub fn new(options: DnsOptions) -> Self {
         let options = Arc::new(options);
@@ -64,13 +61,11 @@ impl Zone {
         self.serial
     }
 
-    /// What the operator wants.
     #[must_use]
     pub fn options(&self) -> &DnsOptions {
         &self.options
     }
 
-    /// Takes the masters as they are now.
     pub fn set_masters(&mut self, list: &[Master]) {
         // Only a domain that is itself too long could fail; it was checked.
         if let Ok(records) = machines::masters(list, &self.options) {
@@ -78,17 +73,14 @@ impl Zone {
         }
     }
 
-    /// Takes the schedulers as they are now.
     pub fn set_schedulers(&mut self, list: &[Scheduler]) {
         self.replace(Owner::Schedulers, machines::schedulers(list, &self.options));
     }
 
-    /// Takes the addresses of the name server itself.
     pub fn set_server(&mut self, addresses: &[IpAddr]) {
         self.replace(Owner::Server, machines::server(addresses, &self.options));
     }
 
-    /// Answers a question.
     #[must_use]
     pub fn lookup(&self, name: &Name, kind: Kind) -> Answer {
         let domain = self.options.domain();
@@ -125,7 +117,6 @@ impl Zone {
         targets.into_iter().flat_map(with_name).collect()
     }
 
-    /// All names with their records, in order.
     pub fn iter(&self) -> impl Iterator<Item = (&Name, BTreeSet<&Record>)> {
         self.table.entries.iter().map(|(name, owners)| (name, self.records(owners).collect()))
     }

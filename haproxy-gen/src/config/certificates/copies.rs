@@ -9,10 +9,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Their place in `--dir`.
 const DIRECTORY: &str = "certificates";
 
-/// The name of the certificate in its copy.
 const FILE: &str = "copy.pem";
 
 #[derive(Debug)]
@@ -23,7 +21,6 @@ impl Copies {
         Self(directory.join(DIRECTORY))
     }
 
-    /// The path of the certificate in a copy.
     pub(super) fn file(&self, copy: &str) -> String {
         self.0.join(copy).join(FILE).display().to_string()
     }

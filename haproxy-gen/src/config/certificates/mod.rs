@@ -36,7 +36,6 @@ const REMOVAL_DELAY: Duration = Duration::from_secs(60);
 /// The configuration in which HAProxy checks new copies.
 const CHECK: &str = "certificate-check.cfg";
 
-/// Why a certificate file cannot be used.
 #[derive(Debug, thiserror::Error)]
 enum Error {
     #[error("cannot read {path}")]
@@ -58,7 +57,6 @@ enum Error {
     Program(#[from] program::Error),
 }
 
-/// The files that are named.
 #[derive(Debug)]
 pub(crate) struct Certificates {
     files: Files,
@@ -120,7 +118,6 @@ impl Certificates {
         self.states = states.into_values().collect();
     }
 
-    /// The states after the last update.
     pub(crate) fn states(&self) -> &[Certificate] {
         &self.states
     }

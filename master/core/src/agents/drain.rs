@@ -49,7 +49,6 @@ impl Master {
         Some(written)
     }
 
-    /// Has the agent offered no more, and its tasks ended.
     pub(crate) fn drain(&mut self, id: &AgentId, principal: &Principal, drain: Drain) -> Option<LogIndex> {
         let agent = self.agents.get(id)?;
         if agent.duty.drain() == Some(drain) {
@@ -88,7 +87,6 @@ impl Master {
         self.rescind(offers);
     }
 
-    /// The agent is offered again.
     pub(crate) fn resume_offers(&mut self, id: &AgentId, written: LogIndex) {
         let Some(agent) = self.agents.change(id) else { return };
         agent.written = Some(written);

@@ -36,7 +36,6 @@ pub struct MissingAgents {
     at: Monotonic,
     /// Agents that should be here.
     pub agents: usize,
-    /// Those of them that do not answer.
     pub missing: usize,
 }
 

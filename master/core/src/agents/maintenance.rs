@@ -33,7 +33,6 @@ impl Master {
         self.agents.get(id)?.written
     }
 
-    /// Takes back what is planned for the agent, and ends what has begun.
     pub(crate) fn cancel_maintenance(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {
         match self.agents.get(id)?.unavailability {
             Some(_) => self.end_maintenance(id, principal),

@@ -49,7 +49,6 @@ pub(crate) struct Agents {
     /// Those of which a round of allocation must look at anew.
     pub(crate) dirty: BTreeSet<AgentId>,
     pub(crate) touched: Touched<AgentId>,
-    /// Those whose tasks have to end.
     pub(crate) draining: BTreeSet<AgentId>,
     /// Those whose drain or maintenance has changed since schedulers were last told.
     pub(crate) notices_due: BTreeSet<AgentId>,
@@ -124,7 +123,6 @@ pub(crate) struct Agent {
 #[derive(Debug, Clone)]
 pub(crate) struct Reserved {
     pub(crate) info: Arc<ReservationInfo>,
-    /// Who made it.
     pub(crate) by: Principal,
 }
 
@@ -235,7 +233,6 @@ impl Agent {
         if self.disk_full { free.iter().filter(|resource| !is_plain_disk(resource)).cloned().collect() } else { free }
     }
 
-    /// Whether all its tasks have ended.
     pub(crate) fn is_idle(&self) -> bool {
         self.active_tasks + self.lost_tasks == 0 && self.orphans.is_empty()
     }
@@ -278,7 +275,6 @@ impl Agents {
         self.by_id.get(id)
     }
 
-    /// The agent, to be changed.
     pub(crate) fn change(&mut self, id: &AgentId) -> Option<&mut Agent> {
         let agent = self.by_id.get_mut(id)?;
         self.touched.insert(id.clone());
@@ -318,7 +314,6 @@ impl Agents {
         Some(agent)
     }
 
-    /// Has the agent do what operators want now.
     pub(crate) fn set_duty(&mut self, id: &AgentId, duty: AdminState, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
         let is_news = agent.duty.drain() != duty.drain();
@@ -331,7 +326,6 @@ impl Agents {
         }
     }
 
-    /// Notes what is planned for the agent now.
     pub(crate) fn set_unavailability(&mut self, id: &AgentId, planned: Option<Unavailability>, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
         let old = std::mem::replace(&mut agent.unavailability, planned);
@@ -347,7 +341,6 @@ impl Agents {
         self.maintenance.extend(new.into_iter().flat_map(edges).map(|edge| (edge, id.clone())));
     }
 
-    /// Ends the agent's maintenance, and with it the drain that it began.
     pub(crate) fn end_maintenance(&mut self, id: &AgentId, by: &Principal) {
         self.set_unavailability(id, None, by);
         let began = |agent: &Agent| agent.duty.drain().is_some_and(|drain| drain.maintenance);

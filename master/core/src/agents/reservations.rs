@@ -197,7 +197,6 @@ impl Master {
         Ok(BTreeSet::new())
     }
 
-    /// Tells the agent which data it has to remove.
     pub(crate) fn wipe_volumes(&mut self, id: &AgentId) {
         let Some(agent) = self.agents.get(id).filter(|agent| !agent.discarded.is_empty()) else { return };
         let Some(link) = agent.link else { return };

@@ -23,10 +23,8 @@ use round::Round;
 use std::collections::BTreeSet;
 use waiting::Waiting;
 
-/// What a round looked at and did.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct RoundReport {
-    /// Agents looked at.
     pub agents: usize,
     /// Frameworks that wanted offers anew.
     pub frameworks: usize,
@@ -95,7 +93,6 @@ impl Master {
         }
     }
 
-    /// Ends the framework's subscription for the role.
     pub(crate) fn leave_role(&mut self, role: &Role, framework: &FrameworkId) {
         self.roles.unsubscribe(role, framework);
         self.allocator.waiting.remove_framework(role, framework);

@@ -12,7 +12,6 @@ use std::collections::BTreeMap;
 #[derive(Debug, Default)]
 pub(crate) struct Refusals {
     pub(super) slots: Slots,
-    /// The resources that were refused.
     free: Resources,
     /// How many activations of the ranking are taken into account.
     activations: u64,
@@ -30,7 +29,6 @@ impl Refusals {
         }
     }
 
-    /// The framework's filter has ended or was replaced.
     pub(crate) fn forget_filter(&mut self, roles: &Roles, framework: &FrameworkId, role: &Role) {
         if let Some(slot) = roles.active_slot(role, framework) {
             self.slots.remove(roles.ranking().ancestors(slot));

@@ -13,7 +13,6 @@ use std::{
     sync::Arc,
 };
 
-/// One round of allocation.
 pub(super) struct Round<'a> {
     master: &'a mut Master,
     allocator: &'a mut Allocator,

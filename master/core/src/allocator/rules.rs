@@ -10,10 +10,8 @@ use proto_types::{
 const CPUS_MIN: Scalar = Scalar::from_milli(10);
 const MEM_MIN: Scalar = Scalar::from_units(32);
 
-/// Why a framework is not offered what is free on an agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WhyNot {
-    /// The agent does not satisfy the framework's constraints.
     Constraint,
     /// Everything usable is too little for the framework's or the master's minimum.
     TooLittle,
@@ -29,7 +27,6 @@ pub(crate) enum WhyNot {
     },
     /// The framework holds as many offers as it can take.
     NoCredit,
-    /// Its scheduler let offers expire without a word.
     OffersExpired,
 }
 

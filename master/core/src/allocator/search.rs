@@ -11,7 +11,6 @@ use crate::{
 };
 use proto_types::{AgentId, FrameworkId, Resources, Role};
 
-/// The next offer to make.
 pub(super) struct Candidate {
     pub(super) role: Role,
     pub(super) framework: FrameworkId,

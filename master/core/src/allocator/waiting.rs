@@ -8,7 +8,6 @@ use std::{
     ops::Bound,
 };
 
-/// The roles that wait for room.
 #[derive(Debug, Default)]
 pub(super) struct Waiting {
     roles: BTreeMap<Role, Waiters>,
@@ -64,7 +63,6 @@ impl Waiting {
         self.behind_guarantees.remove(role);
     }
 
-    /// The waiting roles among those with relaxed limits.
     pub(super) fn among(&self, relaxed: &RelaxedLimits) -> BTreeSet<Role> {
         if relaxed.all || self.roles.is_empty() {
             return self.roles.keys().cloned().collect();

@@ -21,7 +21,6 @@ use std::{
     sync::Arc,
 };
 
-/// The cluster as it is shown.
 #[derive(Debug, Clone, Copy)]
 pub struct Cluster<'a> {
     pub agents: &'a OrdMap<AgentId, Arc<AgentView>>,
@@ -30,18 +29,15 @@ pub struct Cluster<'a> {
     pub roles: &'a OrdMap<Role, Arc<RoleView>>,
 }
 
-/// What a framework would do with one of its tasks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Proposal {
     /// It would start a replacement on this agent, with these resources.
     Replace(AgentId, Resources),
     /// It would find no place, for this reason.
     Unplaceable(String),
-    /// It would need no replacement.
     Unneeded,
 }
 
-/// What would become of one task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Move {
     pub task: TaskKey,
@@ -51,10 +47,8 @@ pub struct Move {
     pub is_estimate: bool,
 }
 
-/// Why a task could not move to another agent.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum NoRoom {
-    /// The reason that its framework gave.
     #[error("{0}")]
     Proposed(String),
     #[error("the master does not know which resources it needs")]

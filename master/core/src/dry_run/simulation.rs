@@ -27,7 +27,6 @@ pub struct SimulatedCluster {
 }
 
 impl SimulatedCluster {
-    /// The cluster without these agents.
     #[must_use]
     pub fn new(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Self {
         let takes_tasks = |(id, agent): &(&AgentId, &Arc<AgentView>)| {
@@ -79,7 +78,6 @@ impl SimulatedCluster {
         Ok(())
     }
 
-    /// Frees the resources of a task on an agent that stays.
     pub(super) fn release(&mut self, key: &TaskKey, task: &TaskView) {
         let Some(info) = &task.info else { return };
         if let Some(free) = self.free.get_mut(&task.agent) {

@@ -44,23 +44,16 @@ pub enum Recipient {
 pub enum Body {
     /// Store this; indices count up without gaps.
     Append(LogIndex, RegistryChange),
-    /// Send this to an agent.
     ToAgent(LinkId, ToAgent),
-    /// End an agent's link.
     CloseLink(LinkId),
-    /// Send this to a scheduler.
     ToScheduler(ConnectionId, Arc<NumberedEvent>),
     /// Refuse a subscription: the stream ends with this error.
     RefuseSubscription(ConnectionId, Refusal),
     /// End a scheduler's stream, after what was sent before.
     CloseConnection(ConnectionId),
-    /// Answer a scheduler's call.
     Reply(CallId, Result<Reply, Refusal>),
-    /// Answer an operator's call.
     OperatorReply(CallId, Result<OperatorReply, Refusal>),
-    /// The state changed.
     Changed(Change),
-    /// End the term, and begin the next one above this epoch.
     EndTerm(Epoch),
 }
 
@@ -83,31 +76,23 @@ impl Effect {
 /// A change of the state, for whoever shows it: the whole new record of what changed, or that it is no more.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Change {
-    /// An agent is new or changed.
     Agent(AgentId, Arc<AgentView>),
-    /// A framework is new or changed.
     Framework(FrameworkId, Arc<FrameworkView>),
     /// A task is new or changed. Tasks that are over and acknowledged stay for a while.
     Task(TaskKey, Arc<TaskView>),
     Offer(OfferId, Arc<Offer>),
-    /// A role is new or changed.
     Role(Role, Arc<RoleView>),
-    /// An agent that was gone is forgotten.
     AgentRemoved(AgentId),
     FrameworkForgotten(FrameworkId),
     TaskForgotten(TaskKey),
-    /// An offer is no more.
     OfferRemoved(OfferId),
-    /// A role is no more.
     RoleRemoved(Role),
 }
 
 /// Whether the master can reach an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AgentState {
-    /// It has a link.
     Connected,
-    /// It has none now.
     Disconnected,
     /// It did not answer for too long.
     Unreachable,
@@ -133,12 +118,10 @@ impl AgentState {
     }
 }
 
-/// An agent as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct AgentView {
     pub info: Arc<AgentInfo>,
     pub state: AgentState,
-    /// Since when.
     pub since: Wall,
     /// What is reserved on it at run time.
     pub reservations: Vec<Arc<ReservationInfo>>,
@@ -159,7 +142,6 @@ pub struct AgentView {
 }
 
 impl AgentView {
-    /// Whether it is connected, but does not answer.
     #[must_use]
     pub fn is_silent(&self) -> bool {
         self.state == AgentState::Connected && self.silent_since.is_some()
@@ -172,7 +154,6 @@ impl AgentView {
     }
 }
 
-/// A framework as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FrameworkView {
     /// Its description, with its id.
@@ -180,7 +161,6 @@ pub struct FrameworkView {
     pub connected: bool,
     /// Which scheduler.
     pub incarnation: u64,
-    /// What happens to its tasks when their agent drains.
     pub drain_policy: DrainPolicy,
     /// When it is removed if its scheduler does not come back.
     pub deadline: Option<Wall>,
@@ -199,7 +179,6 @@ pub struct FrameworkView {
     pub removed: bool,
 }
 
-/// A task as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskView {
     /// Its description; none where only its updates are known.
@@ -207,20 +186,16 @@ pub struct TaskView {
     pub agent: AgentId,
     pub hostname: String,
     pub executor: ExecutorId,
-    /// Its newest report.
     pub latest: TaskStatus,
-    /// Updates that its scheduler has not acknowledged.
     pub unacknowledged: u32,
     /// Whether it is a successor that waits for its turn.
     pub is_waiting: bool,
     /// The policy with which this leader has asked for its kill. None: it has not.
     pub kill: Option<KillPolicy>,
     pub role: Role,
-    /// Who launched it.
     pub principal: Principal,
 }
 
-/// A role as shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RoleView {
     /// In thousandths.
@@ -235,6 +210,5 @@ pub struct RoleView {
     pub allocated: Quantities,
     /// Its dominant share, in thousandths of the cluster.
     pub share_milli: u64,
-    /// Frameworks subscribed for it.
     pub frameworks: OrdSet<FrameworkId>,
 }

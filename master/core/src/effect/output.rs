@@ -62,7 +62,6 @@ impl Master {
         }
     }
 
-    /// Shows what changed to the read model.
     pub(crate) fn publish(&mut self) {
         for key in self.frameworks.touched_tasks.take() {
             self.publish_task(key);
@@ -84,7 +83,6 @@ impl Master {
         }
     }
 
-    /// Shows the agents that changed.
     pub(crate) fn publish_agents(&mut self) {
         for id in self.agents.touched.take() {
             let Some(agent) = self.agents.get(&id) else { continue };

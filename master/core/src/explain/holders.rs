@@ -5,7 +5,6 @@ use crate::{Master, frameworks::Framework};
 use proto_types::{FrameworkId, ResourceName, Scalar, scheduling::ReasonLine, wording::span};
 use std::{cmp::Reverse, time::Duration};
 
-/// How many of them are named.
 const HOLDERS_MAX: usize = 3;
 
 impl Master {
@@ -36,7 +35,6 @@ impl Master {
         format!("framework {} ({id}) {}", framework.info.name, parts.join(" and "))
     }
 
-    /// Explains why a scheduler that let offers expire gets fewer of them.
     pub(super) fn explain_expiry(&self, framework: &Framework) -> Option<ReasonLine> {
         let unanswered = framework.expiry.unanswered();
         if unanswered == 0 {

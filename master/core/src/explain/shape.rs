@@ -8,7 +8,6 @@ use proto_types::{
     scheduling::{Explanation, ReasonLine, Refusal},
 };
 
-/// The needs of a task on one agent.
 struct Need<'a> {
     resources: &'a Resources,
     amounts: Quantities,

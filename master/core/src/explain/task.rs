@@ -60,7 +60,6 @@ impl Master {
         Ok(explanation(reasons))
     }
 
-    /// How a task ended.
     fn end_of(&self, past: &TaskView) -> String {
         let TaskView { latest, agent, hostname, .. } = past;
         let ago = Duration::from_millis(self.now.wall.0.saturating_sub(latest.timestamp.0));

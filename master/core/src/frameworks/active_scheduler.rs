@@ -9,7 +9,6 @@ use proto_types::{
 /// The age of a session: later ones are greater, also over terms.
 type Age = (Epoch, u64);
 
-/// The active scheduler of a framework.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ActiveScheduler {
     scheduler: Option<SchedulerId>,
@@ -22,7 +21,6 @@ pub(crate) struct ActiveScheduler {
 /// A subscriber, compared with the active scheduler of the same incarnation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Subscriber {
-    /// The active scheduler.
     Active,
     /// One that came later: it takes over.
     Later,
@@ -31,14 +29,12 @@ pub(crate) enum Subscriber {
 }
 
 impl ActiveScheduler {
-    /// The record of a scheduler that subscribed so and got this session.
     pub(crate) fn new(request: &Subscribe, session: &SessionId) -> Self {
         let first = number_of(session.as_str()).unwrap_or_default();
         let brought = request.resume.as_ref().and_then(age).filter(|age| age.0 < first.0);
         Self { scheduler: request.scheduler.clone(), first, brought }
     }
 
-    /// Decides which scheduler a subscription comes from.
     pub(crate) fn classify(&self, request: &Subscribe) -> Subscriber {
         let other = match (&self.scheduler, &request.scheduler) {
             (Some(present), Some(claimant)) if present == claimant => return Subscriber::Active,

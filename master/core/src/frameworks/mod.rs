@@ -62,7 +62,6 @@ pub(crate) struct Framework {
     pub(crate) active_scheduler: Option<ActiveScheduler>,
     /// Whether a scheduler has asked about all tasks in this term. It then hears of those on agents that return later.
     pub(crate) has_reconciled_all: bool,
-    /// How it treats its offers.
     pub(crate) expiry: ExpiryBackoff,
     /// Acceptances in a row of which every task was refused.
     pub(crate) rejections: u32,
@@ -167,7 +166,6 @@ impl Framework {
         }
     }
 
-    /// The fact that stores the framework as it is now.
     pub(crate) fn fact(&self) -> Fact {
         let Self { incarnation, registered, drain_policy, .. } = *self;
         Fact::FrameworkRegistered { info: Arc::clone(&self.info), incarnation, registered, drain_policy }
@@ -181,7 +179,6 @@ impl Framework {
         self.session.as_ref().and_then(|session| session.connection)
     }
 
-    /// Whether it can take another offer.
     pub(crate) fn has_credit(&self) -> bool {
         self.offers.len() < self.expiry.credit(self.wants.credit.offers) as usize
     }
@@ -215,7 +212,6 @@ impl Frameworks {
         self.by_id.get(id)
     }
 
-    /// The framework, to be changed.
     pub(crate) fn change(&mut self, id: &FrameworkId) -> Option<&mut Framework> {
         let framework = self.by_id.get_mut(id)?;
         self.touched.insert(id.clone());
@@ -235,7 +231,6 @@ impl Frameworks {
         self.change(id)
     }
 
-    /// The framework's task, to be changed.
     pub(crate) fn change_task(&mut self, key: &TaskKey) -> Option<&mut Task> {
         let task = self.by_id.get_mut(&key.framework)?.tasks.get_mut(&key.task)?;
         self.touched_tasks.insert(key.clone());

@@ -185,7 +185,6 @@ impl Master {
         self.activate(id);
     }
 
-    /// Makes the framework a client of its roles.
     pub(crate) fn subscribe_roles(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else { return };
         for role in &framework.info.roles {
@@ -357,7 +356,6 @@ impl Master {
     }
 }
 
-/// Checks what a framework says of itself and wants.
 pub(crate) fn validate(info: &FrameworkInfo, wants: &Wants) -> Result<(), Refusal> {
     let invalid = |field: &str, message: String| Err(Refusal::Invalid { field: field.to_owned(), message });
     if info.name.trim().is_empty() {

@@ -11,7 +11,6 @@ use std::{
 /// Maximum pause between offers after one has expired, also for schedulers that work again.
 const PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// How a scheduler treats its offers.
 #[derive(Debug, Default)]
 pub(crate) struct ExpiryBackoff {
     /// When it last said what it does with offers, or wants some.
@@ -34,7 +33,6 @@ impl ExpiryBackoff {
         if self.unanswered > 0 { credit.min(1) } else { credit }
     }
 
-    /// Until when it is offered nothing.
     pub(crate) fn until(&self) -> Option<Monotonic> {
         self.until
     }
@@ -93,7 +91,6 @@ impl Master {
         }
     }
 
-    /// The pause after an expired offer is over.
     pub(crate) fn on_backoff_over(&mut self, id: &FrameworkId) {
         let now = self.now.monotonic;
         let Some(framework) = self.frameworks.change(id) else { return };
@@ -103,7 +100,6 @@ impl Master {
         }
     }
 
-    /// The scheduler says what it does with this offer.
     pub(crate) fn on_offer_answered(&mut self, offer: &Offer) {
         if let Some(framework) = self.frameworks.change_unseen(&offer.framework)
             && let Some(ignored) = framework.expiry.ignored.get_mut(&offer.agent)
@@ -112,7 +108,6 @@ impl Master {
         }
     }
 
-    /// The scheduler has something to say about offers.
     pub(crate) fn on_scheduler_answers(&mut self, id: &FrameworkId) {
         let now = self.now.monotonic;
         let Some(framework) = self.frameworks.change(id) else { return };

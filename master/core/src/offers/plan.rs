@@ -10,7 +10,6 @@ use proto_types::{
 };
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What an accept would do.
 #[derive(Debug, Default)]
 pub(crate) struct Plan {
     pub(crate) steps: Vec<Step>,

@@ -43,7 +43,6 @@ struct Watched {
     draining_since: Option<Wall>,
 }
 
-/// An agent with a problem.
 struct AffectedAgent<'a> {
     id: &'a AgentId,
     view: &'a AgentView,
@@ -83,7 +82,6 @@ impl Agents {
         }
     }
 
-    /// Whether the agent has no connection.
     pub(super) fn is_away(&self, id: &AgentId) -> bool {
         self.watched.get(id).is_some_and(|agent| agent.away_since.is_some())
     }
@@ -206,7 +204,6 @@ fn drain_overdue(case: &AffectedAgent<'_>, agent: &str) -> Problem {
     case.problem(ProblemKind::DrainOverdue, "has been draining for too long", reason, remedy)
 }
 
-/// The words for many agents with the same problem.
 struct GroupWording {
     kind: ProblemKind,
     state: &'static str,

@@ -16,7 +16,6 @@ pub const ELECTION_WINDOW: Duration = Duration::from_secs(10 * 60);
 /// More leader changes within the window are a problem.
 const CHANGES_MAX: usize = 2;
 
-/// A master began to lead.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Election {
     pub time: Wall,
@@ -24,7 +23,6 @@ pub struct Election {
     pub leader: String,
 }
 
-/// A server of the ZooKeeper ensemble.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ZooKeeperServer {
     /// `host:port`.

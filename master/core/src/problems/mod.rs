@@ -30,33 +30,27 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
-/// The most subjects of one problem.
 pub const SUBJECTS_MAX: usize = 20;
 
 /// More machines with the same problem share one entry.
 const SINGLE_MAX: usize = 3;
 
-/// The most names in one reason.
 const NAMES_MAX: usize = 5;
 
-/// What the master's shell has found out.
 #[derive(Debug, Clone, Default)]
 pub struct Observations {
     /// Recent elections, including that of the present leader.
     pub elections: Vec<Election>,
-    /// The wrong clocks of agents.
     pub clocks: Vec<Clock>,
     /// What agents report about their machines.
     pub setups: Vec<SetupProblem>,
     /// Empty: the cluster has no ZooKeeper.
     pub zookeeper: Vec<ZooKeeperServer>,
-    /// Why the history cannot be written.
     pub history_error: Option<String>,
     /// Problems with certificates and credentials.
     pub security: Vec<Problem>,
 }
 
-/// Computes the problems of one term.
 #[derive(Debug, Default)]
 pub struct ProblemDetector {
     agents: agents::Agents,
@@ -75,18 +69,15 @@ impl ProblemDetector {
         Self { servers: servers::Servers::recover(stored, now), ..Self::default() }
     }
 
-    /// Notes that a task is new, changed or forgotten.
     pub fn note_task(&mut self, key: &TaskKey, new: Option<&Arc<TaskView>>, now: Now) {
         self.tasks.note(key, new, now);
         self.schedulers.note_task(key, new.map(Arc::as_ref), now);
     }
 
-    /// Notes that an agent is new, changed or forgotten.
     pub fn note_agent(&mut self, id: &AgentId, old: Option<&AgentView>, new: Option<&Arc<AgentView>>, now: Now) {
         self.agents.note(id, old, new, now.wall);
     }
 
-    /// Notes that a framework is new, changed or forgotten.
     pub fn note_framework(
         &mut self,
         id: &FrameworkId,
@@ -100,7 +91,6 @@ impl ProblemDetector {
         self.schedulers.note_framework(id, new, now);
     }
 
-    /// Notes that a server has announced itself.
     pub fn note_server(&mut self, key: ServerKey, report: ServerReport, now: Now) -> Result<(), TooManyServers> {
         self.servers.note(key, report, now)
     }
@@ -110,7 +100,6 @@ impl ProblemDetector {
         self.servers.iter().map(|(key, server)| (key, server.last_seen(), server.down().map(|(why, _)| why)))
     }
 
-    /// Removes a server from the list.
     pub fn remove_server(&mut self, key: &ServerKey) {
         self.servers.remove(key);
     }
@@ -121,7 +110,6 @@ impl ProblemDetector {
         self.servers.unstored()
     }
 
-    /// Notes that the registry has these changes.
     pub fn note_stored(&mut self, changes: Vec<ServerChange>) {
         self.servers.note_stored(changes);
     }

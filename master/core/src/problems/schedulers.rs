@@ -26,7 +26,6 @@ pub(super) struct Schedulers {
     unacknowledged: BTreeMap<TaskKey, Backlog>,
 }
 
-/// The scheduler of a framework that is not removed.
 #[derive(Debug)]
 pub(super) struct Scheduler {
     pub(super) view: Arc<FrameworkView>,
@@ -38,7 +37,6 @@ pub(super) struct Scheduler {
 #[derive(Debug)]
 struct Backlog {
     updates: u32,
-    /// The number of the latest update.
     sequence: u64,
     /// Since when none was acknowledged.
     since: Now,

@@ -9,7 +9,6 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, net::SocketAddr, time::Duration};
 
-/// The role of load balancers.
 pub(super) const BALANCER: &str = "haproxy-gen";
 
 /// A server that is silent for this long is down.
@@ -29,10 +28,8 @@ const CLOCK_DIFFERENCE_MAX_MS: u64 = 2000;
 const SERVERS_MAX: usize = 1024;
 const SERVERS_OF_SENDER_MAX: usize = 32;
 
-/// The servers in a registry.
 pub type StoredServers = BTreeMap<ServerKey, ServerState>;
 
-/// What a server says about itself.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct ServerReport {
     pub state: ServerState,
@@ -65,7 +62,6 @@ pub(super) struct Server {
     disconnected: Option<Now>,
 }
 
-/// What a report says about times.
 #[derive(Debug, Clone, Copy)]
 struct Timing {
     /// How far its clock is ahead, in milliseconds.
@@ -87,7 +83,6 @@ impl Server {
         self.lost.map(|since| ("Its scheduler has lost the connection to the leading master.", since)).or(silent)
     }
 
-    /// Whether it reports to this leader.
     pub(super) fn is_up(&self) -> bool {
         self.report.is_some() && self.down().is_none()
     }

@@ -15,7 +15,6 @@ pub struct SetupProblem {
     pub agent: Subject,
     /// The end of the title, such as `has no cpu limits`.
     pub state: String,
-    /// The cause and the fix.
     pub reason: String,
     /// A command for the agent's machine. Empty: there is none.
     pub command: String,

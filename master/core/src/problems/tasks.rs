@@ -20,7 +20,6 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 /// A task that may have to download an image or files starts within this time.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
-/// The tasks that are starting or stopping.
 #[derive(Debug, Default)]
 pub(super) struct Tasks(BTreeMap<TaskKey, Watched>);
 

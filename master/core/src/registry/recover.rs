@@ -211,7 +211,6 @@ impl Master {
         }
     }
 
-    /// The changes that rebuild the present registry, for a snapshot.
     #[must_use]
     pub fn snapshot(&self) -> Vec<RegistryChange> {
         let mut changes = Vec::new();

@@ -4,7 +4,6 @@ use crate::{LogIndex, Master};
 use proto_types::{Principal, registry::Fact, server::ServerChange};
 
 impl Master {
-    /// Stores these changes in one batch.
     pub(crate) fn store_servers(&mut self, principal: &Principal, changes: Vec<ServerChange>) -> Option<LogIndex> {
         let mut written = None;
         for change in changes {
@@ -21,12 +20,10 @@ impl Master {
         }
     }
 
-    /// The facts that rebuild the list of servers.
     pub(crate) fn server_facts(&self) -> impl Iterator<Item = Fact> {
         self.servers.iter().map(|(key, state)| Fact::ServerChanged(Box::new((key.clone(), Some(state.clone())))))
     }
 
-    /// The servers in the registry.
     #[must_use]
     pub fn servers(&self) -> &crate::problems::StoredServers {
         &self.servers

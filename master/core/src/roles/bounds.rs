@@ -195,7 +195,6 @@ fn replaced(sum: &Quantities, old: &Quantities, new: &Quantities) -> Quantities 
     sum
 }
 
-/// The larger amount of each name.
 fn larger(one: &Quantities, other: &Quantities) -> Quantities {
     replaced(one, other, other)
 }

@@ -7,7 +7,6 @@ use std::ops::Range;
 /// have few frameworks, so they need tiny blocks to use the index.
 const BLOCK: usize = if cfg!(test) { 2 } else { 64 };
 
-/// A list of entries.
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     order: Vec<Slot>,
@@ -55,7 +54,6 @@ impl Members {
         self.prefixes.truncate(self.order.len() / BLOCK);
     }
 
-    /// Moves a member to another position.
     pub(super) fn shift(&mut self, from: usize, to: usize) {
         let slot = self.order[from];
         let blocks = from.min(to) / BLOCK..from.max(to) / BLOCK;

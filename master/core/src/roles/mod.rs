@@ -23,10 +23,8 @@ use ranking::{Member, ROOT, Ranking, Share};
 use slots::Slot;
 use std::collections::BTreeSet;
 
-/// The weight of a role of which nothing was said.
 pub(crate) const WEIGHT_DEFAULT_MILLI: u64 = 1000;
 
-/// What operators decide about a role.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Settings {
     pub(crate) weight_milli: u64,
@@ -50,7 +48,6 @@ pub(crate) struct Roles {
     relaxed: RelaxedLimits,
     /// The highest limit that any role has had in this term, by name.
     highest_limit: Quantities,
-    /// The guarantees of all roles together.
     guaranteed: Quantities,
     /// How often the need of a role has changed.
     need_changes: u64,
@@ -74,7 +71,6 @@ pub(crate) struct Node {
     pub(crate) weight_milli: u64,
     pub(crate) limit: Limits,
     pub(crate) guarantee: Quantities,
-    /// Who set these.
     pub(crate) configured_by: Principal,
     /// With the roles below.
     pub(crate) allocated: Quantities,
@@ -89,11 +85,9 @@ pub(crate) struct Node {
     guaranteed_below: Quantities,
     /// Of frameworks in this very role.
     own: Quantities,
-    /// Its entry in the ranking.
     slot: Slot,
     /// The entry of its own frameworks.
     pub(crate) own_slot: Slot,
-    /// How many roles are directly below.
     children: usize,
     clients: Map<FrameworkId, Client>,
     /// Views share this set, so showing a change of the role doesn't copy it.
@@ -107,7 +101,6 @@ struct Client {
 }
 
 impl Settings {
-    /// What is stored of them.
     pub(crate) fn fact(self, role: &Role) -> Fact {
         let Self { weight_milli, limit, guarantee } = self;
         Fact::RoleUpdated { role: role.clone(), weight_milli, limit, guarantee }
@@ -143,12 +136,10 @@ impl Node {
         }
     }
 
-    /// What operators decided about it.
     pub(crate) fn settings(&self) -> Settings {
         Settings { weight_milli: self.weight_milli, limit: self.limit.clone(), guarantee: self.guarantee.clone() }
     }
 
-    /// The frameworks subscribed for this very role.
     pub(crate) fn frameworks(&self) -> impl Iterator<Item = &FrameworkId> {
         self.subscribed.iter()
     }
@@ -174,7 +165,6 @@ impl Roles {
         self.nodes.iter()
     }
 
-    /// Roles changed since this was last asked.
     pub(crate) fn take_touched(&mut self) -> Keys<Role> {
         self.touched.take()
     }
@@ -194,7 +184,6 @@ impl Roles {
         self.count_reserved(resources, |node, amounts| node.reserved = node.reserved.minus(amounts));
     }
 
-    /// Sets what operators decide about the role.
     pub(crate) fn configure(&mut self, role: &Role, settings: Settings, by: Principal) {
         self.ensure(role);
         self.update_guarantee_sums(role, &settings.guarantee);
@@ -212,7 +201,6 @@ impl Roles {
         self.prune(role);
     }
 
-    /// Makes the framework a client of the role.
     pub(crate) fn subscribe(&mut self, role: &Role, framework: &FrameworkId) {
         self.ensure_client(role, framework);
         if let Some(node) = self.nodes.get_mut(role) {
@@ -231,7 +219,6 @@ impl Roles {
         self.drop_client_if_unused(role, framework);
     }
 
-    /// Whether the framework is served for the role.
     pub(crate) fn set_active(&mut self, role: &Role, framework: &FrameworkId, active: bool) {
         let slot = self.ensure_client(role, framework);
         if active {
@@ -274,7 +261,6 @@ impl Roles {
         self.relaxed.all || !self.relaxed.within.is_empty()
     }
 
-    /// The roles that may have more room since this was last asked.
     pub(crate) fn take_relaxed(&mut self) -> RelaxedLimits {
         std::mem::take(&mut self.relaxed)
     }

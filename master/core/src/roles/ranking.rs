@@ -7,7 +7,6 @@ use std::collections::VecDeque;
 /// A dominant share as a fixed-point fraction of the cluster, divided by the weight.
 pub(super) type Share = u64;
 
-/// The entry above the top-level roles.
 pub(crate) const ROOT: Slot = 0;
 
 /// How many activations are remembered. A reader that is further behind has to assume that everything was activated.
@@ -89,7 +88,6 @@ impl Ranking {
         &self.entry(slot).member
     }
 
-    /// The active entries directly below, lowest share first.
     pub(crate) fn members(&self, slot: Slot) -> &Members {
         &self.entry(slot).members
     }
@@ -103,7 +101,6 @@ impl Ranking {
         self.entry(slot).active
     }
 
-    /// How many entries were activated so far.
     pub(crate) fn activations(&self) -> u64 {
         self.activations
     }
@@ -150,7 +147,6 @@ impl Ranking {
         self.activate(parent);
     }
 
-    /// Stops serving the framework.
     pub(super) fn deactivate(&mut self, slot: Slot) {
         let Entry { parent, active: true, .. } = *self.entry(slot) else { return };
         let position = self.position(slot, self.share(slot));

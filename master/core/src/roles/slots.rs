@@ -17,7 +17,6 @@ impl Slots {
         *self.word_mut(word(slot)) |= bit(slot);
     }
 
-    /// Adds the entry if it is missing, and removes it otherwise.
     #[inline]
     pub(super) fn toggle(&mut self, slot: Slot) {
         *self.word_mut(word(slot)) ^= bit(slot);

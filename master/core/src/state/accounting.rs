@@ -17,7 +17,6 @@ struct Charge {
 }
 
 impl Charges {
-    /// The task's resources are accounted to it from now on.
     pub(crate) fn add(&mut self, framework: &FrameworkId, task: &mut Task) {
         if std::mem::replace(&mut task.charged, true) {
             return;
@@ -56,7 +55,6 @@ impl Master {
         self.agents.account(agent);
     }
 
-    /// Writes what tasks of the agent use into the accounts.
     pub(crate) fn charge_tasks(&mut self, agent: &AgentId, charges: Charges) {
         for ((framework, role), Charge { resources, borrowed, tasks }) in charges.0 {
             if let Some(framework) = self.frameworks.change(&framework) {
@@ -101,7 +99,6 @@ impl Master {
         self.roles.allocate(&offer.role, &offer.framework, &offer.resources);
     }
 
-    /// The offer is no more, and what it held is free.
     pub(crate) fn release_offer(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
         let offer = self.offers.remove(id)?;
         self.agents.account_after(&offer.agent, |agent| {
@@ -121,7 +118,6 @@ impl Master {
         Some(offer)
     }
 
-    /// Takes offers back and tells their frameworks.
     pub(crate) fn rescind(&mut self, ids: impl IntoIterator<Item = OfferId>) {
         let mut by_framework: BTreeMap<FrameworkId, Vec<OfferId>> = BTreeMap::new();
         for id in ids {

@@ -11,7 +11,6 @@ use crate::{
 use proto_types::{AgentId, Resources, agent::AdminState, resources::Quantities, status::MASTER_SEQUENCES};
 use std::collections::BTreeSet;
 
-/// An invariant that does not hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
     /// Which: the name of the function that found it.
@@ -22,7 +21,6 @@ pub struct Violation {
 
 type Check = fn(&Master, &mut Vec<String>);
 
-/// All invariants by name.
 const CHECKS: [(&str, Check); 16] = [
     ("borrowed_volumes_are_counted", borrowed_volumes_are_counted),
     ("agents_use_what_their_tasks_and_executors_use", agents_use_what_their_tasks_and_executors_use),

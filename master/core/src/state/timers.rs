@@ -3,10 +3,8 @@
 use proto_types::{AgentId, FrameworkId, Role, time::Monotonic};
 use std::{cmp::Reverse, collections::BTreeMap};
 
-/// What is due.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Timer {
-    /// A filter ends.
     Filter(AgentId, FrameworkId, Role),
     /// An agent is asked whether it is there, or found missing.
     Ping(AgentId),
@@ -57,7 +55,6 @@ impl Timers {
         }
     }
 
-    /// The next timer that is due, taken out.
     pub(crate) fn pop(&mut self, now: Monotonic) -> Option<Timer> {
         let entry = self.due.last_entry().filter(|entry| entry.key().0.due() <= now)?;
         Some(entry.remove())

@@ -50,7 +50,6 @@ impl History {
         )
     }
 
-    /// How a task ended.
     fn task(&self, key: &TaskKey) -> Option<&Arc<TaskView>> {
         let removed = self.tasks.get(&key.framework).and_then(|tasks| tasks.get(&key.task));
         removed.or_else(|| self.reported.tasks.get(&key.task)?.get(&key.framework))

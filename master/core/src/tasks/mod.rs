@@ -74,7 +74,6 @@ impl Task {
         sequence > self.received
     }
 
-    /// The number for an update that the master makes now.
     pub(crate) fn next_master_sequence(&mut self, epoch: Epoch) -> u64 {
         // The epoch keeps the numbers rising over terms without storing them, whatever the clocks of their masters say.
         self.master_sequence =

@@ -29,7 +29,6 @@ impl Master {
         as_many_as_fit(latest)
     }
 
-    /// Answers about each of these.
     pub(crate) fn answer_all(&self, id: &FrameworkId, queries: &[Query]) -> Reply {
         as_many_as_fit(queries.iter().map(|query| self.answer(id, query)))
     }

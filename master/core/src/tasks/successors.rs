@@ -17,7 +17,6 @@ impl ChainHeads {
         Self((may_have && has()).then(BTreeMap::new))
     }
 
-    /// Notes an accepted task.
     pub(crate) fn add(&mut self, task: &Arc<TaskInfo>) {
         if let Some(heads) = self.0.as_mut().filter(|_| task.successor_of().is_none()) {
             heads.insert(task.id.clone(), Arc::clone(task));

@@ -6,7 +6,6 @@ use std::sync::Arc;
 /// The most that is kept of each part, in bytes.
 const PART_MAX: usize = 4096;
 
-/// Shortens the description of a task that has ended.
 pub(crate) fn description(info: &mut Arc<TaskInfo>) {
     if info.weight() <= PART_MAX {
         return;

@@ -137,7 +137,6 @@ impl Master {
         }
     }
 
-    /// Sends the framework what it has credit for.
     pub(crate) fn send_updates(&mut self, id: &FrameworkId) {
         loop {
             let Some(framework) = self.frameworks.change(id) else { return };

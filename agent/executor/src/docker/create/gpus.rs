@@ -20,19 +20,15 @@ use std::{collections::BTreeSet, env, fs, os::unix::fs::MetadataExt};
 /// Earlier versions ignore all requests for devices that come through Docker's interface.
 const PODMAN_WITH_CDI: (u32, u32) = (5, 4);
 
-/// Where Podman looks for hooks.
 const PODMAN_HOOKS: [&str; 2] = ["/usr/share/containers/oci/hooks.d", "/etc/containers/oci/hooks.d"];
 
-/// What an engine can do.
 #[derive(Debug, Clone, Copy)]
 struct Support {
     engine_kind: EngineKind,
-    /// Whether NVIDIA's hook is installed for it.
     has_hook: bool,
     ignores_cdi: bool,
 }
 
-/// Adds the task's GPUs to the request for its container.
 pub(crate) async fn add(
     docker: &Docker,
     engine_kind: EngineKind,

@@ -42,11 +42,9 @@ const GIVEN_UP: &[u8] =
     b"proffer: the rest of the output is missing: the container engine did not pass it on in time\n";
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(100), Duration::from_secs(5));
 
-/// A container whose output is followed.
 #[derive(Debug)]
 pub(crate) struct Follow {
     complete: watch::Receiver<bool>,
-    /// How often something was written.
     writes: Arc<AtomicU64>,
     sandbox: PathBuf,
     task: AbortHandle,
@@ -66,7 +64,6 @@ struct Resume {
     caught_up: [bool; 2],
 }
 
-/// Why a pass ended early.
 enum Interrupted {
     Engine(bollard::errors::Error),
     Files(io::Error),

@@ -46,7 +46,6 @@ pub(crate) struct Cursor {
     pub(crate) open: bool,
 }
 
-/// What to append to the two files.
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     pub(crate) bytes: [Vec<u8>; 2],

@@ -10,7 +10,6 @@ pub(crate) const DOCKER_HUB: &str = "https://index.docker.io/v1/";
 
 type Object = Map<String, Value>;
 
-/// Why a file yields no login.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("it is not valid JSON")]
@@ -23,7 +22,6 @@ pub(crate) enum Error {
     Helper { name: String, cause: CredentialRetrievalError },
 }
 
-/// The logins and credential helpers of one file.
 #[derive(Debug)]
 pub(crate) struct Logins(Object);
 

@@ -22,10 +22,8 @@ const IN_SANDBOX: [&str; 2] = [".docker/config.json", ".dockercfg"];
 /// More is no file of credentials, bytes.
 const LARGEST: u64 = 1 << 20;
 
-/// How long a search may take.
 const TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Why a pull has no credentials.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Error {
     #[error("too many earlier lookups are still waiting for a credential helper")]
@@ -40,7 +38,6 @@ pub(crate) enum Error {
     NotFound { server: String, source: Box<SourceError> },
 }
 
-/// Why the task, its sandbox or the agent has none.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum SourceError {
     #[error("neither the task nor the agent has any")]

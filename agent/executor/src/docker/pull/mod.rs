@@ -18,7 +18,6 @@ const BETWEEN_PROGRESS: Duration = Duration::from_millis(300);
 /// Layers of one image that are counted; the engine has fewer.
 const LAYERS: usize = 1024;
 
-/// How far a pull is.
 #[derive(Debug, Default)]
 struct Progress {
     /// By layer: bytes here, bytes in all.

@@ -27,7 +27,6 @@ use std::{
 };
 use tokio::{net::UnixListener, sync::mpsc};
 
-/// An engine with an image without files, and a framework of its own.
 struct Bench {
     engine: Engine,
     framework: FrameworkId,

@@ -36,7 +36,6 @@ const NOT_FOUND: i32 = 127;
 
 /// The label that says whose a container is.
 const FRAMEWORK: &str = "proffer.framework";
-/// The label that says which task it is.
 const TASK: &str = "proffer.task";
 /// The label that says which agent's it was when it was started; for people, as an agent's id may change.
 const AGENT: &str = "proffer.agent";
@@ -47,7 +46,6 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 /// The tasks that are not done with, with their containers as soon as there are any.
 pub(crate) type Known = Arc<Mutex<BTreeMap<TaskId, Option<String>>>>;
 
-/// The container tasks of an executor.
 pub(crate) struct Containers {
     engine: Engine,
     events: mpsc::Sender<Event>,
@@ -175,7 +173,6 @@ impl Containers {
         });
     }
 
-    /// Asks a task's container to end, or ends it.
     pub(crate) fn stop(&self, task: &TaskId, hard: bool) {
         let Some(id) = lock(&self.known).get(task).cloned().flatten() else { return };
         let (engine, task) = (self.engine.clone(), task.clone());
@@ -299,7 +296,6 @@ fn exit_of(launch: &TaskLaunch, exit: &ContainerExit, is_machine_full: bool) -> 
     explain(exit, || oom_cause(limit_mib, is_machine_full), &launch.sandbox)
 }
 
-/// How a container ended.
 fn explain(exit: &ContainerExit, oom_cause: impl FnOnce() -> String, sandbox: &Path) -> Exit {
     let code = i32::try_from(exit.code).unwrap_or(-1);
     if exit.oom_killed {

@@ -32,7 +32,6 @@ impl OrphanCleanup {
         Self { left, running: None }
     }
 
-    /// The agent is there and will name the tasks that it wants adopted.
     pub(crate) fn on_subscribed(&mut self) {
         self.running.get_or_insert_with(|| tokio::spawn(self.left.clone().remove(ADOPTION_TIMEOUT)));
     }

@@ -29,7 +29,6 @@ fn cannot(verb: &str, path: &Path, error: impl Into<io::Error>) -> io::Error {
     io::Error::other(format!("cannot {verb} {}: {}", path.display(), error.into()))
 }
 
-/// Says that something was not copied.
 fn left_out(path: &Path) -> String {
     format!("{} was left out: it is not a regular file, a directory or a symbolic link", path.display())
 }

@@ -63,7 +63,6 @@ pub fn unpack(
     tree.map(drop).ok_or_else(|| io::Error::other("the archive is empty"))
 }
 
-/// Writes the content of an archive of one file.
 pub fn unpack_file(from: impl Read, to: &mut dyn Write) -> io::Result<()> {
     let allowed = Cell::new(HEADER_BYTES_MAX);
     let mut archive = Archive::new(Limited { from, allowed: &allowed });
@@ -176,7 +175,6 @@ impl Tree {
     }
 }
 
-/// An open directory.
 struct Directory {
     descriptor: OwnedFd,
     /// For messages.

@@ -46,7 +46,6 @@ fn ended(status: libc::c_int, usage: &libc::rusage) -> ProcessExited {
     }
 }
 
-/// The same as the end of a task.
 pub(crate) fn exited(task_id: String, ended: ProcessExited) -> ProcessExited {
     ProcessExited { task_id, ..ended }
 }

@@ -36,14 +36,12 @@ use std::{
     },
 };
 
-/// A fork server, as its launcher sees it.
 #[derive(Debug)]
 pub(crate) struct ForkServer {
     pid: Pid,
     stream: UnixStream,
     frames: Frames,
     alive: bool,
-    /// Whether its end was waited for.
     reaped: bool,
 }
 
@@ -75,12 +73,10 @@ impl ForkServer {
         self.alive
     }
 
-    /// It was seen to be gone.
     pub(crate) fn on_gone(&mut self) {
         self.alive = false;
     }
 
-    /// Its end was waited for.
     pub(crate) fn on_reaped(&mut self) {
         (self.alive, self.reaped) = (false, true);
     }
@@ -89,7 +85,6 @@ impl ForkServer {
         self.stream.as_fd()
     }
 
-    /// Asks for a process.
     pub(crate) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
         self.send(spec)
     }
@@ -145,7 +140,6 @@ impl ForkServer {
     }
 }
 
-/// Waits for the next message.
 pub(crate) fn receive<M: prost::Message + Default>(stream: &mut UnixStream, frames: &mut Frames) -> io::Result<M> {
     let mut bytes = [0_u8; 16384];
     loop {
@@ -206,7 +200,6 @@ fn copy_output(relay: &mut Relay, stream: &mut UnixStream, frames: &mut Frames) 
     Err(gone)
 }
 
-/// Sends a record to the launcher.
 pub(crate) fn send_record(stream: &mut UnixStream, record: Record) -> io::Result<()> {
     let mut bytes = Vec::new();
     Frames::write(&LauncherRecord { record: Some(record) }, &mut bytes);

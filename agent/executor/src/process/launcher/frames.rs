@@ -12,7 +12,6 @@ pub(crate) struct Frames {
     start: usize,
 }
 
-/// What arrived is no message.
 #[derive(Debug, thiserror::Error)]
 #[error("received an invalid message")]
 pub(crate) struct InvalidFrame;
@@ -33,7 +32,6 @@ impl Frames {
         self.bytes.extend_from_slice(bytes);
     }
 
-    /// The next whole message.
     pub(crate) fn next<M: Message + Default>(&mut self) -> Result<Option<M>, InvalidFrame> {
         let rest = &self.bytes[self.start..];
         let Some((length, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };

@@ -36,7 +36,6 @@ pub(crate) const SOCKET: &str = "launcher.sock";
 /// The launcher's file of records in the executor's run directory.
 pub(crate) const RECORDS: &str = "processes";
 
-/// Why a launcher cannot work.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("cannot use the directory {}", path.display())]
@@ -57,7 +56,6 @@ pub enum Error {
     Isolation(#[from] isolation::Error),
 }
 
-/// Why the launcher cannot start a task.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum StartError {
     #[error("cannot record its start")]

@@ -26,7 +26,6 @@ use std::{
 /// How long the rest of a task's output is waited for. A process outside of the task may hold its pipes open.
 const OUTPUT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The processes of an earlier launcher.
 #[derive(Debug)]
 pub(crate) struct Orphans {
     tasks: BTreeMap<String, Orphan>,
@@ -35,7 +34,6 @@ pub(crate) struct Orphans {
     bases: Vec<PathBuf>,
 }
 
-/// A process of an earlier launcher.
 #[derive(Debug)]
 struct Orphan {
     pid: Pid,
@@ -47,7 +45,6 @@ struct Orphan {
     ran: bool,
     /// Its fork server or shim, which copies its output and ends after that.
     copier: Pid,
-    /// When its end was noticed.
     ended: Option<Instant>,
 }
 
@@ -190,7 +187,6 @@ pub(crate) fn signal_others(cgroup: impl IntoIterator<Item = Pid>, group: Pid, s
     send(cgroup.into_iter().filter(|pid| getpgid(Some(*pid)) != Ok(group)), signal);
 }
 
-/// Signals each of these.
 pub(crate) fn send(pids: impl IntoIterator<Item = Pid>, signal: Signal) {
     for pid in pids {
         // One that has just ended needs none.

@@ -9,7 +9,6 @@ use nix::{errno::Errno, sys::signal::killpg, unistd::Pid};
 use proffer_proto::storage::v1::ProcessExited;
 use std::os::fd::BorrowedFd;
 
-/// A task's processes.
 #[derive(Debug)]
 pub(crate) struct Process {
     /// Its first; none until another process has started it.
@@ -28,12 +27,10 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    /// One that is being started in its cgroup.
     pub(crate) fn in_cgroup(slot: Slot, memory_bytes: u64) -> Self {
         Self { pid: None, slot: Some(slot), shim: None, memory_bytes, asked: false, ended: None, flushing: None }
     }
 
-    /// One that its shim is starting.
     pub(crate) fn with_shim(shim: Shim) -> Self {
         Self { pid: None, slot: None, shim: Some(shim), memory_bytes: 0, asked: false, ended: None, flushing: None }
     }

@@ -13,7 +13,6 @@ use std::{
     path::Path,
 };
 
-/// The version of the file's format.
 const FORMAT: u32 = 1;
 
 /// Bytes after which the file is written anew with what still matters, if that is little.
@@ -38,7 +37,6 @@ impl Recorded {
     }
 }
 
-/// What a launcher wrote.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub(crate) struct Contents {
     /// The directory of its cgroups; empty: it had none.
@@ -49,7 +47,6 @@ pub(crate) struct Contents {
     pub(crate) tasks: BTreeMap<String, Recorded>,
 }
 
-/// The file, open for writing.
 #[derive(Debug)]
 pub(crate) struct Records {
     file: File,
@@ -73,7 +70,6 @@ impl Records {
         self.live.tasks.values().map(Recorded::record)
     }
 
-    /// Whether there is something that could not be written yet.
     pub(crate) fn is_behind(&self) -> bool {
         !self.behind.is_empty()
     }

@@ -70,13 +70,11 @@ impl Shim {
         said.into_iter().filter_map(|said| said.record).collect()
     }
 
-    /// The processes of the task.
     pub(crate) fn processes(&self, parents: &Parents) -> Vec<i32> {
         parents.descendants(self.pid.as_raw())
     }
 }
 
-/// Runs in the shim.
 fn child_main(stream: UnixStream, spec: &ProcessSpec, launcher: Pid) -> io::Result<()> {
     // A task that the launcher did not note before its end must not begin.
     prctl::set_pdeathsig(Signal::SIGKILL)?;

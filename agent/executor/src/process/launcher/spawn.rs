@@ -24,7 +24,6 @@ use std::{
     path::Path,
 };
 
-/// Where a start got stuck.
 #[derive(Debug, Clone, Copy)]
 enum Stage {
     Limits,

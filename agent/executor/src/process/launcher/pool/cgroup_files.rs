@@ -17,7 +17,6 @@ pub(crate) fn number(text: &str, name: &str) -> u64 {
     text.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).unwrap_or(0)
 }
 
-/// The numbers of the processes in a cgroup's directory.
 pub(crate) fn processes(directory: &Path) -> Vec<i32> {
     read(&directory.join("cgroup.procs")).lines().filter_map(|line| line.parse().ok()).collect()
 }

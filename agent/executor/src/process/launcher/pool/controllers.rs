@@ -39,7 +39,6 @@ pub(crate) fn make_cpuset(hierarchy: &Hierarchy, name: &Path, cores: &[u32]) -> 
     Ok(directory)
 }
 
-/// Changes the cores of a cpuset.
 pub(crate) fn set_cores(directory: &Path, cores: &[u32]) -> io::Result<()> {
     fs::write(directory.join("cpuset.cpus"), core_list(cores))
 }

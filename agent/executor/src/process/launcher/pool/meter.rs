@@ -12,7 +12,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// The counters of one cgroup.
 #[derive(Debug)]
 pub(crate) struct Meter {
     is_unified: bool,
@@ -38,7 +37,6 @@ struct CpuTime {
 }
 
 impl Meter {
-    /// The meter of a new cgroup.
     pub(crate) fn new(hierarchy: &Hierarchy, name: &Path, account: Option<PathBuf>) -> Self {
         let is_unified = matches!(hierarchy, Hierarchy::V2 { .. });
         let file = if is_unified { "memory.peak" } else { "memory.max_usage_in_bytes" };
@@ -66,7 +64,6 @@ impl Meter {
         self.peak_bytes().is_none_or(|bytes| bytes <= USUAL_BYTES)
     }
 
-    /// Whether the kernel tells the peak memory.
     pub(crate) const fn has_peak(&self) -> bool {
         self.peak.is_some()
     }
@@ -76,7 +73,6 @@ impl Meter {
         self.measured = None;
     }
 
-    /// Notes a sample of the memory without cache, and of the mapped files.
     pub(crate) fn note_memory(&mut self, used_bytes: u64, mapped_bytes: u64) {
         self.used_bytes_max = self.used_bytes_max.max(used_bytes);
         self.mapped_bytes_max = self.mapped_bytes_max.max(mapped_bytes);

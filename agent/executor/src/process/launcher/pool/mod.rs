@@ -25,7 +25,6 @@ const IDLE_MAX: usize = 64;
 /// The most processes and threads of a task whose executor is of an earlier version, which does not say.
 const EARLIER_PIDS_MAX: u32 = 4096;
 
-/// What a cgroup is to hold its processes to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Limits {
     cpus_milli: u64,
@@ -59,7 +58,6 @@ impl Limits {
     }
 }
 
-/// The cgroups of one launcher.
 #[derive(Debug)]
 pub(crate) struct Pool {
     hierarchy: Hierarchy,
@@ -67,11 +65,9 @@ pub(crate) struct Pool {
     prefix: String,
     made: u64,
     idle: Vec<Slot>,
-    /// Those whose last processes are still dying.
     dying: Vec<Slot>,
 }
 
-/// A cgroup.
 #[derive(Debug)]
 pub(crate) struct Slot {
     name: PathBuf,
@@ -82,7 +78,6 @@ pub(crate) struct Slot {
     pub(crate) meter: Option<Meter>,
     /// Whether it was just seen to have no kills for lack of memory. It is not reused after one, so its counters start at 0.
     is_clean: bool,
-    /// Whether the devices of its limits are denied.
     is_restricted: bool,
     /// Lives in the cgroup and starts its processes there.
     pub(crate) fork_server: ForkServer,
@@ -101,12 +96,10 @@ impl Slot {
 }
 
 impl Pool {
-    /// Cgroups whose names start with `prefix`.
     pub(crate) const fn new(hierarchy: Hierarchy, prefix: String) -> Self {
         Self { hierarchy, prefix, made: 0, idle: Vec::new(), dying: Vec::new() }
     }
 
-    /// A cgroup with these limits.
     pub(crate) fn take(&mut self, limits: &Limits) -> io::Result<Slot> {
         self.collect_dead();
         let same = self.idle.iter().rposition(|slot| slot.limits == *limits);
@@ -178,7 +171,6 @@ impl Pool {
         kills
     }
 
-    /// Samples the memory of the slot's task, if the task reports its usage.
     pub(crate) fn sample(&self, slot: &mut Slot) {
         if let Some(meter) = &mut slot.meter
             && let Some((used, mapped)) = self.hierarchy.memory_bytes(&slot.name)

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 /// For so long after an end, further news waits for the next end.
 pub(crate) const DELAY_MS: u16 = 5;
 
-/// Keeps the time of the last end.
 #[derive(Debug, Default)]
 pub(crate) struct Batching {
     ended: Option<Instant>,

@@ -16,7 +16,6 @@ const BACKLOG_MAX: usize = 8 * 1024 * 1024;
 /// Bytes taken in at once.
 const READ_BYTES: usize = 64 * 1024;
 
-/// The connection to the executor.
 #[derive(Debug)]
 pub(crate) struct Connection {
     stream: UnixStream,
@@ -36,7 +35,6 @@ impl Connection {
         self.stream.as_fd()
     }
 
-    /// Whether something waits to be written.
     pub(crate) fn has_backlog(&self) -> bool {
         !self.backlog.is_empty()
     }

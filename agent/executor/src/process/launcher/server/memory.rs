@@ -11,7 +11,6 @@ const SAMPLE_INTERVAL: Duration = Duration::from_millis(250);
 const TASKS_PER_INTERVAL: usize = 32;
 
 impl Server {
-    /// Samples the tasks that report their usage, if that is due.
     pub(crate) fn sample_memory(&mut self) {
         let Some(pool) = &self.pool else { return };
         if self.sample_due.is_some_and(|due| Instant::now() < due) {
@@ -30,7 +29,6 @@ impl Server {
         self.sample_due = (measured > 0).then(|| Instant::now() + SAMPLE_INTERVAL * intervals);
     }
 
-    /// Adds the figures of a task's cgroup to its exit.
     pub(crate) fn measure(&self, process: &mut Process, ended: &mut ProcessExited) {
         let (Some(pool), Some(slot)) = (&self.pool, &mut process.slot) else { return };
         let kills = pool.oom_kills(slot);

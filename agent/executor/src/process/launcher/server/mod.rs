@@ -265,7 +265,6 @@ impl Server {
         }
     }
 
-    /// A task's program does not run.
     fn on_start_failed(&mut self, task: &str, message: String) {
         if let Some(process) = self.processes.remove(task) {
             self.release_cgroup(process.slot);
@@ -273,7 +272,6 @@ impl Server {
         self.failed(task, message);
     }
 
-    /// A task's first process runs.
     fn on_started(&mut self, task: &str, started: ProcessStarted) {
         let pid = Pid::from_raw(started.pid);
         if let Some(process) = self.processes.get_mut(task) {
@@ -286,7 +284,6 @@ impl Server {
         }
     }
 
-    /// Waits for every child that has ended.
     fn reap(&mut self) {
         // However many ended, the signal is pending once.
         let _ = self.children.read_signal();
@@ -329,7 +326,6 @@ impl Server {
         self.pool.as_mut().is_some_and(|pool| pool.was_fork_server(pid))
     }
 
-    /// A task's first process ended.
     fn on_ended(&mut self, task: &str, ended: ProcessExited) {
         let Some(process) = self.processes.get_mut(task) else { return };
         let Some(pid) = process.pid else { return };
@@ -365,7 +361,6 @@ impl Server {
         self.fresh.push(LauncherRecord { record: Some(record) });
     }
 
-    /// Ends what is left in a task's cgroup.
     fn release_cgroup(&mut self, slot: Option<Slot>) {
         let (Some(pool), Some(mut slot)) = (&mut self.pool, slot) else { return };
         let left = pool.processes(&mut slot);

@@ -14,20 +14,17 @@ const IDLE_INTERVAL_MS: u16 = 10_000;
 /// Between looks at processes that are nobody's children, tries to write what could not be written, and samples.
 const POLL_INTERVAL_MS: u16 = 250;
 
-/// What happened while the launcher slept.
 pub(crate) struct Ready {
     /// An executor wants to speak to it.
     pub(crate) executor: bool,
     /// The present one said something, or can be told something.
     pub(crate) requests: bool,
-    /// A child ended.
     pub(crate) children: bool,
     /// Tasks of which a fork server or a shim has something to say.
     pub(crate) answers: Vec<String>,
 }
 
 impl Server {
-    /// Sleeps until there is something to do.
     pub(crate) fn wait(&self) -> Result<Ready, Error> {
         let (mut watched, mut tasks) = (Vec::new(), Vec::new());
         for (task, process) in &self.processes {
