@@ -131,7 +131,7 @@ pub struct Running {
 }
 
 pub async fn run(options: Options, shutdown: CancellationToken) -> Result<(), AgentError> {
-    agent_executor::host::umask::set_usual();
+    agent_executor::host::umask::set_default();
     proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
     let Some(prepared) = shutdown.run_until_cancelled(prepare(&options)).await else { return Ok(()) };
     let (directory, joining) = prepared?;

@@ -11,10 +11,10 @@ use tokio::{
 };
 
 /// How long an address is taken for right.
-const FRESH: Duration = Duration::from_secs(60);
+const TTL: Duration = Duration::from_secs(60);
 
 /// The same for an address that cannot be reached.
-const FRESH_UNREACHABLE: Duration = Duration::from_secs(4);
+const TTL_UNREACHABLE: Duration = Duration::from_secs(4);
 
 /// How long a new name is waited for before servers are left out that need it.
 const FIRST_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -64,7 +64,7 @@ impl Hosts {
         for name in names {
             let new = Host { address: None, asked: None, is_new: true };
             let host = self.known.entry((*name).to_owned()).or_insert(new);
-            if host.asked.is_none_or(|asked| now.duration_since(asked) > FRESH) {
+            if host.asked.is_none_or(|asked| now.duration_since(asked) > TTL) {
                 host.asked = Some(now);
                 self.lookups.spawn(look_up((*name).to_owned()));
             }
@@ -80,7 +80,7 @@ impl Hosts {
         for host in
             self.known.values_mut().filter(|host| host.address.is_some_and(|address| addresses.contains(&address)))
         {
-            host.asked.take_if(|asked| asked.elapsed() > FRESH_UNREACHABLE);
+            host.asked.take_if(|asked| asked.elapsed() > TTL_UNREACHABLE);
         }
     }
 

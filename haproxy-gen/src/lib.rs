@@ -174,7 +174,7 @@ async fn serve(
     let mut registry = Registry::with_prefix("haproxy_gen");
     let (metrics, source_metrics) = (Metrics::register(&mut registry), SourceMetrics::register(&mut registry));
     let source = options.source.locate(member.discovery(), source::MARATHON);
-    let snapshots = source::follow(&source, saved.verdicts(), source_metrics, stop.child_token());
+    let snapshots = source::follow(&source, saved.task_health(), source_metrics, stop.child_token());
     let haproxy = Haproxy::find(&files, &program, options.master_socket.clone()).await;
     let published = Arc::default();
     let serving = stop.child_token();

@@ -8,7 +8,7 @@ use haproxy_gen_core::{
     apply::StoppingTasks,
     certificates::Version,
     model::Owners,
-    source::{AppId, Apps, TaskId, verdicts},
+    source::{AppId, Apps, TaskId, task_health},
 };
 use serde::{Deserialize, Serialize};
 use std::{
@@ -66,7 +66,7 @@ impl SavedState {
         self.owners.clone().unwrap_or_else(|| if has_served { Owners::by_id() } else { Owners::default() })
     }
 
-    pub(crate) fn verdicts(&self) -> BTreeMap<TaskId, bool> {
+    pub(crate) fn task_health(&self) -> BTreeMap<TaskId, bool> {
         self.healthy.iter().map(|(task, healthy)| (TaskId(task.clone()), *healthy)).collect()
     }
 
@@ -85,6 +85,6 @@ impl SavedState {
             (task.0.clone(), StoppedTask { app: app.to_string(), servers: servers.clone() })
         });
         self.departed = departed.collect();
-        self.healthy = verdicts(apps).into_iter().map(|(task, healthy)| (task.0, healthy)).collect();
+        self.healthy = task_health(apps).into_iter().map(|(task, healthy)| (task.0, healthy)).collect();
     }
 }

@@ -7,7 +7,7 @@ pub(crate) mod terms;
 
 use crate::{
     executors::supervisor::{Supervisor, SupervisorRequest},
-    gc::sandboxes::Retired,
+    gc::sandboxes::EndedSandbox,
     journal::{Journal, JournalError},
     link::{LinkHandle, gone::Gone},
     model::Model,
@@ -59,7 +59,7 @@ pub(crate) struct Driver {
     pub(crate) layout: Layout,
     pub(crate) model: Model,
     pub(crate) supervisor: Supervisor,
-    pub(crate) retired: mpsc::Sender<Vec<Retired>>,
+    pub(crate) retired: mpsc::Sender<Vec<EndedSandbox>>,
     pub(crate) link: Option<(LinkId, LinkHandle)>,
     pub(crate) executors: BTreeMap<ConnectionId, Connection>,
     pub(crate) durability: Durability,
@@ -220,7 +220,7 @@ impl Driver {
                 }
                 Body::SetVolumesAside => set_aside(&self.layout),
                 Body::WipeVolume(volume) => requests.push(SupervisorRequest::Wipe(volume)),
-                Body::RetireSandbox(completed_tasks) => retired.push(Retired(completed_tasks)),
+                Body::RetireSandbox(completed_tasks) => retired.push(EndedSandbox(completed_tasks)),
                 Body::Changed(change) => changes.push(change),
             }
         }

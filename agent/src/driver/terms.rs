@@ -4,7 +4,7 @@
 use crate::{
     driver::{Clock, Driver, Event},
     executors::supervisor::Supervisor,
-    gc::sandboxes::Retired,
+    gc::sandboxes::EndedSandbox,
     journal::{Journal, JournalError},
     link::gone::Gone,
     model::Model,
@@ -28,7 +28,7 @@ pub(crate) struct Terms {
     pub(crate) layout: Layout,
     pub(crate) model: Model,
     pub(crate) supervisor: Supervisor,
-    pub(crate) retired: mpsc::Sender<Vec<Retired>>,
+    pub(crate) retired: mpsc::Sender<Vec<EndedSandbox>>,
     pub(crate) clock: Clock,
     pub(crate) boot_id: String,
     pub(crate) gone: Gone,

@@ -5,7 +5,7 @@ use proto_types::{ExecutorId, FrameworkId};
 use tracing::warn;
 
 /// Warns if the cluster is secured and this executor does not keep users apart; says whether it has warned.
-pub(super) fn warn_of(layout: &Layout, framework: &FrameworkId, executor: &ExecutorId, token: &str) -> bool {
+pub(super) fn warn_if_outdated(layout: &Layout, framework: &FrameworkId, executor: &ExecutorId, token: &str) -> bool {
     // Earlier versions ended each token with a hyphen and a counter. Now a token only has hexadecimal digits.
     let is_unprotected = executor.is_built_in() && token.contains('-') && layout.is_secured();
     if is_unprotected {
@@ -26,7 +26,7 @@ mod tests {
     fn only_earlier_built_in_executors_on_secured_agents_are_warned_of() {
         let directory = tempfile::tempdir().unwrap();
         let (layout, framework) = (Layout::new(directory.path()), FrameworkId::new("f").unwrap());
-        let warns = |executor: ExecutorId, token: &str| warn_of(&layout, &framework, &executor, token);
+        let warns = |executor: ExecutorId, token: &str| warn_if_outdated(&layout, &framework, &executor, token);
         assert!(!warns(ExecutorId::built_in(), "5eed-1"));
         std::fs::write(layout.secured(), "").unwrap();
         assert!(warns(ExecutorId::built_in(), "5eed-1"));

@@ -117,7 +117,7 @@ async fn carry_out(request: SupervisorRequest, launcher: Launcher, known: Starts
             }
             if let Some(process) = process {
                 lock(&known).insert(token.clone(), Stage::Runs(process));
-                watch(process, || outdated::warn_of(&launcher.layout, &framework, &executor, &token)).await;
+                watch(process, || outdated::warn_if_outdated(&launcher.layout, &framework, &executor, &token)).await;
             }
             kill_leftovers(process, &executor, &token, &launcher.cgroups).await;
             (framework, executor, token, "its process is gone".to_owned())

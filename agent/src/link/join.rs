@@ -67,7 +67,7 @@ impl Joining {
             }
         }
         mark(&self.layout, !self.member.is_open());
-        tokio::spawn(stop.clone().run_until_cancelled_owned(keep_marking(self.member.clone(), self.layout)));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(mark_when_secured(self.member.clone(), self.layout)));
         tokio::spawn(stop.clone().run_until_cancelled_owned(self.member.run()));
     }
 }
@@ -88,7 +88,7 @@ async fn retry_join(member: &Member, mut refusal: Error) {
 }
 
 /// Tells the executors as soon as the cluster gets its first user.
-async fn keep_marking(member: Member, layout: Layout) {
+async fn mark_when_secured(member: Member, layout: Layout) {
     let mut changes = member.changes();
     changes.mark_changed();
     while changes.changed().await.is_ok() {

@@ -108,7 +108,7 @@ fn entry(path: &Path, metadata: &Metadata) -> FileEntry {
 fn find(root: &Path, path: &str) -> Result<Found, ReadError> {
     let root = safe_path::root(root).map_err(|_| ReadError::NoSandbox)?;
     Found::at(&root, path).map_err(|error| match error.kind() {
-        _ if safe_path::leads_out(&error) => ReadError::Outside(path.to_owned()),
+        _ if safe_path::is_path_escape(&error) => ReadError::Outside(path.to_owned()),
         io::ErrorKind::NotFound => ReadError::NotFound(path.to_owned()),
         _ => ReadError::Read(path.to_owned(), error),
     })

@@ -10,7 +10,7 @@ use std::{
 };
 
 /// Each cgroup has one process that starts its tasks.
-const STARTER_THREADS: u64 = 1;
+const FORK_SERVER_THREADS: u64 = 1;
 
 /// The usage of the task with this process. None if the task has no cgroup of its own.
 pub(super) fn sample(hierarchy: &Hierarchy, pid: u32) -> Option<Sample> {
@@ -47,7 +47,7 @@ fn read(hierarchy: &Hierarchy, name: &Path) -> Option<Sample> {
     Some(Sample {
         cpu: cpu.or(members.cpu),
         memory_bytes: Some(memory_bytes),
-        threads: threads.or(members.threads).map(|threads| threads.saturating_sub(STARTER_THREADS)),
+        threads: threads.or(members.threads).map(|threads| threads.saturating_sub(FORK_SERVER_THREADS)),
         network: None,
     })
 }

@@ -29,7 +29,7 @@ pub(super) async fn remove(directory: &Path) {
     let engine = engine();
     let removed = match timeout(TIMEOUT, engine.in_directory(directory)).await {
         Ok(Ok(found)) => engine.remove_all(found).await,
-        Ok(Err(error)) if error.is_passing() => return,
+        Ok(Err(error)) if error.is_transient() => return,
         Ok(Err(error)) => Err(error),
         Err(_) => return eprintln!("proffer: some of the cluster's containers may remain: the engine does not answer"),
     };

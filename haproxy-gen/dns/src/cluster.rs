@@ -79,10 +79,12 @@ async fn listen(
     is_synced: &mut bool,
 ) -> Result<(), OperatorError> {
     let mut changes = operator.watch(&[WatchKind::Agents, WatchKind::Frameworks]).await?;
-    let leader = place(&operator.cluster().await?.leader);
-    let listed = masters.iter().filter(|master| !master.is_elected()).filter_map(|master| place(master.as_str()));
+    let leader = parse_host_port(&operator.cluster().await?.leader);
+    let listed =
+        masters.iter().filter(|master| !master.is_elected()).filter_map(|master| parse_host_port(master.as_str()));
     let learned = operator.discovery().masters();
-    let listed = listed.filter(|_| learned.is_empty()).chain(learned.iter().filter_map(|master| place(master)));
+    let listed =
+        listed.filter(|_| learned.is_empty()).chain(learned.iter().filter_map(|master| parse_host_port(master)));
     let mut cluster = Cluster { masters: listed.chain(leader.clone()).collect(), leader, ..Cluster::default() };
     cluster.masters.sort();
     cluster.masters.dedup();
@@ -118,14 +120,15 @@ impl Cluster {
     fn take_agent(&mut self, agent: AgentRecord) -> bool {
         let is_there = !matches!(agent.state(), AgentState::Unreachable | AgentState::Gone);
         let info = agent.info.filter(|_| is_there);
-        let known = info.map(|info| Agent { listens: place(&info.address).unwrap_or_default(), host: info.hostname });
+        let known =
+            info.map(|info| Agent { listens: parse_host_port(&info.address).unwrap_or_default(), host: info.hostname });
         set(&mut self.agents, agent.id, known)
     }
 
     /// Returns whether the cluster changed.
     fn take_framework(&mut self, framework: FrameworkRecord) -> bool {
         let info = framework.info.filter(|_| framework.connected && !framework.removed).unwrap_or_default();
-        set(&mut self.schedulers, framework.id, web_place(&info.webui_url).map(|place| (info.name, place)))
+        set(&mut self.schedulers, framework.id, parse_url_host(&info.webui_url).map(|place| (info.name, place)))
     }
 }
 
@@ -141,13 +144,13 @@ fn set<T: Clone + PartialEq>(map: &mut OrdMap<String, T>, id: String, value: Opt
     true
 }
 
-fn place(text: &str) -> Option<HostPort> {
+fn parse_host_port(text: &str) -> Option<HostPort> {
     let (host, port) = text.rsplit_once(':')?;
     let host = host.trim_start_matches('[').trim_end_matches(']');
     Some((host.to_owned(), port.parse().ok()?)).filter(|_| !host.is_empty())
 }
 
-fn web_place(url: &str) -> Option<HostPort> {
+fn parse_url_host(url: &str) -> Option<HostPort> {
     let url = reqwest::Url::parse(url).ok()?;
     let host = url.host_str()?.trim_start_matches('[').trim_end_matches(']').to_owned();
     Some((host, url.port_or_known_default()?))
@@ -160,12 +163,12 @@ mod tests {
 
     #[test]
     fn places_are_read() {
-        assert_eq!(place("m1:5050"), Some(("m1".to_owned(), 5050)));
-        assert_eq!(place("[::1]:5050"), Some(("::1".to_owned(), 5050)));
-        assert_eq!(web_place("http://[::1]:8080/ui"), Some(("::1".to_owned(), 8080)));
-        assert_eq!(web_place("https://m1"), Some(("m1".to_owned(), 443)));
+        assert_eq!(parse_host_port("m1:5050"), Some(("m1".to_owned(), 5050)));
+        assert_eq!(parse_host_port("[::1]:5050"), Some(("::1".to_owned(), 5050)));
+        assert_eq!(parse_url_host("http://[::1]:8080/ui"), Some(("::1".to_owned(), 8080)));
+        assert_eq!(parse_url_host("https://m1"), Some(("m1".to_owned(), 443)));
         for wrong in ["", "m1", "m1:", ":5050", "m1:x"] {
-            assert_eq!((place(wrong), web_place(wrong)), (None, None), "{wrong}");
+            assert_eq!((parse_host_port(wrong), parse_url_host(wrong)), (None, None), "{wrong}");
         }
     }
 

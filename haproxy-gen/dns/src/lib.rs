@@ -119,7 +119,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(B
     let origin_check = OriginCheck::new(&options.host_options).with_gate(member.gate(routes(), format!("dns {http}")));
     let console = Console { role: ROLE, cluster: Some(Cluster::new(member.clone())), stop: serving.clone() };
     let router =
-        web::router(state, Arc::new(registry)).merge(page::router(page::Parts { console, published, dns: own }));
+        web::router(state, Arc::new(registry)).merge(page::router(page::PageState { console, published, dns: own }));
     let origin_check = origin_check.with_error_pages(web_console::error_pages);
     let web = tokio::spawn(proffer_server::serve::serve(listener, origin_check, router, serving.clone()));
     let mut server = Server::new(Handler { authority, forwarder: Arc::clone(&forwarder), metrics });

@@ -11,14 +11,14 @@ use web_console::{Area, Body, Cell, Filter, List, PageRequest, Section};
 const ADDRESSES_MAX: usize = 4;
 
 #[derive(Clone)]
-pub(crate) struct Parts {
+pub(crate) struct PageState {
     pub(crate) console: Console,
     pub(crate) published: PublishedNames,
     pub(crate) dns: SocketAddr,
 }
 
-pub(crate) fn router(parts: Parts) -> Router {
-    let changes = |State(parts): State<Parts>| async move { parts.console.changes(parts.published.ticks()) };
+pub(crate) fn router(parts: PageState) -> Router {
+    let changes = |State(parts): State<PageState>| async move { parts.console.changes(parts.published.ticks()) };
     Router::new()
         .route("/", get(page))
         .route("/ui/changes", get(changes))
@@ -26,7 +26,7 @@ pub(crate) fn router(parts: Parts) -> Router {
         .with_state(parts)
 }
 
-async fn page(State(parts): State<Parts>, request: PageRequest) -> Response {
+async fn page(State(parts): State<PageState>, request: PageRequest) -> Response {
     let (frame, names) = (parts.console.frame(&request).await, parts.published.read());
     let source = names.snapshot.findings();
     let facts = Body::facts([

@@ -140,7 +140,7 @@ impl Generator {
 
     /// Of the services that HAProxy complains about, those that it has not taken before as they are. The others were spoilt by
     /// a template.
-    pub(crate) fn suspects(
+    pub(crate) fn rejected_services(
         &self,
         mut blamed: BTreeMap<String, String>,
         model: &Model,
@@ -167,7 +167,7 @@ impl Generator {
         let is_held = |service: &&Service| {
             let addresses =
                 held.range((service.port, BindAddress::Any)..).take_while(|(port, _)| *port == service.port);
-            addresses.into_iter().any(|(_, address)| address.meets(service.address))
+            addresses.into_iter().any(|(_, address)| address.overlaps(service.address))
         };
         let services = model.services.values().filter(|service| service.listens && !is_held(service));
         let taken = services

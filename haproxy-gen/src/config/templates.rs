@@ -114,8 +114,9 @@ impl Templates {
         }
         let rendered = render(texts, model, params)?;
         let proposed = self.files.propose(&rendered).map_err(|error| Error::Unchecked(error.into()))?;
-        let complaints = self.program.complaints(&proposed).await.map_err(|error| Error::Unchecked(error.into()))?;
-        complaints.map_or(Ok(rendered), |said| Err(Error::Rejected(alerts(&said))))
+        let error_output =
+            self.program.error_output(&proposed).await.map_err(|error| Error::Unchecked(error.into()))?;
+        error_output.map_or(Ok(rendered), |said| Err(Error::Rejected(alerts(&said))))
     }
 }
 

@@ -25,10 +25,10 @@ pub(crate) enum UpdateError {
 
 impl UpdateError {
     /// What HAProxy said about a configuration that it did not take.
-    pub(crate) fn complaints(&self) -> Option<&str> {
+    pub(crate) fn error_output(&self) -> Option<&str> {
         match self {
-            Self::Refused(complaints) => Some(complaints),
-            Self::Haproxy(error) => error.complaints(),
+            Self::Refused(error_output) => Some(error_output),
+            Self::Haproxy(error) => error.error_output(),
             _ => None,
         }
     }

@@ -64,7 +64,7 @@ const POLL_STOPPING: Duration = Duration::from_millis(100);
 const POLL_STOPPING_LONG: Duration = Duration::from_secs(1);
 
 /// The longest rest after a round. It is as long as the round took, so that HAProxy has as much time for its own work.
-const REST_MAX: Duration = Duration::from_millis(200);
+const ROUND_PAUSE_MAX: Duration = Duration::from_millis(200);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Loaded {
@@ -157,7 +157,7 @@ impl Driver {
                 () = alarm => return,
             };
             self.parts.metrics.on_round(begun.elapsed());
-            sleep(begun.elapsed().min(REST_MAX)).await;
+            sleep(begun.elapsed().min(ROUND_PAUSE_MAX)).await;
             let Parts { snapshots, haproxy, .. } = &mut self.parts;
             tokio::select! {
                 changed = snapshots.changed() => if changed.is_err() { return },

@@ -14,10 +14,10 @@ const RETRY: Duration = Duration::from_secs(10);
 
 /// The old workers, by process id.
 #[derive(Debug, Default)]
-pub(super) struct OldWorkers(BTreeMap<u32, Known>);
+pub(super) struct OldWorkers(BTreeMap<u32, TrackedWorker>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct TrackedWorker {
     /// None: it has not been asked yet.
     state: Option<OldWorker>,
     failed_at: Option<Instant>,

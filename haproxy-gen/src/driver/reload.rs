@@ -45,7 +45,7 @@ impl Driver {
                 tracing::info!(because = reasons.join("; "), "HAProxy loaded its configuration");
                 self.status.note_load(reasons);
             }
-            Err(error) if error.complaints().is_some() || has_read(error) => {
+            Err(error) if error.error_output().is_some() || has_read(error) => {
                 let why = proffer_client::exit::chain(error);
                 self.rejected = Some(Rejected { wanted: wanted.clone(), until: Instant::now() + RETRY, why });
             }
@@ -65,7 +65,7 @@ impl Driver {
                 return Ok(());
             }
             let Err(error) = self.switch(&generated).await else { return Ok(()) };
-            let blamed = error.complaints().map(|complaints| blame(&generated.rendered, complaints));
+            let blamed = error.error_output().map(|error_output| blame(&generated.rendered, error_output));
             let Some(blamed) = blamed.filter(|blamed| !blamed.is_empty()) else { return Err(error) };
             self.parts.generator.refuse(blamed, &generated.built.model, apps);
             last = Some(error);
@@ -94,7 +94,7 @@ impl Driver {
                 return Ok(read?);
             }
         };
-        if error.complaints().is_some() {
+        if error.error_output().is_some() {
             files.restore(&before)?;
             (self.loaded, self.parts.saved.loaded) = (loaded, fingerprint);
         } else if is_absent(&error) {

@@ -23,7 +23,7 @@ pub(crate) async fn validate(
     apps: &Apps,
     held: Option<&Binds>,
 ) -> Result<Generated, UpdateError> {
-    let mut complaints = String::new();
+    let mut error_output = String::new();
     let mut left_out = BTreeMap::new();
     for _ in 0..TRIES_MAX {
         let mut generated = generator.generate(apps).await?;
@@ -35,25 +35,26 @@ pub(crate) async fn validate(
             generator.accept(&generated.built.model, apps);
             return Ok(generated);
         }
-        complaints = match program.complaints(&files.propose(&generated.rendered)?).await? {
+        error_output = match program.error_output(&files.propose(&generated.rendered)?).await? {
             None if generated.built.model.services.is_empty() && is_general(&left_out) => {
                 generator.readmit(left_out.keys());
-                return Err(UpdateError::Refused(complaints));
+                return Err(UpdateError::Refused(error_output));
             }
             None => {
                 generator.accept(&generated.built.model, apps);
                 return Ok(generated);
             }
-            Some(complaints) => complaints,
+            Some(error_output) => error_output,
         };
-        let blamed = generator.suspects(blame(&generated.rendered, &complaints), &generated.built.model, apps);
+        let blamed =
+            generator.rejected_services(blame(&generated.rendered, &error_output), &generated.built.model, apps);
         if blamed.is_empty() {
             generator.readmit(left_out.keys());
-            return Err(UpdateError::Refused(complaints));
+            return Err(UpdateError::Refused(error_output));
         }
         generator.refuse(blamed.clone(), &generated.built.model, apps);
         left_out.extend(blamed);
     }
     // The next attempt goes on without those that were left out so far.
-    Err(UpdateError::Refused(complaints))
+    Err(UpdateError::Refused(error_output))
 }

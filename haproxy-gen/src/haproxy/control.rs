@@ -48,7 +48,7 @@ impl Error {
     }
 
     /// What HAProxy said about a configuration that it did not take.
-    pub(crate) fn complaints(&self) -> Option<&str> {
+    pub(crate) fn error_output(&self) -> Option<&str> {
         match self {
             Self::Master(master::Error::Refused(said)) | Self::Process(process::Error::Ended(said)) => Some(said),
             _ => None,
@@ -133,7 +133,7 @@ impl Haproxy {
             Some(process) => {
                 let mark = process.mark();
                 let said = |error| match error {
-                    master::Error::Refused(_) => master::Error::Refused(process.said_since(mark)),
+                    master::Error::Refused(_) => master::Error::Refused(process.output_since(mark)),
                     error => error,
                 };
                 self.master.reload().await.map_err(said)?

@@ -110,7 +110,7 @@ impl Process {
         let master = self.master.clone();
         tokio::select! {
             worker = master.started() => Ok(worker),
-            () = self.ended() => Err(Error::Ended(self.said_since(mark))),
+            () = self.ended() => Err(Error::Ended(self.output_since(mark))),
         }
     }
 
@@ -169,7 +169,7 @@ impl Process {
     }
 
     /// What HAProxy has said since.
-    pub(crate) fn said_since(&self, mark: u64) -> String {
+    pub(crate) fn output_since(&self, mark: u64) -> String {
         let read = || {
             let mut log = File::open(self.log())?;
             log.seek(SeekFrom::Start(mark))?;

@@ -57,7 +57,7 @@ impl Program {
     }
 
     /// Has it read a configuration; what it complains about, none if it takes it.
-    pub(crate) async fn complaints(&self, config: &Path) -> Result<Option<String>, Error> {
+    pub(crate) async fn error_output(&self, config: &Path) -> Result<Option<String>, Error> {
         let output = self.run(&["-c".as_ref(), "-f".as_ref(), config]).await?;
         Ok((!output.status.success()).then(|| String::from_utf8_lossy(&output.stderr).into_owned()))
     }

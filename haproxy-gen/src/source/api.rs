@@ -93,7 +93,7 @@ impl Api {
     }
 
     /// Asks another one from now on.
-    pub(super) fn turn(&mut self) {
+    pub(super) fn next_instance(&mut self) {
         self.instances.give_up();
     }
 

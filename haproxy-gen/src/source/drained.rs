@@ -107,7 +107,7 @@ impl DrainReporter {
                     None
                 }
                 false => {
-                    self.api.turn();
+                    self.api.next_instance();
                     Some(backoff.next_pause())
                 }
             };

@@ -58,7 +58,7 @@ pub(super) async fn listen(mut api: Api, incoming: mpsc::Sender<StreamMessage>) 
         if incoming.send(StreamMessage::Closed { why }).await.is_err() {
             return;
         }
-        api.turn();
+        api.next_instance();
         if begun.elapsed() > PAUSE_MAX {
             backoff.reset();
         }

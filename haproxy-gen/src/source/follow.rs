@@ -23,7 +23,7 @@ use tokio::{
 const POLL: Duration = Duration::from_secs(5);
 
 /// How long a stream may be closed before that matters: usually the next one goes on where it ended.
-const GAP: Duration = Duration::from_secs(1);
+const RECONNECT_GRACE_PERIOD: Duration = Duration::from_secs(1);
 
 /// How often apps are asked for while some of their instances are not ready.
 const READINESS_POLL: Duration = Duration::from_secs(1);
@@ -83,7 +83,7 @@ impl Follower {
         Self {
             api,
             incoming,
-            known: AppCache::with_verdicts(healthy),
+            known: AppCache::with_task_health(healthy),
             listing: None,
             unread: Vec::new(),
             requests: RequestQueue::new(now),
@@ -158,7 +158,7 @@ impl Follower {
             }
             StreamMessage::Closed { why } => {
                 tracing::debug!(why, "not receiving events for now");
-                let pause = if mem::take(&mut self.is_open) { GAP } else { POLL };
+                let pause = if mem::take(&mut self.is_open) { RECONNECT_GRACE_PERIOD } else { POLL };
                 self.resync_at = self.resync_at.min(Instant::now() + pause);
                 if !self.known.is_answered() {
                     self.requests.want_all();
@@ -227,7 +227,7 @@ impl Follower {
         }
         if merge.doubted {
             tracing::warn!("Marathon reports no apps; waiting for a second answer to confirm this");
-            self.resync_at = now + GAP;
+            self.resync_at = now + RECONNECT_GRACE_PERIOD;
         }
         self.note(&merge);
         let recent = mem::take(&mut self.recent);
@@ -267,7 +267,7 @@ impl Follower {
         let why = proffer_client::exit::chain(error);
         self.metrics.failures.inc();
         self.failures += 1;
-        self.api.turn();
+        self.api.next_instance();
         self.requests.failed(Instant::now(), request);
         // One that does not answer is no news while another may.
         if self.failures < self.api.count() {
@@ -279,7 +279,7 @@ impl Follower {
         }
         self.metrics.up.set(0);
         self.is_news |= self.known.away() != Some(&why);
-        self.known.source_away(why);
+        self.known.source_unreachable(why);
     }
 
     fn note(&mut self, merge: &Merge) {

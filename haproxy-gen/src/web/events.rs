@@ -17,14 +17,14 @@ pub(crate) fn follow(published: &PublishedStatus, stop: CancellationToken) -> Re
     let events = stream::unfold((statuses, Arc::new(Status::default())), |(mut statuses, before)| async move {
         statuses.changed().await.ok()?;
         let now = Arc::clone(&statuses.borrow_and_update());
-        let news: Vec<Event> = news(&before, &now).into_iter().filter_map(Result::ok).collect();
+        let news: Vec<Event> = status_events(&before, &now).into_iter().filter_map(Result::ok).collect();
         Some((stream::iter(news.into_iter().map(Ok::<_, Infallible>)), (statuses, now)))
     });
     let events = events.flatten().take_until(stop.cancelled_owned());
     Sse::new(events).keep_alive(KeepAlive::default()).into_response()
 }
 
-fn news(before: &Status, now: &Status) -> Vec<Result<Event, axum::Error>> {
+fn status_events(before: &Status, now: &Status) -> Vec<Result<Event, axum::Error>> {
     let send = |name: &'static str, report: &Report| Event::default().event(name).json_data(report);
     let [old, new] = [before, now].map(|status| status.reports.iter().collect::<BTreeSet<_>>());
     let mut news: Vec<_> = new.difference(&old).map(|one| send("report", one)).collect();

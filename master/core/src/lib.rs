@@ -118,7 +118,7 @@ impl Master {
         !self.agents.dirty.is_empty()
             || !self.frameworks.dirty.is_empty()
             || self.roles.has_relaxed_limits()
-            || self.allocator.may_have_more_to_spare(self)
+            || self.allocator.may_have_more_headroom(self)
     }
 
     #[must_use]

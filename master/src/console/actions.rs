@@ -20,7 +20,7 @@ pub(super) const GONE: &str = "/ui/actions/gone";
 pub(super) const KILL: &str = "/ui/actions/kill";
 pub(super) const TEARDOWN: &str = "/ui/actions/teardown";
 
-type Done = Result<Response, Failure>;
+type ActionResult = Result<Response, Failure>;
 
 pub(super) fn of_agent(context: &PageContext, id: &AgentId, agent: &AgentView) -> Vec<Action> {
     if !context.request.caller.may(&Permission::Operate) || agent.state == AgentState::Gone {
@@ -100,7 +100,7 @@ fn agent_of(fields: &Fields) -> Result<(String, Response), Failure> {
     Ok((id, back))
 }
 
-pub(super) async fn start_drain(context: PageContext, fields: Fields) -> Done {
+pub(super) async fn start_drain(context: PageContext, fields: Fields) -> ActionResult {
     let (agent_id, back) = agent_of(&fields)?;
     let deadline = fields.get("deadline").map(str::trim).filter(|text| !text.is_empty());
     let deadline = deadline.map(humantime::parse_duration).transpose().map_err(|error| {
@@ -112,28 +112,28 @@ pub(super) async fn start_drain(context: PageContext, fields: Fields) -> Done {
     Ok(back)
 }
 
-pub(super) async fn deactivate(context: PageContext, fields: Fields) -> Done {
+pub(super) async fn deactivate(context: PageContext, fields: Fields) -> ActionResult {
     let (agent_id, back) = agent_of(&fields)?;
     let (operators, request) = context.call(v1::DeactivateAgentRequest { agent_id });
     operators.deactivate_agent(request).await?;
     Ok(back)
 }
 
-pub(super) async fn reactivate(context: PageContext, fields: Fields) -> Done {
+pub(super) async fn reactivate(context: PageContext, fields: Fields) -> ActionResult {
     let (agent_id, back) = agent_of(&fields)?;
     let (operators, request) = context.call(v1::ReactivateAgentRequest { agent_id });
     operators.reactivate_agent(request).await?;
     Ok(back)
 }
 
-pub(super) async fn mark_gone(context: PageContext, fields: Fields) -> Done {
+pub(super) async fn mark_gone(context: PageContext, fields: Fields) -> ActionResult {
     let (agent_id, back) = agent_of(&fields)?;
     let (operators, request) = context.call(v1::MarkAgentGoneRequest { agent_id });
     operators.mark_agent_gone(request).await?;
     Ok(back)
 }
 
-pub(super) async fn kill(context: PageContext, fields: Fields) -> Done {
+pub(super) async fn kill(context: PageContext, fields: Fields) -> ActionResult {
     let framework_id: String = fields.required("framework", "a framework's id")?;
     let task_id: String = fields.required("task", "a task's id")?;
     let page = places::path(SubjectKind::Task, &framework_id, &task_id);
@@ -142,7 +142,7 @@ pub(super) async fn kill(context: PageContext, fields: Fields) -> Done {
     Ok(go_to(page.as_deref().unwrap_or("/ui/tasks")))
 }
 
-pub(super) async fn teardown(context: PageContext, fields: Fields) -> Done {
+pub(super) async fn teardown(context: PageContext, fields: Fields) -> ActionResult {
     let framework_id = fields.required("framework", "a framework's id")?;
     let (operators, request) = context.call(v1::TeardownFrameworkRequest { framework_id });
     operators.teardown_framework(request).await?;

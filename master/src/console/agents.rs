@@ -22,13 +22,13 @@ pub(super) async fn list_page(context: PageContext) -> Response {
     let none = "No agent has joined. The command “proffer agent” starts one.";
     let list = List::new(&context.request, &columns, none).of(
         agents,
-        |filter, (id, agent)| passes(filter, id, agent),
+        |filter, (id, agent)| matches_filter(filter, id, agent),
         |(id, agent)| row(&context, id, agent),
     );
     context.render(&Page::new("Agents").section(Section::new("", list)), Area::Agents)
 }
 
-pub(super) fn passes(filter: &Filter, id: &AgentId, agent: &AgentView) -> bool {
+pub(super) fn matches_filter(filter: &Filter, id: &AgentId, agent: &AgentView) -> bool {
     let (info, attributes) = (&agent.info, agent.info.attributes.to_string());
     let [region, zone] = [&info.region, &info.zone].map(|place| place.as_deref().unwrap_or_default());
     filter.admits(&[id.as_str(), &info.hostname, state(agent).1, &attributes, region, zone, &info.version])

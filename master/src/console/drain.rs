@@ -15,7 +15,7 @@ pub(super) async fn page(context: PageContext, Path(id): Path<String>) -> Result
         (0, _) => (Tone::Good, "other agents have room".to_owned()),
         (unplaceable, _) => (Tone::Warn, format!("no room for {}", count(unplaceable as u64, "task"))),
     };
-    let passes = |filter: &Filter, one: &&v1::Move| {
+    let matches_filter = |filter: &Filter, one: &&v1::Move| {
         let [task, to] = [&one.task, &one.to].map(|subject| subject.as_ref().map_or("", v1::Subject::label));
         filter.admits(&[task, to, &one.reason])
     };
@@ -28,7 +28,9 @@ pub(super) async fn page(context: PageContext, Path(id): Path<String>) -> Result
         .crumb(Cell::link("Agents", "/ui/agents"))
         .crumb(context.agent_link(id, &agent.info.hostname))
         .state(tone, verdict)
-        .section(Section::new("What would happen", list.of(&moves, passes, |one| row(&context, one))).note(caveat))
+        .section(
+            Section::new("What would happen", list.of(&moves, matches_filter, |one| row(&context, one))).note(caveat),
+        )
         .section(Section::new("", Body::form(actions::drain(&context, id, agent))));
     Ok(context.render(&page, Area::Agents))
 }

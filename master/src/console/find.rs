@@ -50,7 +50,7 @@ fn search(context: &PageContext, filter: &Filter, listed: Vec<(Subject, String)>
     let tasks: Vec<_> = snapshot
         .tasks
         .iter()
-        .filter(|(key, task)| context.sees_task(key) && tasks::passes(context, filter, key, task))
+        .filter(|(key, task)| context.sees_task(key) && tasks::matches_filter(context, filter, key, task))
         .collect();
     let of_tasks = tasks.iter().filter_map(|(key, task)| Some((tasks::parent(key, task)?, String::new())));
     let mut parents = BTreeMap::new();
@@ -61,12 +61,12 @@ fn search(context: &PageContext, filter: &Filter, listed: Vec<(Subject, String)>
     }
     let mut found: Vec<Found> = parents.into_values().collect();
     for (id, agent) in snapshot.agents.iter().filter(|_| context.visibility.is_complete()) {
-        if agents::passes(filter, id, agent) {
+        if agents::matches_filter(filter, id, agent) {
             found.push((Subject::agent(id, &agent.info.hostname), state(agents::state(agent))));
         }
     }
     for (id, framework) in &snapshot.frameworks {
-        if context.sees_framework(id, framework) && frameworks::passes(filter, id, framework) {
+        if context.sees_framework(id, framework) && frameworks::matches_filter(filter, id, framework) {
             let subject = Subject::new(SubjectKind::Framework, id).named(&framework.info.name);
             found.push((subject, state(frameworks::state(framework))));
         }

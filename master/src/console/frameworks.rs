@@ -31,13 +31,13 @@ pub(super) async fn list_page(context: PageContext) -> Response {
     let columns = ["Framework", "State", "Roles", "Tasks", "CPUs", "Memory", "Web UI"];
     let list = List::new(&context.request, &columns, "No framework has subscribed.").of(
         frameworks,
-        |filter, (id, framework)| passes(filter, id, framework),
+        |filter, (id, framework)| matches_filter(filter, id, framework),
         |(id, framework)| row(&context, id, framework),
     );
     context.render(&Page::new("Frameworks").tabs(&TABS, "Frameworks").section(Section::new("", list)), Area::Frameworks)
 }
 
-pub(super) fn passes(filter: &Filter, id: &FrameworkId, framework: &FrameworkView) -> bool {
+pub(super) fn matches_filter(filter: &Filter, id: &FrameworkId, framework: &FrameworkView) -> bool {
     let roles = role_names(framework);
     filter.admits(&[id.as_str(), &framework.info.name, state(framework).1, &roles, framework.principal.as_str()])
 }

@@ -13,7 +13,7 @@ pub(super) async fn list_page(context: PageContext) -> Response {
         .values()
         .map(AsRef::as_ref)
         .filter(|offer: &&Offer| context.visibility.role(offer.role.as_str()));
-    let passes = |filter: &Filter, offer: &&Offer| {
+    let matches_filter = |filter: &Filter, offer: &&Offer| {
         let framework = context.framework_name(&offer.framework);
         filter.admits(&[offer.id.as_str(), framework, offer.role.as_str(), &offer.agent_info.hostname])
     };
@@ -27,8 +27,11 @@ pub(super) async fn list_page(context: PageContext) -> Response {
         ]
     };
     let none = "No offer is outstanding. Schedulers usually answer offers at once.";
-    let list = List::new(&context.request, &["Offer", "Framework", "Role", "Agent", "Resources"], none)
-        .of(offers, passes, row);
+    let list = List::new(&context.request, &["Offer", "Framework", "Role", "Agent", "Resources"], none).of(
+        offers,
+        matches_filter,
+        row,
+    );
     context.render(&Page::new("Offers").tabs(&TABS, "Offers").section(Section::new("", list)), Area::Frameworks)
 }
 

@@ -29,12 +29,12 @@ pub(super) fn list<'a>(
     let columns = ["Task", "State", "Part of", "Agent", "CPUs", "Memory", "Since"];
     List::new(&context.request, &columns, none).of(
         tasks,
-        |filter, (key, task)| passes(context, filter, key, task),
+        |filter, (key, task)| matches_filter(context, filter, key, task),
         |(key, task)| row(context, key, task),
     )
 }
 
-pub(super) fn passes(context: &PageContext, filter: &Filter, key: &TaskKey, task: &TaskView) -> bool {
+pub(super) fn matches_filter(context: &PageContext, filter: &Filter, key: &TaskKey, task: &TaskView) -> bool {
     let (name, parent) = (task.info.as_ref().map_or("", |info| &info.name), parent(key, task));
     let (parent, framework) = (parent.as_ref().map_or("", |parent| &parent.id), context.framework_name(&key.framework));
     filter.admits(&[key.task.as_str(), name, state(task).1, &task.hostname, parent, framework, task.role.as_str()])

@@ -31,7 +31,7 @@ pub(super) fn agent(id: &AgentId, old: Option<&AgentView>, new: &AgentView) -> V
         let joined = || ("connected", format!("joined with {}", new.info.resources), false);
         return (new.state == AgentState::Connected).then(joined).map(described).into_iter().collect();
     };
-    [state(old, new), duty(old, new), disk(old, new)].into_iter().flatten().map(described).collect()
+    [state(old, new), admin_state(old, new), disk(old, new)].into_iter().flatten().map(described).collect()
 }
 
 /// The new state, the words for it, and whether it is a failure.
@@ -53,7 +53,7 @@ fn state(old: &AgentView, new: &AgentView) -> Step {
     Some((new.state.name(), words, is_failure))
 }
 
-fn duty(old: &AgentView, new: &AgentView) -> Step {
+fn admin_state(old: &AgentView, new: &AgentView) -> Step {
     let words = match new.duty {
         _ if old.duty.name() == new.duty.name() || new.state == AgentState::Gone => return None,
         AdminState::Active => "is back in service".to_owned(),

@@ -63,7 +63,7 @@ pub(crate) struct ReadModel {
     /// The servers that the registry had when the term began.
     pub(crate) first_servers: OnceLock<StoredServers>,
     shown: ArcSwap<Snapshot>,
-    writing: Mutex<Writing>,
+    writing: Mutex<Unpublished>,
     pins: Mutex<Pins>,
     watchers: broadcast::Sender<Arc<Batch>>,
     versions: watch::Sender<u64>,
@@ -72,7 +72,7 @@ pub(crate) struct ReadModel {
 
 /// What the driver has applied and not yet published.
 #[derive(Debug, Default)]
-struct Writing {
+struct Unpublished {
     snapshot: Snapshot,
     changes: Vec<Change>,
     changed: bool,
@@ -137,7 +137,7 @@ impl ReadModel {
         self.publish_locked(&mut self.writing());
     }
 
-    fn publish_locked(&self, writing: &mut Writing) {
+    fn publish_locked(&self, writing: &mut Unpublished) {
         if !std::mem::take(&mut writing.changed) {
             return;
         }
@@ -165,7 +165,7 @@ impl ReadModel {
         self.pins.lock().unwrap_or_else(PoisonError::into_inner).keep(Arc::clone(snapshot));
     }
 
-    fn writing(&self) -> std::sync::MutexGuard<'_, Writing> {
+    fn writing(&self) -> std::sync::MutexGuard<'_, Unpublished> {
         self.writing.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -16,7 +16,7 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
         offered: resources_to_wire(&view.offered),
         tasks: view.tasks,
         since_ms: view.since.0,
-        duty: agent_duty(view.duty).into(),
+        duty: agent_admin_state(view.duty).into(),
         drain: view.duty.drain().map(Into::into),
         unavailability: view.unavailability.map(Into::into),
         reservations: view.reservations.iter().map(|info| (&**info).into()).collect(),
@@ -25,7 +25,7 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
     }
 }
 
-fn agent_duty(duty: AdminState) -> v1::AgentDuty {
+fn agent_admin_state(duty: AdminState) -> v1::AgentDuty {
     match duty {
         AdminState::Active => v1::AgentDuty::Active,
         AdminState::Deactivated => v1::AgentDuty::Deactivated,

@@ -37,7 +37,7 @@ const HEADER_TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) const REGISTRATIONS_MAX: usize = 64;
 
 /// An agent that has not said who it is after so long in its turn goes on without: it keeps nobody waiting.
-const TURN_MAX: Duration = Duration::from_secs(1);
+const REGISTRATION_SLOT_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Between signs of life to an agent while the parts of its registration arrive. It leaves a silent master after 30 s.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
@@ -102,7 +102,7 @@ impl AgentReader {
     /// Passes on what the agent says until it ends or says something that cannot be understood.
     async fn listen(mut self) {
         let Ok(turn) = Arc::clone(&self.turns).acquire_owned().await else { return };
-        let mut next = match tokio::time::timeout(TURN_MAX, self.receive()).await {
+        let mut next = match tokio::time::timeout(REGISTRATION_SLOT_TIMEOUT, self.receive()).await {
             Ok(first) => first.map(|input| Message::Register { input, turn }),
             Err(_) => {
                 drop(turn);

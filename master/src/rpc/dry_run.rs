@@ -64,7 +64,7 @@ impl DryRunService for DryRunHandler {
         self.answer(move |snapshot| {
             let without = parse_all(&request.without_agent_ids, "without_agent_ids")?;
             let roles = request.roles.iter().map(|role| Role::new(role).map_err(|why| invalid("roles", why)));
-            vacancies(snapshot, &without, &roles.collect::<Result<Vec<_>, _>>()?)
+            free_resources(snapshot, &without, &roles.collect::<Result<Vec<_>, _>>()?)
         })
         .await
     }
@@ -97,7 +97,7 @@ fn simulate(
     Ok(v1::DryRun { moves: moves.into_iter().filter_map(|one| move_to_wire(snapshot, one)).collect() })
 }
 
-fn vacancies(
+fn free_resources(
     snapshot: &Snapshot,
     without: &[AgentId],
     roles: &[Role],

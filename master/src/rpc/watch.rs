@@ -50,7 +50,7 @@ enum Stage {
     Ended,
 }
 
-enum Piece {
+enum WatchItem {
     Everything(u64, Vec<Change>),
     Changes(u64, Vec<Change>),
     Batch(Arc<Batch>),
@@ -90,7 +90,7 @@ fn is_seen(visibility: &Visibility, sent: &mut BTreeSet<(WatchKind, String)>, ch
 }
 
 impl Watcher {
-    async fn next(&mut self) -> Option<Piece> {
+    async fn next(&mut self) -> Option<WatchItem> {
         match std::mem::replace(&mut self.stage, Stage::Ended) {
             Stage::Begin => {
                 let Some(model) = self.model.upgrade() else { return Some(over()) };
@@ -98,7 +98,7 @@ impl Watcher {
                 let everything = difference(&self.sent, &now);
                 self.sent = now;
                 self.stage = Stage::Behind;
-                Some(Piece::Everything(self.sent.version, everything))
+                Some(WatchItem::Everything(self.sent.version, everything))
             }
             Stage::Behind => Some(self.catch_up()),
             Stage::Level(batches) => Some(self.receive(batches, false).await),
@@ -107,63 +107,65 @@ impl Watcher {
         }
     }
 
-    fn catch_up(&mut self) -> Piece {
+    fn catch_up(&mut self) -> WatchItem {
         let Some(model) = self.model.upgrade() else { return over() };
         let (now, batches) = model.watch();
         let changes = difference(&self.sent, &now);
         self.sent = now;
         self.stage = Stage::Level(batches);
-        Piece::Changes(self.sent.version, changes)
+        WatchItem::Changes(self.sent.version, changes)
     }
 
-    async fn receive(&mut self, mut batches: Receiver<Arc<Batch>>, live: bool) -> Piece {
+    async fn receive(&mut self, mut batches: Receiver<Arc<Batch>>, live: bool) -> WatchItem {
         match tokio::time::timeout(HEARTBEAT, batches.recv()).await {
             Err(_) => {
                 self.stage = if live { Stage::Live(batches) } else { Stage::Level(batches) };
                 let version = self.model.upgrade().map_or(0, |model| model.snapshot().version);
-                Piece::Heartbeat(version)
+                WatchItem::Heartbeat(version)
             }
             Ok(Ok(batch)) => {
                 // From here on nobody asks for what was told before.
                 self.sent = Arc::default();
                 self.stage = Stage::Live(batches);
-                Piece::Batch(batch)
+                WatchItem::Batch(batch)
             }
             Ok(Err(RecvError::Lagged(_))) if !live => self.catch_up(),
             Ok(Err(RecvError::Lagged(missed))) => {
                 let batches = if missed == 1 { "batch" } else { "batches" };
                 let message =
                     format!("the client read too slowly and missed {missed} {batches} of changes; watch again");
-                Piece::End(Status::resource_exhausted(message))
+                WatchItem::End(Status::resource_exhausted(message))
             }
             Ok(Err(RecvError::Closed)) => over(),
         }
     }
 }
 
-fn over() -> Piece {
-    Piece::End(status::not_leader(None))
+fn over() -> WatchItem {
+    WatchItem::End(status::not_leader(None))
 }
 
-fn events(piece: Piece, kinds: Kinds) -> Box<dyn Iterator<Item = Result<v1::WatchEvent, Status>> + Send> {
+fn events(piece: WatchItem, kinds: Kinds) -> Box<dyn Iterator<Item = Result<v1::WatchEvent, Status>> + Send> {
     let event = |version, change| Ok(v1::WatchEvent { version, change: Some(change) });
     match piece {
-        Piece::Everything(version, changes) => {
+        WatchItem::Everything(version, changes) => {
             let sent = changes.into_iter().filter_map(move |change| write(&change, &kinds));
             let synced = WireChange::Synced(v1::Synced {});
             Box::new(sent.chain([synced]).map(move |change| event(version, change)))
         }
-        Piece::Changes(version, changes) => {
+        WatchItem::Changes(version, changes) => {
             let sent = changes.into_iter().filter_map(move |change| write(&change, &kinds));
             Box::new(sent.map(move |change| event(version, change)))
         }
-        Piece::Batch(batch) => {
+        WatchItem::Batch(batch) => {
             let sent = (0..batch.changes.len())
                 .filter_map(move |index| Some((batch.version, write(&batch.changes[index], &kinds)?)));
             Box::new(sent.map(move |(version, change)| event(version, change)))
         }
-        Piece::Heartbeat(version) => Box::new([event(version, WireChange::Heartbeat(v1::Heartbeat {}))].into_iter()),
-        Piece::End(status) => Box::new([Err(status)].into_iter()),
+        WatchItem::Heartbeat(version) => {
+            Box::new([event(version, WireChange::Heartbeat(v1::Heartbeat {}))].into_iter())
+        }
+        WatchItem::End(status) => Box::new([Err(status)].into_iter()),
     }
 }
 

@@ -153,15 +153,15 @@ impl AccessStore {
     }
 
     pub(crate) fn directory(&self) -> impl std::ops::Deref<Target = Directory> + Send + use<> {
-        struct Shown(Arc<State>);
-        impl std::ops::Deref for Shown {
+        struct DirectoryRef(Arc<State>);
+        impl std::ops::Deref for DirectoryRef {
             type Target = Directory;
 
             fn deref(&self) -> &Directory {
                 &self.0.directory
             }
         }
-        Shown(Guard::into_inner(self.state.load()))
+        DirectoryRef(Guard::into_inner(self.state.load()))
     }
 
     pub(super) async fn turn(&self) -> WriteLock {

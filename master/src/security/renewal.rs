@@ -16,7 +16,7 @@ use tonic::{Code, Status};
 const INTERVAL: Duration = Duration::from_millis(500);
 
 /// In every so-manieth round, all agents and machines are looked at.
-const THOROUGH_ROUNDS: u32 = 120;
+const FULL_SCAN_ROUNDS: u32 = 120;
 
 impl AccessStore {
     /// Makes the cluster ready for callers: it bootstraps it, or restores its records, and renews the master's certificate.
@@ -70,7 +70,7 @@ impl AccessStore {
     /// Keeps certificates, revocations and the copy up to date, for ever.
     pub(crate) async fn keep_renewing(self: &Arc<Self>) {
         let (mut copied, mut gone, mut said) = (Records::new(), 0, String::new());
-        for round in (0..THOROUGH_ROUNDS).cycle() {
+        for round in (0..FULL_SCAN_ROUNDS).cycle() {
             let now_gone = self.model.snapshot().counts.agents.get(&AgentState::Gone).copied().unwrap_or(0);
             let is_thorough = std::mem::replace(&mut gone, now_gone) != now_gone || round == 0;
             let error = self.round(is_thorough, &mut copied).await.err().map(|status| status.message().to_owned());

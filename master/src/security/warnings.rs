@@ -22,7 +22,7 @@ const CERTIFICATE_NOTICE_MS: u64 = 14 * DAY_MS;
 const TOKEN_NOTICE_MS: u64 = 7 * DAY_MS;
 
 /// The fixed words of one kind of warning.
-struct Topic {
+struct WarningKind {
     kind: ProblemKind,
     severity: Severity,
     title: &'static str,
@@ -33,7 +33,7 @@ struct Topic {
     command: &'static str,
 }
 
-const INSECURE: Topic = Topic {
+const INSECURE: WarningKind = WarningKind {
     kind: ProblemKind::Security,
     severity: Severity::Warning,
     title: "Servers accept every caller",
@@ -42,14 +42,14 @@ const INSECURE: Topic = Topic {
     command: "proffer token create agent",
 };
 
-const ANONYMOUS: Topic = Topic {
+const ANONYMOUS: WarningKind = WarningKind {
     title: "Agents or frameworks have not joined",
     what: "these have no credential",
     advice: "restart them with --join, or with a user's token",
     ..INSECURE
 };
 
-const AUDIT_BEHIND: Topic = Topic {
+const AUDIT_BEHIND: WarningKind = WarningKind {
     kind: ProblemKind::Storage,
     severity: Severity::Warning,
     title: "The audit log is behind",
@@ -58,7 +58,7 @@ const AUDIT_BEHIND: Topic = Topic {
     command: "df -h",
 };
 
-const OPERATOR_CERTIFICATE: Topic = Topic {
+const OPERATOR_CERTIFICATE: WarningKind = WarningKind {
     kind: ProblemKind::CertificateExpiring,
     severity: Severity::Warning,
     title: "Your own certificates expire soon",
@@ -67,7 +67,7 @@ const OPERATOR_CERTIFICATE: Topic = Topic {
     command: "proffer token list --machines",
 };
 
-const EXPIRED: Topic = Topic {
+const EXPIRED: WarningKind = WarningKind {
     kind: ProblemKind::CertificateExpiring,
     severity: Severity::Critical,
     title: "Certificates of machines have expired",
@@ -76,14 +76,14 @@ const EXPIRED: Topic = Topic {
     command: "proffer ca recover",
 };
 
-const NOT_RENEWED: Topic = Topic {
+const NOT_RENEWED: WarningKind = WarningKind {
     title: "Certificates of machines expire soon",
     what: "these certificates were not renewed and expire soon",
     advice: "start these machines, or read their logs; if a machine is gone, run proffer token withdraw NAME",
     ..OPERATOR_CERTIFICATE
 };
 
-const AUTHORITY: Topic = Topic {
+const AUTHORITY: WarningKind = WarningKind {
     title: "The certificate authority expires within a year",
     what: "the certificate authority expires",
     advice: "",
@@ -91,7 +91,7 @@ const AUTHORITY: Topic = Topic {
     ..OPERATOR_CERTIFICATE
 };
 
-const PREVIOUS_AUTHORITY: Topic = Topic {
+const PREVIOUS_AUTHORITY: WarningKind = WarningKind {
     title: "The replacement of the certificate authority is not finished",
     what: "the previous certificate authority is still trusted",
     advice: "",
@@ -99,7 +99,7 @@ const PREVIOUS_AUTHORITY: Topic = Topic {
     ..INSECURE
 };
 
-const TOKENS: Topic = Topic {
+const TOKENS: WarningKind = WarningKind {
     title: "Tokens of users expire within a week",
     what: "these tokens expire soon",
     advice: "",
@@ -109,11 +109,11 @@ const TOKENS: Topic = Topic {
 
 /// One topic, and everybody whom it concerns.
 struct Finding {
-    topic: &'static Topic,
+    topic: &'static WarningKind,
     message: String,
 }
 
-impl Topic {
+impl WarningKind {
     /// One finding about all of these, if there are any.
     fn about(&'static self, concerned: impl Iterator<Item = String>) -> Option<Finding> {
         let concerned: Vec<String> = concerned.collect();
@@ -129,7 +129,7 @@ impl Finding {
     }
 
     fn problem(self, since: Wall) -> Problem {
-        let Topic { kind, severity, title, advice, command, .. } = *self.topic;
+        let WarningKind { kind, severity, title, advice, command, .. } = *self.topic;
         let reason = if advice.is_empty() { self.message } else { format!("{}. To fix it: {advice}.", self.message) };
         let (title, remedy) = (title.to_owned(), command.to_owned());
         Problem { kind, severity, since, subjects: Vec::new(), title, reason, remedy }
@@ -152,11 +152,11 @@ impl AccessStore {
 
     fn findings(&self) -> impl Iterator<Item = Finding> {
         let history = AUDIT_BEHIND.about(self.member.audit_log().outage().into_iter());
-        let all = self.of_openness().into_iter().chain(of_expiry(&self.directory(), datetime::now()));
+        let all = self.of_open_access().into_iter().chain(of_expiry(&self.directory(), datetime::now()));
         all.chain([self.of_operator_certificates(), history]).flatten()
     }
 
-    fn of_openness(&self) -> [Option<Finding>; 2] {
+    fn of_open_access(&self) -> [Option<Finding>; 2] {
         let leader = self.policy.is_insecure.then(|| format!("the master at {}", self.model.leader));
         let followers = self.followers.lock().unwrap_or_else(PoisonError::into_inner);
         let insecure = followers.iter().filter(|(_, follower)| follower.is_insecure).map(|(name, _)| name.clone());

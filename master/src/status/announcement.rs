@@ -71,7 +71,7 @@ pub(super) fn stored(key: &ServerKey, state: &ServerState) -> v1::Announcement {
 }
 
 /// The announcement without its clock, which differs each time.
-pub(super) fn timeless(announcement: v1::Announcement) -> v1::Announcement {
+pub(super) fn without_clock(announcement: v1::Announcement) -> v1::Announcement {
     v1::Announcement { now_ms: 0, ..announcement }
 }
 

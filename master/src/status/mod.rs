@@ -170,9 +170,9 @@ fn epoch_of(status: &v1::ClusterStatus) -> Option<Epoch> {
 
 /// Whether the term, the problems or the servers differ. The times of announcements don't count.
 fn differ(old: &v1::ClusterStatus, new: &v1::ClusterStatus) -> bool {
-    let timeless =
-        |server: &v1::ServerRecord| (server.announcement.clone().map(announcement::timeless), server.down.clone());
+    let without_clock =
+        |server: &v1::ServerRecord| (server.announcement.clone().map(announcement::without_clock), server.down.clone());
     epoch_of(old) != epoch_of(new)
         || old.problems != new.problems
-        || !old.servers.iter().map(timeless).eq(new.servers.iter().map(timeless))
+        || !old.servers.iter().map(without_clock).eq(new.servers.iter().map(without_clock))
 }

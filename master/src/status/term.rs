@@ -74,7 +74,7 @@ impl Term {
         let noted = self.detector.note_server(key.clone(), report, now);
         noted.map_err(|full| Status::resource_exhausted(full.to_string()))?;
         let previous = self.announcements.insert(key, announcement.clone());
-        Ok(previous.map(announcement::timeless) != Some(announcement::timeless(announcement)))
+        Ok(previous.map(announcement::without_clock) != Some(announcement::without_clock(announcement)))
     }
 
     /// Notes the leader itself, so that the next leader expects it. It is not listed among the other servers.

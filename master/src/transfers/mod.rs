@@ -33,7 +33,7 @@ use tonic::{Status, Streaming};
 const OPEN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Streams that agents may be asked for at once. Each that is not opened is kept for as long as that may take.
-const ASKED_MAX: usize = 1024;
+const PENDING_MAX: usize = 1024;
 
 /// Streams that agents were asked to open.
 #[derive(Default)]
@@ -154,7 +154,7 @@ impl Transfers {
         let (answer, receiver) = oneshot::channel();
         let name = uuid::Uuid::new_v4().to_string();
         let mut asked = self.asked();
-        if asked.len() == ASKED_MAX {
+        if asked.len() == PENDING_MAX {
             return Err(Status::resource_exhausted("too many file requests at a time; try again later"));
         }
         asked.insert(name.clone(), PendingStream { answer, inputs });

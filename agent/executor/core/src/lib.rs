@@ -102,7 +102,7 @@ impl Executor {
         for input in inputs {
             self.on_input(input);
         }
-        self.send_fresh();
+        self.send_new_updates();
         if self.shutting_down && (self.tasks.is_empty() || self.unknown && self.runs_nothing()) {
             self.effects.push(Effect::Exit);
         }

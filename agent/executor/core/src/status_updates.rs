@@ -23,7 +23,7 @@ impl Executor {
     }
 
     /// Sends the updates that these inputs made. Without a connection they go out with the next subscription.
-    pub(crate) fn send_fresh(&mut self) {
+    pub(crate) fn send_new_updates(&mut self) {
         let fresh = std::mem::take(&mut self.fresh);
         if self.connected && !fresh.is_empty() {
             self.send(FromExecutor::Updates(fresh));

@@ -11,10 +11,10 @@ use std::{
 #[derive(Debug, Default)]
 pub(crate) struct Tasks {
     by_id: BTreeMap<TaskId, Task>,
-    /// The next deadline of every task except `lent`.
+    /// The next deadline of every task except `borrowed`.
     deadlines: BTreeSet<(Monotonic, TaskId)>,
     /// The task that was last handed out for a change. Its deadline returns to the index with the next change.
-    lent: Option<TaskId>,
+    borrowed: Option<TaskId>,
     /// The tasks of each group that has not failed.
     groups: BTreeMap<u64, BTreeSet<TaskId>>,
 }
@@ -37,9 +37,9 @@ impl Tasks {
     }
 
     pub(crate) fn get_mut(&mut self, id: &TaskId) -> Option<&mut Task> {
-        if self.lent.as_ref() != Some(id) {
-            self.index_lent();
-            self.lent = Some(id.clone());
+        if self.borrowed.as_ref() != Some(id) {
+            self.index_borrowed();
+            self.borrowed = Some(id.clone());
             if let Some(due) = self.deadline_of(id) {
                 self.deadlines.remove(&(due, id.clone()));
             }
@@ -64,22 +64,22 @@ impl Tasks {
     }
 
     /// Returns the tasks of a group that has failed, but only the first time.
-    pub(crate) fn dissolve(&mut self, group: u64) -> BTreeSet<TaskId> {
+    pub(crate) fn take_group(&mut self, group: u64) -> BTreeSet<TaskId> {
         self.groups.remove(&group).unwrap_or_default()
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Monotonic> {
-        let of_lent = self.lent.as_ref().and_then(|id| self.deadline_of(id));
-        self.deadlines.first().map(|(due, _)| *due).into_iter().chain(of_lent).min()
+        let of_borrowed = self.borrowed.as_ref().and_then(|id| self.deadline_of(id));
+        self.deadlines.first().map(|(due, _)| *due).into_iter().chain(of_borrowed).min()
     }
 
     pub(crate) fn due(&mut self, now: Monotonic) -> BTreeSet<TaskId> {
-        self.index_lent();
+        self.index_borrowed();
         self.deadlines.iter().take_while(|(due, _)| *due <= now).map(|(_, id)| id.clone()).collect()
     }
 
-    fn index_lent(&mut self) {
-        let entry = self.lent.take().and_then(|id| Some((self.deadline_of(&id)?, id)));
+    fn index_borrowed(&mut self) {
+        let entry = self.borrowed.take().and_then(|id| Some((self.deadline_of(&id)?, id)));
         self.deadlines.extend(entry);
     }
 

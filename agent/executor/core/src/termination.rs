@@ -170,7 +170,7 @@ impl Executor {
         self.remember_ended(id.clone());
         self.report(id, status);
         let Some(group) = group.filter(|_| !well) else { return };
-        for other in self.tasks.dissolve(group) {
+        for other in self.tasks.take_group(group) {
             self.kill_task(&other, KillReason::Group, KillPolicy::UNDRAINED);
         }
     }

@@ -45,7 +45,7 @@ pub enum Error {
 impl Error {
     /// Whether another try may go better: the engine did not answer.
     #[must_use]
-    pub fn is_passing(&self) -> bool {
+    pub fn is_transient(&self) -> bool {
         matches!(self, Self::Unreachable(_))
     }
 

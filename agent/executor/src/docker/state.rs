@@ -99,7 +99,7 @@ pub(crate) async fn exit(docker: &Docker, id: &str) -> Result<Exit, Error> {
             Err(error @ Error::Gone(_)) => return reported_exit.ok_or(error),
             // Podman describes containers that it has not cleaned up yet in its own words, so the earlier answer
             // counts.
-            Err(error) if reported_exit.is_some() && !error.is_passing() => return reported_exit.ok_or(error),
+            Err(error) if reported_exit.is_some() && !error.is_transient() => return reported_exit.ok_or(error),
             Err(error) => tracing::warn!(container = id, %error, "waiting for the Docker engine"),
         }
         sleep(backoff.next_pause()).await;

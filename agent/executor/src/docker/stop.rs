@@ -98,7 +98,7 @@ impl Shutdown {
         let words = main.words();
         let shell = words.first().filter(|_| is_one_of(&words, &SHELLS)).cloned();
         // A script with a trap ends its children itself, in its own order.
-        if shell.is_some() && main.catches(signal) {
+        if shell.is_some() && main.handles_signal(signal) {
             return None;
         }
         (shell.is_some() || all.len() > 1 && users::own() == 0).then_some(Self { id, init, main, shell, signal })
@@ -150,12 +150,12 @@ impl Process {
         Stat::of(pid).filter(|stat| !stat.ended).map(|stat| Self { start_ticks: stat.start_ticks, pid })
     }
 
-    fn lives(self) -> bool {
+    fn is_alive(self) -> bool {
         Self::of(self.pid) == Some(self)
     }
 
     fn descendants(self) -> Vec<Self> {
-        let all = if self.lives() { Parents::default().descendants(self.pid) } else { Vec::new() };
+        let all = if self.is_alive() { Parents::default().descendants(self.pid) } else { Vec::new() };
         all.into_iter().filter_map(Self::of).collect()
     }
 
@@ -164,20 +164,20 @@ impl Process {
         String::from_utf8_lossy(&line).split_terminator('\0').map(str::to_owned).collect()
     }
 
-    fn catches(self, signal: Signal) -> bool {
+    fn handles_signal(self, signal: Signal) -> bool {
         let status = fs::read_to_string(format!("/proc/{}/status", self.pid)).unwrap_or_default();
         let mask = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigCgt:")?.trim(), 16).ok());
         mask.is_some_and(|mask| mask & (1 << (signal as i32 - 1)) != 0)
     }
 
     fn send(self, signal: Signal) {
-        if self.lives() {
+        if self.is_alive() {
             let _ = kill(Pid::from_raw(self.pid), signal);
         }
     }
 
     async fn wait(self) {
-        while self.lives() {
+        while self.is_alive() {
             tokio::time::sleep(POLL_INTERVAL).await;
         }
     }

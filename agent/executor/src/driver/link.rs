@@ -52,21 +52,21 @@ fn is_removed() -> bool {
     std::fs::metadata(".").is_ok_and(|directory| directory.nlink() == 0)
 }
 
-type Fault = Box<dyn std::error::Error + Send + Sync>;
+type LinkError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Whether the agent says that a newer start of this executor has taken its tasks over.
-fn is_superseded(error: &Fault) -> bool {
+fn is_superseded(error: &LinkError) -> bool {
     let status = error.downcast_ref::<tonic::Status>();
     status.is_some_and(|status| status.code() == tonic::Code::FailedPrecondition)
 }
 
 /// Whether a message was malformed or too large.
-fn is_rejected(error: &Fault) -> bool {
+fn is_rejected(error: &LinkError) -> bool {
     let status = error.downcast_ref::<tonic::Status>();
     status.is_some_and(|status| matches!(status.code(), tonic::Code::InvalidArgument | tonic::Code::OutOfRange))
 }
 
-async fn run_session(socket: PathBuf, events: &mpsc::Sender<Event>) -> Result<(), Fault> {
+async fn run_session(socket: PathBuf, events: &mpsc::Sender<Event>) -> Result<(), LinkError> {
     let channel = proffer_client::channel::unix(socket).await?;
     let (calls, outgoing) = mpsc::channel::<ExecutorCall>(CALLS_MAX);
     // The driver says first who this is: the agent answers only then.

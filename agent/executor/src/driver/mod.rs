@@ -43,7 +43,7 @@ struct Driver {
 
 /// Runs the built-in executor until its agent shuts it down or the agent's directory is removed.
 pub async fn run(options: Options) -> Result<(), Error> {
-    crate::host::umask::set_usual();
+    crate::host::umask::set_default();
     let failed = |source| Error::Directory { path: options.directory.clone(), source };
     std::env::set_current_dir(&options.directory).map_err(failed)?;
     let (events, incoming) = mpsc::channel(EVENTS_MAX);

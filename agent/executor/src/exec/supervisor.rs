@@ -159,7 +159,7 @@ fn action(request: &Request) -> Option<&Action> {
 
 /// Does what the session is for, inside the task.
 fn run_action(request: &Request, environment: Environment) -> u8 {
-    umask::set_usual();
+    umask::set_default();
     let mut warn = |line: String| drop(writeln!(io::stderr(), "{line}"));
     let copied = match action(request) {
         Some(Action::Command(command)) => return execute(command, environment),

@@ -1,6 +1,6 @@
 //! From a URI to a file.
 
-use super::Fault;
+use super::FetchError;
 use crate::host::users::Owner;
 use futures::StreamExt;
 use proffer_os::signals::UsualSignals;
@@ -23,7 +23,7 @@ const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Bytes read from a file of this machine at once.
-const PIECE: usize = 64 * 1024;
+const CHUNK_BYTES: usize = 64 * 1024;
 
 /// Where something comes from.
 pub(super) enum Source {
@@ -32,19 +32,19 @@ pub(super) enum Source {
 }
 
 impl Source {
-    pub(super) fn of(uri: &str) -> Result<Self, Fault> {
+    pub(super) fn of(uri: &str) -> Result<Self, FetchError> {
         if uri.starts_with('/') {
             return Ok(Self::Local(PathBuf::from(uri)));
         }
-        let (scheme, rest) = uri.split_once("://").ok_or(Fault::Scheme)?;
+        let (scheme, rest) = uri.split_once("://").ok_or(FetchError::Scheme)?;
         match scheme.to_ascii_lowercase().as_str() {
             "http" | "https" => Ok(Self::Web(uri.to_owned())),
             "file" => match rest.split_at(rest.find('/').unwrap_or(rest.len())) {
                 ("" | "localhost", path) if !path.is_empty() => Ok(Self::Local(PathBuf::from(decoded(path)))),
-                (_, "") => Err(Fault::Scheme),
-                (host, _) => Err(Fault::Host(host.to_owned())),
+                (_, "") => Err(FetchError::Scheme),
+                (host, _) => Err(FetchError::Host(host.to_owned())),
             },
-            _ => Err(Fault::Scheme),
+            _ => Err(FetchError::Scheme),
         }
     }
 
@@ -76,12 +76,12 @@ impl Source {
 
     /// Fetches it into a file. With an owner, a file of this machine is read as the owner: who may not read it does not
     /// get it by asking for it.
-    pub(super) async fn download(&self, target: &Path, owner: Option<Owner>) -> Result<(), Fault> {
+    pub(super) async fn download(&self, target: &Path, owner: Option<Owner>) -> Result<(), FetchError> {
         match self {
             Self::Web(uri) => {
                 static CLIENT: OnceLock<reqwest::Result<reqwest::Client>> = OnceLock::new();
                 let client = CLIENT.get_or_init(|| client(STALL_TIMEOUT));
-                let client = client.as_ref().map_err(|error| Fault::Transfer(Box::new(error)))?;
+                let client = client.as_ref().map_err(|error| FetchError::Transfer(Box::new(error)))?;
                 over_http(client, STALL_TIMEOUT, uri, target).await
             }
             Self::Local(path) => copy(path, target, owner).await,
@@ -96,39 +96,39 @@ fn client(stall_timeout: Duration) -> reqwest::Result<reqwest::Client> {
     })
 }
 
-async fn over_http(client: &reqwest::Client, stall: Duration, uri: &str, target: &Path) -> Result<(), Fault> {
+async fn over_http(client: &reqwest::Client, stall: Duration, uri: &str, target: &Path) -> Result<(), FetchError> {
     let failed = |error: reqwest::Error| match error.is_timeout() && !error.is_connect() {
-        true => Fault::Stalled(stall),
-        false => Fault::Transfer(Box::new(error)),
+        true => FetchError::Stalled(stall),
+        false => FetchError::Transfer(Box::new(error)),
     };
     let response = client.get(uri).send().await.map_err(failed)?;
     if !response.status().is_success() {
-        return Err(Fault::Answer(response.status()));
+        return Err(FetchError::Answer(response.status()));
     }
-    let mut file = File::create(target).await.map_err(unwritten)?;
+    let mut file = File::create(target).await.map_err(write_error)?;
     let mut body = response.bytes_stream();
     while let Some(piece) = body.next().await {
-        file.write_all(&piece.map_err(failed)?).await.map_err(unwritten)?;
+        file.write_all(&piece.map_err(failed)?).await.map_err(write_error)?;
     }
-    file.flush().await.map_err(unwritten)
+    file.flush().await.map_err(write_error)
 }
 
-async fn copy(path: &Path, target: &Path, owner: Option<Owner>) -> Result<(), Fault> {
-    let metadata = tokio::fs::metadata(path).await.map_err(Fault::Read)?;
+async fn copy(path: &Path, target: &Path, owner: Option<Owner>) -> Result<(), FetchError> {
+    let metadata = tokio::fs::metadata(path).await.map_err(FetchError::Read)?;
     // A pipe may never end, nor a device.
     if !metadata.is_file() {
-        return Err(Fault::Read(io::Error::other("it is not a regular file")));
+        return Err(FetchError::Read(io::Error::other("it is not a regular file")));
     }
     match owner {
-        None => copy_to(File::open(path).await.map_err(Fault::Read)?, target).await?,
+        None => copy_to(File::open(path).await.map_err(FetchError::Read)?, target).await?,
         Some(owner) => copy_as(path, target, owner).await?,
     }
     let mode = fs::Permissions::from_mode(metadata.permissions().mode() & 0o777);
-    tokio::fs::set_permissions(target, mode).await.map_err(unwritten)
+    tokio::fs::set_permissions(target, mode).await.map_err(write_error)
 }
 
 /// A process of the owner's reads: only the kernel knows what the owner may.
-async fn copy_as(path: &Path, target: &Path, owner: Owner) -> Result<(), Fault> {
+async fn copy_as(path: &Path, target: &Path, owner: Owner) -> Result<(), FetchError> {
     let mut reader = Command::new("/bin/cat")
         .arg("--")
         .arg(path)
@@ -143,38 +143,38 @@ async fn copy_as(path: &Path, target: &Path, owner: Owner) -> Result<(), Fault> 
         .kill_on_drop(true)
         .usual_signals()
         .spawn()
-        .map_err(Fault::Reader)?;
+        .map_err(FetchError::Reader)?;
     if let Some(output) = reader.stdout.take() {
         copy_to(output, target).await?;
     }
     let mut message = String::new();
     if let Some(errors) = reader.stderr.take() {
-        errors.take(PIECE as u64).read_to_string(&mut message).await.map_err(Fault::Read)?;
+        errors.take(CHUNK_BYTES as u64).read_to_string(&mut message).await.map_err(FetchError::Read)?;
     }
-    if reader.wait().await.map_err(Fault::Read)?.success() {
+    if reader.wait().await.map_err(FetchError::Read)?.success() {
         return Ok(());
     }
     // `cat: PATH: WHY`.
     let why = message.lines().next().unwrap_or_default().rsplit(": ").next().unwrap_or_default();
-    Err(Fault::Read(io::Error::other(if why.is_empty() { "it cannot be read" } else { why })))
+    Err(FetchError::Read(io::Error::other(if why.is_empty() { "it cannot be read" } else { why })))
 }
 
-async fn copy_to(mut from: impl AsyncRead + Unpin, target: &Path) -> Result<(), Fault> {
-    let mut file = File::create(target).await.map_err(unwritten)?;
-    let mut piece = vec![0; PIECE];
+async fn copy_to(mut from: impl AsyncRead + Unpin, target: &Path) -> Result<(), FetchError> {
+    let mut file = File::create(target).await.map_err(write_error)?;
+    let mut piece = vec![0; CHUNK_BYTES];
     loop {
         let read = tokio::time::timeout(STALL_TIMEOUT, from.read(&mut piece)).await;
-        let read = read.map_err(|_| Fault::Stalled(STALL_TIMEOUT))?;
-        match read.map_err(Fault::Read)? {
+        let read = read.map_err(|_| FetchError::Stalled(STALL_TIMEOUT))?;
+        match read.map_err(FetchError::Read)? {
             0 => break,
-            count => file.write_all(&piece[..count]).await.map_err(unwritten)?,
+            count => file.write_all(&piece[..count]).await.map_err(write_error)?,
         }
     }
-    file.flush().await.map_err(unwritten)
+    file.flush().await.map_err(write_error)
 }
 
-fn unwritten(cause: io::Error) -> Fault {
-    Fault::Write { name: "the file".to_owned(), cause }
+fn write_error(cause: io::Error) -> FetchError {
+    FetchError::Write { name: "the file".to_owned(), cause }
 }
 
 /// A part of a URI without its percent signs; those that mean nothing stay.
@@ -232,7 +232,7 @@ mod tests {
             });
             let stall = Duration::from_millis(300);
             let fault = over_http(&client(stall).unwrap(), stall, &uri, &place.path().join("x")).await.unwrap_err();
-            assert!(matches!(fault, Fault::Stalled(_)), "{fault}");
+            assert!(matches!(fault, FetchError::Stalled(_)), "{fault}");
             let _ = server.await.unwrap();
         }
     }
@@ -249,7 +249,7 @@ mod tests {
         });
         let client = client(STALL_TIMEOUT).unwrap();
         let fault = over_http(&client, STALL_TIMEOUT, &uri, &place.path().join("x")).await.unwrap_err();
-        assert!(matches!(fault, Fault::Transfer(_)), "{fault}");
+        assert!(matches!(fault, FetchError::Transfer(_)), "{fault}");
         server.await.unwrap();
     }
 

@@ -34,11 +34,11 @@ const PARALLEL: usize = 8;
 #[error("cannot fetch {:?}: {fault}", proffer_client::passwords::hide_in_address(.uri))]
 pub struct Error {
     pub uri: String,
-    pub fault: Fault,
+    pub fault: FetchError,
 }
 
 #[derive(Debug, thiserror::Error)]
-pub enum Fault {
+pub enum FetchError {
     #[error("the URI must be http://, https://, file:// or an absolute path on the agent")]
     Scheme,
     /// A `file://` of another machine.
@@ -96,14 +96,14 @@ struct Fetch {
 }
 
 impl Fetch {
-    async fn fetch(self) -> Result<(), Fault> {
+    async fn fetch(self) -> Result<(), FetchError> {
         let source = Source::of(&self.uri.value)?;
         let name = self.name(&source)?;
         let sandbox = self.sandbox.clone();
         // Until it is whole and what was asked for, it has a name that nobody looks for.
         let temporary = blocking(move || {
             let made = fs::create_dir_all(&sandbox).and_then(|()| Temporary::new(&sandbox.join(UNFINISHED)));
-            made.map_err(|error| Fault::Write { name: UNFINISHED.to_owned(), cause: error })
+            made.map_err(|error| FetchError::Write { name: UNFINISHED.to_owned(), cause: error })
         });
         let temporary = temporary.await?;
         self.obtain(&source, temporary.path()).await?;
@@ -112,7 +112,7 @@ impl Fetch {
     }
 
     /// The name in the sandbox: what was asked for, or the last part of the path.
-    fn name(&self, source: &Source) -> Result<PathBuf, Fault> {
+    fn name(&self, source: &Source) -> Result<PathBuf, FetchError> {
         let (name, parts) = match &self.uri.output_file {
             Some(name) => (name.clone(), usize::MAX),
             // What stands for a slash in a URI is no directory.
@@ -121,11 +121,15 @@ impl Fetch {
         let path = PathBuf::from(&name);
         let inside = path.components().all(|part| matches!(part, Component::Normal(_)));
         let count = path.components().count();
-        if inside && (1..=parts).contains(&count) && !name.contains('\0') { Ok(path) } else { Err(Fault::Name(name)) }
+        if inside && (1..=parts).contains(&count) && !name.contains('\0') {
+            Ok(path)
+        } else {
+            Err(FetchError::Name(name))
+        }
     }
 
     /// Brings the bytes, from the cache if they may be there, and checks them.
-    async fn obtain(&self, source: &Source, target: &Path) -> Result<(), Fault> {
+    async fn obtain(&self, source: &Source, target: &Path) -> Result<(), FetchError> {
         if !self.uri.cache {
             source.download(target, self.owner).await?;
             return self.check(target).await;
@@ -149,14 +153,14 @@ impl Fetch {
     }
 
     /// Takes a copy that was kept, if there is a good one.
-    async fn take(&self, kept: &Path, target: &Path) -> Result<bool, Fault> {
+    async fn take(&self, kept: &Path, target: &Path) -> Result<bool, FetchError> {
         let (from, to) = (kept.to_owned(), target.to_owned());
         if !blocking(move || Ok(cache::take(&from, &to))).await? {
             return Ok(false);
         }
         match self.check(target).await {
             Ok(()) => Ok(true),
-            Err(Fault::Checksum { .. }) => {
+            Err(FetchError::Checksum { .. }) => {
                 tracing::warn!(
                     uri = proffer_client::passwords::hide_in_address(&self.uri.value),
                     "a cached file is damaged; fetching it again"
@@ -167,19 +171,19 @@ impl Fetch {
         }
     }
 
-    async fn check(&self, file: &Path) -> Result<(), Fault> {
+    async fn check(&self, file: &Path) -> Result<(), FetchError> {
         let Some(wanted) = self.uri.sha256.clone() else { return Ok(()) };
         let file = file.to_owned();
         blocking(move || {
-            let found = checksum(&file).map_err(Fault::Read)?;
-            if found.eq_ignore_ascii_case(&wanted) { Ok(()) } else { Err(Fault::Checksum { found, wanted }) }
+            let found = checksum(&file).map_err(FetchError::Read)?;
+            if found.eq_ignore_ascii_case(&wanted) { Ok(()) } else { Err(FetchError::Checksum { found, wanted }) }
         })
         .await
     }
 
     /// Names, unpacks and hands over a file that is there.
-    fn finish(&self, name: &Path, address: &[String], temporary: Temporary) -> Result<(), Fault> {
-        let written = |error: io::Error| Fault::Write { name: name.display().to_string(), cause: error };
+    fn finish(&self, name: &Path, address: &[String], temporary: Temporary) -> Result<(), FetchError> {
+        let written = |error: io::Error| FetchError::Write { name: name.display().to_string(), cause: error };
         if self.uri.executable {
             fs::set_permissions(temporary.path(), fs::Permissions::from_mode(0o755)).map_err(written)?;
         }
@@ -193,7 +197,7 @@ impl Fetch {
         });
         let target = target.map_err(written)?;
         let unpacked = if self.uri.extract && !self.uri.executable {
-            archive::unpack(&handle, name, address, &mut sandbox).map_err(Fault::Unpack)
+            archive::unpack(&handle, name, address, &mut sandbox).map_err(FetchError::Unpack)
         } else {
             Ok(())
         };
@@ -201,14 +205,16 @@ impl Fetch {
         if let Some(Owner { uid, gid }) = self.owner {
             let mut made = std::iter::once(target.as_path()).chain(sandbox.made().iter().map(PathBuf::as_path));
             let owned = made.try_for_each(|path| lchown(path, Some(uid), Some(gid)));
-            owned.map_err(Fault::Own)?;
+            owned.map_err(FetchError::Own)?;
         }
         unpacked
     }
 }
 
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, Fault> + Send + 'static) -> Result<T, Fault> {
-    tokio::task::spawn_blocking(work).await.unwrap_or(Err(Fault::Interrupted))
+async fn blocking<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, FetchError> + Send + 'static,
+) -> Result<T, FetchError> {
+    tokio::task::spawn_blocking(work).await.unwrap_or(Err(FetchError::Interrupted))
 }
 
 fn checksum(file: &Path) -> io::Result<String> {

@@ -13,7 +13,7 @@ use std::{
 };
 
 /// What one archive may unpack to. Hardly any honest one is larger, and a small file can hold as much as fills a disk.
-const ROOM: u64 = 16 * 1024 * 1024 * 1024;
+const UNPACKED_BYTES_MAX: u64 = 16 * 1024 * 1024 * 1024;
 
 /// How the names of files begin that are still being fetched. Root opens them by name, so no archive may replace them.
 pub(super) const UNFINISHED: &str = ".proffer-fetch";
@@ -28,7 +28,7 @@ pub(super) struct Sandbox<'a> {
 
 impl<'a> Sandbox<'a> {
     pub(super) fn new(root: &'a Path) -> Self {
-        Self::with_room(root, ROOM)
+        Self::with_room(root, UNPACKED_BYTES_MAX)
     }
 
     pub(super) fn with_room(root: &'a Path, room: u64) -> Self {
@@ -78,7 +78,7 @@ impl<'a> Sandbox<'a> {
     }
 
     pub(super) fn file(&mut self, path: &Path) -> io::Result<File> {
-        let place = self.vacate(path)?;
+        let place = self.clear_path(path)?;
         let file = OpenOptions::new().write(true).create_new(true).open(&place)?;
         self.made.push(place);
         Ok(file)
@@ -94,7 +94,7 @@ impl<'a> Sandbox<'a> {
 
     /// Makes a symbolic link. It may lead anywhere, and to nothing.
     pub(super) fn symlink(&mut self, path: &Path, link: &Path) -> io::Result<()> {
-        let place = self.vacate(path)?;
+        let place = self.clear_path(path)?;
         symlink(link, &place)?;
         self.made.push(place);
         Ok(())
@@ -103,13 +103,13 @@ impl<'a> Sandbox<'a> {
     /// Gives another name to a file or a link that is in the sandbox already.
     pub(super) fn hard_link(&mut self, path: &Path, existing: &Path) -> io::Result<()> {
         let existing = self.place(existing)?;
-        let place = self.vacate(path)?;
+        let place = self.clear_path(path)?;
         fs::hard_link(existing, &place)?;
         self.made.push(place);
         Ok(())
     }
 
-    fn vacate(&mut self, path: &Path) -> io::Result<PathBuf> {
+    fn clear_path(&mut self, path: &Path) -> io::Result<PathBuf> {
         let place = self.place(path)?;
         match fs::remove_file(&place) {
             Ok(()) => Ok(place),

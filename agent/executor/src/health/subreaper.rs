@@ -47,7 +47,7 @@ fn fork_command(parent: libc::pid_t) -> io::Result<()> {
                 descriptors::close_from(0);
                 let status = watch(command, &awaited);
                 descendants::end_all();
-                end_like(status)
+                exit_with_same_status(status)
             }
         }
     }
@@ -75,7 +75,7 @@ fn watch(command: libc::c_long, awaited: &libc::sigset_t) -> libc::c_int {
 }
 
 /// Ends the calling process as a process with this status did.
-fn end_like(status: libc::c_int) -> ! {
+fn exit_with_same_status(status: libc::c_int) -> ! {
     // SAFETY: plain system calls; nothing of this process is needed any more.
     #[expect(unsafe_code, reason = "this process is a copy, of which nothing may be dropped")]
     unsafe {

@@ -33,12 +33,12 @@ impl Found {
     /// Follows a path that begins at `root`.
     ///
     /// # Errors
-    /// There is nothing, or [`leads_out`] is true of it.
+    /// There is nothing, or [`is_path_escape`] is true of it.
     pub fn at(root: &File, path: &str) -> io::Result<Self> {
         let path = if path.is_empty() { "." } else { path };
-        let fd = match by_kernel(root, path) {
+        let fd = match open_with_openat2(root, path) {
             // A kernel before 5.6, or one that is told to act like that.
-            Err(Errno::ENOSYS | Errno::EPERM) => by_steps(root, path)?,
+            Err(Errno::ENOSYS | Errno::EPERM) => open_stepwise(root, path)?,
             found => found?,
         };
         Ok(Self(fd.into()))
@@ -64,7 +64,7 @@ impl Found {
 }
 
 #[must_use]
-pub fn leads_out(error: &io::Error) -> bool {
+pub fn is_path_escape(error: &io::Error) -> bool {
     error.raw_os_error() == Some(Errno::EXDEV as i32)
 }
 
@@ -115,7 +115,7 @@ pub(crate) fn make_directory(directory: &Path, path: &Path, owner: Option<Owner>
     Ok(at)
 }
 
-fn by_kernel(root: &File, path: &str) -> nix::Result<OwnedFd> {
+fn open_with_openat2(root: &File, path: &str) -> nix::Result<OwnedFd> {
     let how = OpenHow::new().flags(NAME).resolve(ResolveFlag::RESOLVE_BENEATH);
     for _ in 1..TRIES {
         match openat2(root, path, how) {
@@ -127,7 +127,7 @@ fn by_kernel(root: &File, path: &str) -> nix::Result<OwnedFd> {
 }
 
 /// The same through no links at all.
-fn by_steps(root: &File, path: &str) -> io::Result<OwnedFd> {
+fn open_stepwise(root: &File, path: &str) -> io::Result<OwnedFd> {
     let out = || io::Error::from(Errno::EXDEV);
     let mut at = root.try_clone()?.into();
     for part in Path::new(path).components() {
@@ -161,17 +161,17 @@ mod tests {
         symlink("../..", inside.join("sub/up")).unwrap();
         let root = root(&inside).unwrap();
         type Way = fn(&File, &str) -> io::Result<OwnedFd>;
-        let kernel: Way = |root, path| Ok(by_kernel(root, path)?);
-        for way in [kernel, by_steps] {
+        let kernel: Way = |root, path| Ok(open_with_openat2(root, path)?);
+        for way in [kernel, open_stepwise] {
             for path in [".", "sub", "sub/file", "./sub//file"] {
                 way(&root, path).unwrap();
             }
             for path in ["..", "sub/up", "sub/up/inside/sub/file", "/etc", "../inside"] {
-                assert!(leads_out(&way(&root, path).unwrap_err()), "{path}");
+                assert!(is_path_escape(&way(&root, path).unwrap_err()), "{path}");
             }
             assert_eq!(way(&root, "none").unwrap_err().kind(), io::ErrorKind::NotFound);
         }
-        assert!(by_kernel(&root, "link/file").is_ok(), "links within are followed");
+        assert!(open_with_openat2(&root, "link/file").is_ok(), "links within are followed");
     }
 
     #[test]

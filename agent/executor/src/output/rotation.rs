@@ -135,7 +135,7 @@ fn rotate(path: &Path, rotation: Rotation) -> io::Result<()> {
     }
     // What can be cut off a file's beginning are whole blocks, and never all of it.
     let blocks = (length - 1) / metadata.blksize() * metadata.blksize();
-    let mut draft = Draft::new(path, &metadata)?;
+    let mut draft = TemporarySegment::new(path, &metadata)?;
     if blocks > from.hole {
         draft.take(&mut file, from.hole, Some(blocks))?;
         let cut_off = (FallocateFlags::FALLOC_FL_COLLAPSE_RANGE, Position { before: from.before + blocks, hole: 0 });
@@ -170,12 +170,12 @@ fn open(path: &Path) -> io::Result<Option<File>> {
 }
 
 /// The copy of what is put aside. It goes unless it becomes an older segment.
-struct Draft {
+struct TemporarySegment {
     path: PathBuf,
     file: File,
 }
 
-impl Draft {
+impl TemporarySegment {
     fn new(output: &Path, like: &fs::Metadata) -> io::Result<Self> {
         let path = segments::draft(output);
         // The task may have put anything there, such as a link.
@@ -197,7 +197,7 @@ impl Draft {
     }
 }
 
-impl Drop for Draft {
+impl Drop for TemporarySegment {
     fn drop(&mut self) {
         // It is there only if it was not kept.
         let _ = fs::remove_file(&self.path);

@@ -46,7 +46,7 @@ const RETRY_PAUSE: Duration = Duration::from_secs(1);
 const OWN_PROGRAM: &str = "/proc/self/exe";
 
 /// Starts that were asked for and have no answer yet: the sandbox by task.
-type Unanswered = Arc<Mutex<BTreeMap<String, PathBuf>>>;
+type PendingStarts = Arc<Mutex<BTreeMap<String, PathBuf>>>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Client {
@@ -59,7 +59,7 @@ struct Connection {
     isolation: Choice,
     requests: mpsc::Receiver<Request>,
     events: mpsc::Sender<Event>,
-    unanswered: Unanswered,
+    unanswered: PendingStarts,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -85,7 +85,7 @@ impl Client {
     pub(crate) fn new(isolation: Choice, events: mpsc::Sender<Event>) -> Self {
         let (sender, requests) = mpsc::channel(REQUESTS_MAX);
         let (settle, settled) = watch::channel(false);
-        let connection = Connection { isolation, requests, events, unanswered: Unanswered::default() };
+        let connection = Connection { isolation, requests, events, unanswered: PendingStarts::default() };
         tokio::spawn(connection.run(settle));
         Self { requests: sender, reading: Arc::default(), settled }
     }
@@ -134,7 +134,7 @@ impl Connection {
             }
             tracing::warn!("the launcher is gone; its tasks keep running");
             found = self.find().await;
-            self.give_up_unanswered().await;
+            self.fail_pending_starts().await;
         }
     }
 
@@ -225,7 +225,7 @@ impl Connection {
     }
 
     /// Starts that the launcher took with it: of those that were written down, its successor tells.
-    async fn give_up_unanswered(&self) {
+    async fn fail_pending_starts(&self) {
         let unanswered = std::mem::take(&mut *lock(&self.unanswered));
         if unanswered.is_empty() {
             return;
@@ -273,7 +273,7 @@ async fn begin(isolation: Choice) -> Result<UnixStream, Error> {
     Err(Error::Timeout)
 }
 
-async fn read(mut reader: OwnedReadHalf, events: mpsc::Sender<Event>, unanswered: Unanswered) {
+async fn read(mut reader: OwnedReadHalf, events: mpsc::Sender<Event>, unanswered: PendingStarts) {
     let mut frames = Frames::default();
     let mut bytes = vec![0_u8; 65536];
     while let Ok(count @ 1..) = reader.read(&mut bytes).await {
@@ -289,7 +289,7 @@ async fn read(mut reader: OwnedReadHalf, events: mpsc::Sender<Event>, unanswered
     }
 }
 
-fn lock(unanswered: &Unanswered) -> MutexGuard<'_, BTreeMap<String, PathBuf>> {
+fn lock(unanswered: &PendingStarts) -> MutexGuard<'_, BTreeMap<String, PathBuf>> {
     unanswered.lock().unwrap_or_else(PoisonError::into_inner)
 }
 

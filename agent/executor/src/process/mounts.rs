@@ -40,7 +40,7 @@ const IPC: &str = "--ipc";
 const END: &str = "--";
 /// Stands before the names of variables until the task's program runs. This program may have more permissions than the
 /// task, and the dynamic loader and the C library obey many variables.
-const HELD: &str = "PROFFER_HELD_";
+const ENV_PREFIX: &str = "PROFFER_HELD_";
 /// The variable that forbids the task to gain privileges. Its mounts could deceive programs such as su.
 const UNPRIVILEGED: &str = "PROFFER_MOUNTED_UNPRIVILEGED";
 
@@ -90,14 +90,14 @@ fn absolute_mounts(launch: &TaskLaunch) -> Vec<(PathBuf, &str, bool)> {
 
 fn held(name: String) -> String {
     // The program is looked for in PATH, and leftover processes are found by Proffer's variables.
-    if name == "PATH" || name.starts_with("PROFFER_") { name } else { format!("{HELD}{name}") }
+    if name == "PATH" || name.starts_with("PROFFER_") { name } else { format!("{ENV_PREFIX}{name}") }
 }
 
 /// This process's variables, all by their own names again.
 fn environment() -> Result<Vec<CString>, NulError> {
     let variable = |(name, value): (OsString, OsString)| {
         let name = name.as_bytes();
-        let name = name.strip_prefix(HELD.as_bytes()).unwrap_or(name);
+        let name = name.strip_prefix(ENV_PREFIX.as_bytes()).unwrap_or(name);
         CString::new([name, b"=", value.as_bytes()].concat())
     };
     std::env::vars_os().filter(|(name, _)| name != UNPRIVILEGED).map(variable).collect()

@@ -18,7 +18,7 @@ use std::{
 /// Gives `owner` what the user `previous` has below a directory, or everything if that user is unknown.
 ///
 /// It follows no link, and leaves out devices, mounts and files that also have a name elsewhere.
-pub(crate) fn give_contents(directory: &Path, previous: Option<u32>, owner: Owner) -> io::Result<()> {
+pub(crate) fn chown_contents(directory: &Path, previous: Option<u32>, owner: Owner) -> io::Result<()> {
     let root = safe_path::root(directory)?;
     let device = root.metadata()?.dev();
     let mut names_seen = HashMap::<u64, u64>::new();
@@ -77,7 +77,7 @@ mod tests {
         lchown(at("volume/link"), Some(1), None).unwrap();
         fs::hard_link(at("outside/hard"), at("volume/hard")).unwrap();
         fs::hard_link(at("volume/inner/file"), at("volume/twin")).unwrap();
-        give_contents(&at("volume"), Some(1), Owner { uid: 3, gid: 3 }).unwrap();
+        chown_contents(&at("volume"), Some(1), Owner { uid: 3, gid: 3 }).unwrap();
         let user = |path| at(path).symlink_metadata().unwrap().uid();
         assert_eq!(["volume/inner/file", "volume/link", "volume/other"].map(user), [3, 3, 2]);
         assert_eq!(["outside", "outside/file", "outside/hard"].map(user), [0, 1, 1]);

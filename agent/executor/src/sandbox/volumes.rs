@@ -1,6 +1,6 @@
 //! Persistent volumes, shared directories and host directories of tasks. Processes get links, and containers get mounts.
 
-use super::chown::give_contents;
+use super::chown::chown_contents;
 use crate::{
     host::{
         safe_path::make_directory,
@@ -180,8 +180,8 @@ fn users_of_volume(launch: &TaskLaunch, group: &[Arc<TaskLaunch>], access: Acces
 /// Makes what a place leads to, if it is not there yet, and lets its users in.
 fn make_files(layout: &Layout, place: &Path, all: &Path, users: Users) -> io::Result<()> {
     // The tasks of a group are prepared side by side, and only one of them is the first.
-    static TURN: Mutex<()> = Mutex::new(());
-    let _turn = TURN.lock().unwrap_or_else(PoisonError::into_inner);
+    static LOCK: Mutex<()> = Mutex::new(());
+    let _guard = LOCK.lock().unwrap_or_else(PoisonError::into_inner);
     match symlink(all.join(Uuid::new_v4().to_string()), place.join(FILES)) {
         Err(error) if error.kind() == ErrorKind::AlreadyExists => {}
         made => made?,
@@ -227,7 +227,7 @@ fn reserve(files: &Path, note: &Path, owner: Owner) -> io::Result<()> {
         chown(files, Some(owner.uid), Some(owner.gid))?;
         // Root needs nothing, and its program may have given the files to a user of its own.
         if previous.is_some() || owner.uid != 0 {
-            give_contents(files, previous, owner)?;
+            chown_contents(files, previous, owner)?;
         }
     }
     // The note comes last: if this is cut short, it is done again.

@@ -351,10 +351,10 @@ async fn an_engine_that_is_not_there_does_not_answer() {
     let socket = directory.path().join("docker.sock");
     let engine = Engine::new(Settings { socket: Some(socket.clone()), ..Settings::default() });
     let error = engine.find(&[]).await.unwrap_err();
-    assert!(error.is_passing() && error.to_string().starts_with("the Docker engine does not answer: "), "{error}");
+    assert!(error.is_transient() && error.to_string().starts_with("the Docker engine does not answer: "), "{error}");
     drop(std::os::unix::net::UnixListener::bind(&socket).unwrap());
     let error = engine.find(&[]).await.unwrap_err();
-    assert!(error.is_passing());
+    assert!(error.is_transient());
     assert_eq!(error.to_string(), "the Docker engine does not answer: Connection refused (os error 111)");
 }
 

@@ -32,7 +32,7 @@ const TRASH: &str = "removed";
 
 /// A sandbox whose task is over.
 #[derive(Debug)]
-pub(crate) struct Retired(pub(crate) Box<PastTask>);
+pub(crate) struct EndedSandbox(pub(crate) Box<PastTask>);
 
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Policy {
@@ -52,13 +52,13 @@ impl Policy {
 }
 
 /// The channel that notifies the collector of sandboxes whose tasks are over.
-pub(crate) fn marks() -> (mpsc::Sender<Vec<Retired>>, mpsc::Receiver<Vec<Retired>>) {
+pub(crate) fn marks() -> (mpsc::Sender<Vec<EndedSandbox>>, mpsc::Receiver<Vec<EndedSandbox>>) {
     mpsc::channel(MARKS_MAX)
 }
 
 /// Collects until nobody can tell of sandboxes any more.
 pub(crate) async fn run(
-    mut retired: mpsc::Receiver<Vec<Retired>>,
+    mut retired: mpsc::Receiver<Vec<EndedSandbox>>,
     layout: Layout,
     model: Model,
     completed_tasks: CompletedTasks,
@@ -73,12 +73,12 @@ pub(crate) async fn run(
                 if count == 0 {
                     return;
                 }
-                let marks: Vec<Retired> = std::mem::take(&mut marks).into_iter().flatten().collect();
+                let marks: Vec<EndedSandbox> = std::mem::take(&mut marks).into_iter().flatten().collect();
                 let model = model.clone();
                 let work = move || {
                     secrets::collect(&layout, &model);
                     mark(&layout, &marks, &mut ages);
-                    completed_tasks.add(marks.into_iter().map(|Retired(task)| *task));
+                    completed_tasks.add(marks.into_iter().map(|EndedSandbox(task)| *task));
                     ages
                 };
                 ages = tokio::task::spawn_blocking(work).await.unwrap_or_default();
@@ -97,8 +97,8 @@ pub(crate) async fn run(
 }
 
 /// From now on the sandboxes' time runs.
-fn mark(layout: &Layout, retired: &[Retired], ages: &mut Ages) {
-    for Retired(task) in retired {
+fn mark(layout: &Layout, retired: &[EndedSandbox], ages: &mut Ages) {
+    for EndedSandbox(task) in retired {
         let path = layout.sandbox(&task.key.framework, &task.key.task);
         let now = SystemTime::now();
         let marked = fs::File::open(path).and_then(|directory| directory.set_modified(now));
@@ -407,7 +407,7 @@ mod tests {
         let path = sandbox(&layout, "silent", 8 * DAY);
         let retired = |task: &str| {
             let latest = TaskStatus::new(key(task).task, TaskState::Failed, Source::Executor, Wall(1));
-            Retired(Box::new(PastTask::new(key(task), ExecutorId::built_in(), Role::any(), None, latest)))
+            EndedSandbox(Box::new(PastTask::new(key(task), ExecutorId::built_in(), Role::any(), None, latest)))
         };
         mark(&layout, &[retired("silent"), retired("never started")], &mut Ages::default());
         collect(&layout, &Model::empty(), Policy { delay: 1000 * DAY, headroom: 0.0, interval: DAY });

@@ -11,14 +11,14 @@ pub(super) fn adjust(key: &ServerKey, running: &RunningServer, wanted: &Server) 
     if running.weight != wanted.weight {
         commands.push(Command::SetWeight(key.clone(), wanted.weight));
     }
-    if !is_as_good(running.state, wanted.state) {
+    if !is_equivalent(running.state, wanted.state) {
         commands.push(Command::SetState(key.clone(), wanted.state));
     }
     commands
 }
 
 /// A file can only say "maintenance" for a server that drains: it gets nothing new, which is what matters.
-fn is_as_good(state: ServerState, wanted: ServerState) -> bool {
+fn is_equivalent(state: ServerState, wanted: ServerState) -> bool {
     state == wanted || (wanted == ServerState::Drain && state == ServerState::Maintenance)
 }
 

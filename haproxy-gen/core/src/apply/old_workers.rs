@@ -17,7 +17,7 @@ use std::{collections::BTreeMap, time::Duration};
 const FEW: usize = 16;
 
 /// From this number of old workers, the delay is a problem.
-pub const PILED_UP: usize = 20;
+pub const TOO_MANY: usize = 20;
 
 const PAUSES: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(3600));
 

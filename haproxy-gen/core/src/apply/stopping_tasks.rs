@@ -11,14 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 /// them.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct StoppingTasks {
-    served: BTreeMap<TaskId, Served>,
+    served: BTreeMap<TaskId, ServedTask>,
     /// The apps that have services here. Their tasks are ours even before they get traffic.
     apps: BTreeSet<AppId>,
 }
 
 /// A task that got traffic.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Served {
+struct ServedTask {
     app: AppId,
     /// The names of its servers. Their backends may be renamed or gone while workers from before a reload still use them.
     servers: BTreeSet<String>,
@@ -28,13 +28,13 @@ impl StoppingTasks {
     /// Notes who gets traffic, and forgets who has ended.
     pub fn note(&mut self, apps: &Apps, model: &Model) {
         let has_ended =
-            |task: &TaskId, served: &Served| apps.get(&served.app).is_some_and(|app| !app.tasks.contains_key(task));
+            |task: &TaskId, served: &ServedTask| apps.get(&served.app).is_some_and(|app| !app.tasks.contains_key(task));
         self.served.retain(|task, served| !has_ended(task, served));
         let owners: BTreeMap<&TaskId, &AppId> =
             apps.iter().flat_map(|(id, app)| app.tasks.keys().map(move |task| (task, id))).collect();
         for server in model.services.values().flat_map(|service| service.servers.values()) {
             let Some(app) = owners.get(&server.task) else { continue };
-            let begun = || Served { app: AppId::clone(app), servers: BTreeSet::new() };
+            let begun = || ServedTask { app: AppId::clone(app), servers: BTreeSet::new() };
             self.served.entry(server.task.clone()).or_insert_with(begun).servers.insert(server.name.clone());
         }
         // Whose place is another's by now has ended.
@@ -72,7 +72,7 @@ impl StoppingTasks {
 
     /// A task that an earlier run served.
     pub fn restore(&mut self, task: TaskId, app: AppId, servers: BTreeSet<String>) {
-        self.served.insert(task, Served { app, servers });
+        self.served.insert(task, ServedTask { app, servers });
     }
 
     /// Whether anybody uses a task or may still begin to. `busy` are the servers that are in use.

@@ -37,7 +37,7 @@ impl BindAddress {
 
     /// Whether two services cannot both have one port because of their addresses.
     #[must_use]
-    pub fn meets(self, other: Self) -> bool {
+    pub fn overlaps(self, other: Self) -> bool {
         match (self, other) {
             (Self::One(one), Self::One(other)) => one == other || one.is_unspecified() || other.is_unspecified(),
             _ => true,

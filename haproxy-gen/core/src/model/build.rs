@@ -4,7 +4,7 @@ use super::{
     Options, Owners, PortKey, Report, Routes, Service,
     assign::assign,
     certificates::{certificates_of, copies_of, first_fault, with_copies},
-    deployment::{Candidate, Labelled, join},
+    deployment::{Candidate, LabelledApp, join},
     health::{CheckPort, check_of, mode_of},
     owners::Claimant,
     routes::route,
@@ -49,7 +49,7 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
     let unlabelled = PortLabels::default();
     let chosen = choose(&candidates, &unlabelled, options);
     let named: BTreeSet<u16> = chosen.iter().filter_map(|choice| choice.port).collect();
-    let wanting: Vec<PortKey> = chosen.iter().filter(|choice| choice.port.is_none()).map(Choice::key).collect();
+    let wanting: Vec<PortKey> = chosen.iter().filter(|choice| choice.port.is_none()).map(SelectedPort::key).collect();
     let assigned = assign(&wanting, &named, options);
     let mut placed = Vec::new();
     for choice in &chosen {
@@ -82,7 +82,13 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
 
 /// Adds the service to the model and returns its name, unless it must be left out. `on_port` are the services that have
 /// the same port number already.
-fn admit(choice: &Choice<'_>, port: u16, on_port: &[String], options: &Options, built: &mut Built) -> Option<String> {
+fn admit(
+    choice: &SelectedPort<'_>,
+    port: u16,
+    on_port: &[String],
+    options: &Options,
+    built: &mut Built,
+) -> Option<String> {
     let Built { model, reports } = built;
     let rivals: Vec<&Service> = on_port.iter().filter_map(|name| model.services.get(name)).collect();
     let conflict = conflict(choice, port, options, &rivals);
@@ -112,7 +118,7 @@ fn admit(choice: &Choice<'_>, port: u16, on_port: &[String], options: &Options, 
 }
 
 /// A port that is to be served.
-struct Choice<'a> {
+struct SelectedPort<'a> {
     candidate: &'a Candidate,
     index: u32,
     labels: &'a PortLabels,
@@ -120,7 +126,7 @@ struct Choice<'a> {
     claimant: Claimant<'a>,
 }
 
-impl Choice<'_> {
+impl SelectedPort<'_> {
     fn app(&self) -> &App {
         &self.candidate.current.app
     }
@@ -172,17 +178,17 @@ impl Choice<'_> {
     }
 }
 
-fn read_labels(app: &Arc<App>, options: &Options, reports: &mut Vec<Report>) -> Option<Labelled> {
+fn read_labels(app: &Arc<App>, options: &Options, reports: &mut Vec<Report>) -> Option<LabelledApp> {
     let parsed = parse(&app.labels, app.ports.len(), &options.policy);
     let all = 0..u32::try_from(app.ports.len()).unwrap_or(u32::MAX);
     let left_out = all.filter(|index| parsed.leaves_out(*index)).collect();
     let is_left_out = parsed.is_left_out();
     reports.extend(parsed.faults.into_iter().map(|fault| Report::of(&app.id, fault)));
-    (!is_left_out).then(|| Labelled { app: app.clone(), labels: parsed.labels, left_out })
+    (!is_left_out).then(|| LabelledApp { app: app.clone(), labels: parsed.labels, left_out })
 }
 
 /// The ports to serve, those of the app whose id comes first first.
-fn choose<'a>(candidates: &'a [Candidate], unlabelled: &'a PortLabels, options: &Options) -> Vec<Choice<'a>> {
+fn choose<'a>(candidates: &'a [Candidate], unlabelled: &'a PortLabels, options: &Options) -> Vec<SelectedPort<'a>> {
     let mut chosen = Vec::new();
     for candidate in candidates {
         let current = &candidate.current;
@@ -193,7 +199,7 @@ fn choose<'a>(candidates: &'a [Candidate], unlabelled: &'a PortLabels, options: 
                 let port = port_of(candidate, index, labels);
                 let has_weight = labels.precedence.is_some_and(|weight| weight != 0);
                 let claimant = options.owners.claimant(candidate, has_weight);
-                chosen.push(Choice { candidate, index, labels, port, claimant });
+                chosen.push(SelectedPort { candidate, index, labels, port, claimant });
             }
         }
     }
@@ -219,19 +225,24 @@ fn none_left(options: &Options) -> String {
 }
 
 /// Why somebody else has the port, and the remedy. `rivals` have the same port number.
-fn conflict(choice: &Choice<'_>, port: u16, options: &Options, rivals: &[&Service]) -> Option<(String, &'static str)> {
+fn conflict(
+    choice: &SelectedPort<'_>,
+    port: u16,
+    options: &Options,
+    rivals: &[&Service],
+) -> Option<(String, &'static str)> {
     let (address, name) = (choice.address(port, options), choice.name(port));
     if options.taken_ports.contains(&(port, address)) {
         let why = format!("another process on the load balancer's machine listens on port {port}");
         return Some((why, "stop that process, or choose another service port"));
     }
-    let holder = rivals.iter().find(|other| other.listens && other.address.meets(address) || other.name == name)?;
+    let holder = rivals.iter().find(|other| other.listens && other.address.overlaps(address) || other.name == name)?;
     let why = format!("port {port} already belongs to {}", holder.app);
     Some((why, "choose another service port; the app that had a port first keeps it"))
 }
 
 /// Why a port cannot be served as it is asked for: label, reason and remedy.
-fn refusal(choice: &Choice<'_>, port: u16, options: &Options) -> Option<(String, String, &'static str)> {
+fn refusal(choice: &SelectedPort<'_>, port: u16, options: &Options) -> Option<(String, String, &'static str)> {
     let label = |name: &str| format!("HAPROXY_{}_{name}", choice.index);
     if options.reserved_ports.contains(&port) {
         let why = format!("port {port} is used by the load balancer itself");
@@ -252,7 +263,13 @@ fn refusal(choice: &Choice<'_>, port: u16, options: &Options) -> Option<(String,
     Some((label(name), why, "put a valid file there"))
 }
 
-fn serve(choice: &Choice<'_>, port: u16, options: &Options, owners: &mut Owners, reports: &mut Vec<Report>) -> Service {
+fn serve(
+    choice: &SelectedPort<'_>,
+    port: u16,
+    options: &Options,
+    owners: &mut Owners,
+    reports: &mut Vec<Report>,
+) -> Service {
     let labels = choice.labels.clone();
     let app = choice.app();
     let (files, fault) = certificates_of(&app.id, choice.index, &labels, options);
@@ -300,13 +317,13 @@ fn serve(choice: &Choice<'_>, port: u16, options: &Options, owners: &mut Owners,
 }
 
 /// Clients write the id with its leading slash; the label may lack it.
-fn asked_as(choice: &Choice<'_>) -> String {
+fn asked_as(choice: &SelectedPort<'_>) -> String {
     let id = choice.candidate.current.labels.app.id.as_deref().unwrap_or_else(|| choice.app().id.as_str());
     format!("/{}", id.trim_start_matches('/'))
 }
 
 /// How connections are spread, in a way that lets servers come and go.
-fn balance(choice: &Choice<'_>, mode: Mode, reports: &mut Vec<Report>) -> Balance {
+fn balance(choice: &SelectedPort<'_>, mode: Mode, reports: &mut Vec<Report>) -> Balance {
     let wanted = choice.labels.balance.clone().unwrap_or(Balance::ROUND_ROBIN);
     let why = if !wanted.is_dynamic() {
         "does not allow adding servers while HAProxy runs"

@@ -11,7 +11,7 @@ use std::{
 };
 
 #[derive(Debug, Clone)]
-pub(super) struct Labelled {
+pub(super) struct LabelledApp {
     pub(super) app: Arc<App>,
     pub(super) labels: Labels,
     /// Ports that are left out because of their labels.
@@ -21,15 +21,15 @@ pub(super) struct Labelled {
 /// An app, and those it is to replace.
 #[derive(Debug, Clone)]
 pub(super) struct Candidate {
-    pub(super) current: Labelled,
-    pub(super) former: Vec<Labelled>,
+    pub(super) current: LabelledApp,
+    pub(super) former: Vec<LabelledApp>,
     /// Tasks of the former ones that have to go, because enough of the new ones are there.
     pub(super) retired: BTreeSet<TaskId>,
 }
 
 /// Joins the apps of each deployment group: the one whose deployment started last is the new one.
-pub(super) fn join(apps: Vec<Labelled>, reports: &mut Vec<Report>) -> Vec<Candidate> {
-    let mut groups: BTreeMap<String, Vec<Labelled>> = BTreeMap::new();
+pub(super) fn join(apps: Vec<LabelledApp>, reports: &mut Vec<Report>) -> Vec<Candidate> {
+    let mut groups: BTreeMap<String, Vec<LabelledApp>> = BTreeMap::new();
     let mut candidates = Vec::new();
     for app in apps {
         match app.labels.app.deployment.group.clone() {
@@ -62,12 +62,12 @@ pub(super) fn join(apps: Vec<Labelled>, reports: &mut Vec<Report>) -> Vec<Candid
     candidates
 }
 
-fn age(labelled: &Labelled) -> (&Option<String>, &str) {
+fn age(labelled: &LabelledApp) -> (&Option<String>, &str) {
     (&labelled.labels.app.deployment.started, labelled.app.id.as_str())
 }
 
 /// As many of the former tasks, by id, as healthy new ones make superfluous.
-fn retired(current: &Labelled, former: &[Labelled]) -> BTreeSet<TaskId> {
+fn retired(current: &LabelledApp, former: &[LabelledApp]) -> BTreeSet<TaskId> {
     let app = &current.app;
     let healthy = app.tasks.values().filter(|task| app.checks.is_empty() || task.verdict == HealthState::Alive).count();
     let instances: usize = former.iter().map(|labelled| labelled.app.instances as usize).sum();

@@ -1,6 +1,6 @@
 //! Problems with the certificates of sites.
 
-use super::{Cause, Draft, Findings, Reporter, sentence};
+use super::{Cause, Findings, PendingProblem, Reporter, sentence};
 use crate::certificates::Certificate;
 use proto_types::{
     problem::Severity,
@@ -10,18 +10,18 @@ use proto_types::{
 use std::time::Duration;
 
 impl Reporter {
-    pub(super) fn certificates(&self, findings: Findings<'_>, now: Wall) -> Vec<Draft> {
+    pub(super) fn certificates(&self, findings: Findings<'_>, now: Wall) -> Vec<PendingProblem> {
         let drafts = |certificate| [self.broken(certificate), self.expiry(certificate, findings.expiry_warning, now)];
         findings.certificates.iter().flat_map(drafts).flatten().collect()
     }
 
-    fn broken(&self, certificate: &Certificate) -> Option<Draft> {
+    fn broken(&self, certificate: &Certificate) -> Option<PendingProblem> {
         let Certificate { file, served, fault } = certificate;
         let effect = match served {
             Some(_) => "HAProxy keeps the last good version",
             None => "HAProxy leaves it out",
         };
-        Some(Draft {
+        Some(PendingProblem {
             cause: Cause::CertificateFile(file.clone()),
             severity: Severity::Warning,
             title: format!("{} cannot use the certificate file {file}", self.name()),
@@ -30,7 +30,7 @@ impl Reporter {
         })
     }
 
-    fn expiry(&self, certificate: &Certificate, warning: Duration, now: Wall) -> Option<Draft> {
+    fn expiry(&self, certificate: &Certificate, warning: Duration, now: Wall) -> Option<PendingProblem> {
         let (file, validity) = (&certificate.file, certificate.served.as_ref()?.validity?);
         let left = Duration::from_millis(validity.expires_ms.saturating_sub(now.0));
         let (severity, state, effect) = match validity.fault(now) {
@@ -40,7 +40,7 @@ impl Reporter {
             }
             None => return None,
         };
-        Some(Draft {
+        Some(PendingProblem {
             cause: Cause::CertificateExpiry(file.clone()),
             severity,
             title: format!("The site certificate {file} {state}"),

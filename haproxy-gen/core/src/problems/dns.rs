@@ -1,6 +1,6 @@
 //! The problems of a DNS server: apps and agents without a name, and upstreams that fail.
 
-use super::{Cause, Draft, Reporter, sentence};
+use super::{Cause, PendingProblem, Reporter, sentence};
 use crate::source::AppId;
 use proto_types::{problem::Severity, wording::count};
 use std::{fmt, net::SocketAddr};
@@ -33,7 +33,7 @@ pub struct UpstreamFault {
 }
 
 impl Reporter {
-    pub(super) fn forwarding(&self, fault: &UpstreamFault) -> Draft {
+    pub(super) fn forwarding(&self, fault: &UpstreamFault) -> PendingProblem {
         let UpstreamFault { looping, silent, fallback } = fault;
         let (cause, title, why) = match looping.is_empty() {
             true => (
@@ -52,7 +52,7 @@ impl Reporter {
             false => format!("It keeps forwarding to {}, which worked before", list(fallback)),
         };
         let is_failing = fallback.is_empty() && !looping.is_empty();
-        Draft {
+        PendingProblem {
             cause,
             severity: if is_failing { Severity::Critical } else { Severity::Warning },
             title: format!("{} {title}", self.name()),
@@ -62,9 +62,9 @@ impl Reporter {
     }
 }
 
-pub(super) fn unnamed_app(unnamed: &Unnamed) -> Option<Draft> {
+pub(super) fn unnamed_app(unnamed: &Unnamed) -> Option<PendingProblem> {
     let app = unnamed.app.as_ref()?;
-    Some(Draft {
+    Some(PendingProblem {
         cause: Cause::App(app.clone()),
         severity: Severity::Warning,
         title: format!("{app} has no DNS name"),
@@ -73,9 +73,9 @@ pub(super) fn unnamed_app(unnamed: &Unnamed) -> Option<Draft> {
     })
 }
 
-pub(super) fn unnamed_agents(unnamed: &[Unnamed]) -> Option<Draft> {
+pub(super) fn unnamed_agents(unnamed: &[Unnamed]) -> Option<PendingProblem> {
     let agents: Vec<&Unnamed> = unnamed.iter().filter(|unnamed| unnamed.app.is_none()).collect();
-    Some(Draft {
+    Some(PendingProblem {
         cause: Cause::AgentNames,
         severity: Severity::Warning,
         title: format!("DNS has no name for {}", count(agents.len() as u64, "agent")),

@@ -91,7 +91,7 @@ impl Cause {
 }
 
 /// A problem without its start time.
-struct Draft {
+struct PendingProblem {
     cause: Cause,
     severity: Severity,
     title: String,
@@ -116,7 +116,8 @@ impl Problems {
     /// after [`SOURCE_GRACE_PERIOD`].
     pub fn update(&mut self, findings: Findings<'_>, now: Wall) -> Vec<Problem> {
         let drafts = self.reporter.drafts(findings, now);
-        let began = |draft: &Draft| (draft.cause.clone(), self.since.get(&draft.cause).copied().unwrap_or(now));
+        let began =
+            |draft: &PendingProblem| (draft.cause.clone(), self.since.get(&draft.cause).copied().unwrap_or(now));
         self.since = drafts.iter().map(began).collect();
         let age = |since: Wall| Duration::from_millis(now.0.saturating_sub(since.0));
         let mut problems: Vec<Problem> = drafts
@@ -133,12 +134,12 @@ impl Problems {
     #[must_use]
     pub fn stuck(&self, since: Wall, limit: Duration) -> Problem {
         let draft = self.reporter.configuration(&format!("an update has not finished within {}", span(limit)));
-        self.reporter.problem(Draft { severity: Severity::Warning, ..draft }, since)
+        self.reporter.problem(PendingProblem { severity: Severity::Warning, ..draft }, since)
     }
 }
 
 impl Reporter {
-    fn drafts(&self, findings: Findings<'_>, now: Wall) -> Vec<Draft> {
+    fn drafts(&self, findings: Findings<'_>, now: Wall) -> Vec<PendingProblem> {
         let mut by_app: BTreeMap<&AppId, Vec<&Report>> = BTreeMap::new();
         for report in findings.reports {
             by_app.entry(&report.app).or_default().push(report);
@@ -157,8 +158,8 @@ impl Reporter {
         drafts
     }
 
-    fn problem(&self, draft: Draft, since: Wall) -> Problem {
-        let Draft { cause, severity, title, reason, remedy } = draft;
+    fn problem(&self, draft: PendingProblem, since: Wall) -> Problem {
+        let PendingProblem { cause, severity, title, reason, remedy } = draft;
         let server = Subject::new(SubjectKind::Server, &self.address).named(&self.name());
         let is_expiry = matches!(cause, Cause::CertificateExpiry(_));
         let kind = if is_expiry { ProblemKind::CertificateExpiring } else { ProblemKind::Traffic };
@@ -173,8 +174,8 @@ impl Reporter {
         format!("{} {}", self.role, self.address)
     }
 
-    fn configuration(&self, error: &str) -> Draft {
-        Draft {
+    fn configuration(&self, error: &str) -> PendingProblem {
+        PendingProblem {
             cause: Cause::Configuration,
             severity: Severity::Critical,
             title: format!("{} cannot update HAProxy", self.name()),
@@ -191,12 +192,12 @@ impl Reporter {
         }
     }
 
-    fn unreachable(&self, why: &str, apps: Option<usize>) -> Draft {
+    fn unreachable(&self, why: &str, apps: Option<usize>) -> PendingProblem {
         let effect = match apps {
             Some(apps) => format!("It serves the last known state of {}.", count(apps as u64, "app")),
             None => "It has not received any apps since it started.".to_owned(),
         };
-        Draft {
+        PendingProblem {
             cause: Cause::Source,
             severity: if apps.is_some() { Severity::Warning } else { Severity::Critical },
             title: format!("{} cannot reach Marathon", self.name()),
@@ -205,9 +206,9 @@ impl Reporter {
         }
     }
 
-    fn unread(&self, unread: &[SkippedPart]) -> Option<Draft> {
+    fn unread(&self, unread: &[SkippedPart]) -> Option<PendingProblem> {
         let first = &unread.first()?.malformed;
-        Some(Draft {
+        Some(PendingProblem {
             cause: Cause::Unread,
             severity: Severity::Warning,
             title: format!("{} cannot read {} of Marathon's answers", self.name(), count(unread.len() as u64, "part")),
@@ -226,7 +227,7 @@ impl Reporter {
 }
 
 /// One problem for all reports about an app. It describes the report with the worst effect.
-fn misrouted(reports: &[&Report]) -> Option<Draft> {
+fn misrouted(reports: &[&Report]) -> Option<PendingProblem> {
     let is_left_out = |report: &Report| matches!(report.effect, Effect::AppLeftOut | Effect::PortLeftOut);
     let worst = reports.iter().min_by_key(|report| (!is_left_out(report), report.effect == Effect::Ignored))?;
     let Report { app, label, why, remedy, effect, .. } = worst;
@@ -243,7 +244,7 @@ fn misrouted(reports: &[&Report]) -> Option<Draft> {
         0 => String::new(),
         others => format!(" haproxy-gen's page lists {} for this app.", count(others as u64, "more report")),
     };
-    Some(Draft {
+    Some(PendingProblem {
         cause: Cause::App(app.clone()),
         severity: if is_left_out(worst) { Severity::Critical } else { Severity::Warning },
         title,

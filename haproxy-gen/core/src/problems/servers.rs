@@ -1,8 +1,8 @@
 //! Problems with HAProxy's servers and workers.
 
-use super::{Cause, Draft, Reporter, sentence};
+use super::{Cause, PendingProblem, Reporter, sentence};
 use crate::{
-    apply::{PILED_UP, Process, reload_pause},
+    apply::{Process, TOO_MANY, reload_pause},
     availability::Outage,
 };
 use proto_types::{
@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 
 impl Reporter {
     /// One problem for each app, about its worst port.
-    pub(super) fn outages(&self, outages: &[Outage]) -> Vec<Draft> {
+    pub(super) fn outages(&self, outages: &[Outage]) -> Vec<PendingProblem> {
         let mut worst = BTreeMap::new();
         for outage in outages {
             let known = worst.entry(&outage.app).or_insert(outage);
@@ -24,7 +24,7 @@ impl Reporter {
         worst.into_values().map(|outage| self.outage(outage)).collect()
     }
 
-    fn outage(&self, outage: &Outage) -> Draft {
+    fn outage(&self, outage: &Outage) -> PendingProblem {
         let Outage { app, port, wanted, working, why } = outage;
         let (severity, title, effect) = match working {
             0 => (Severity::Critical, format!("{app} has no working server in HAProxy"), "fail".to_owned()),
@@ -34,7 +34,7 @@ impl Reporter {
                 format!("reach only {working} of {}", count(*wanted as u64, "instance")),
             ),
         };
-        Draft {
+        PendingProblem {
             cause: Cause::Servers(app.clone()),
             severity,
             title,
@@ -43,9 +43,9 @@ impl Reporter {
         }
     }
 
-    pub(super) fn old_workers(&self, workers: &[Process]) -> Option<Draft> {
-        let oldest = workers.iter().max_by_key(|worker| worker.reloads).filter(|_| workers.len() >= PILED_UP)?;
-        Some(Draft {
+    pub(super) fn old_workers(&self, workers: &[Process]) -> Option<PendingProblem> {
+        let oldest = workers.iter().max_by_key(|worker| worker.reloads).filter(|_| workers.len() >= TOO_MANY)?;
+        Some(PendingProblem {
             cause: Cause::OldWorkers,
             severity: Severity::Warning,
             title: format!("Old HAProxy workers pile up at {}", self.name()),

@@ -7,12 +7,12 @@ use std::collections::BTreeMap;
 /// The services that HAProxy complains about, with the complaint; empty if it names none of ours, as when a template
 /// of the operator is wrong. They go into [`crate::model::Options::refused`], and the rest is tried again.
 ///
-/// `complaints` is what `haproxy -c` or a failed start says.
+/// `error_output` is what `haproxy -c` or a failed start says.
 #[must_use]
-pub fn blame(rendered: &Rendered, complaints: &str) -> BTreeMap<String, String> {
+pub fn blame(rendered: &Rendered, error_output: &str) -> BTreeMap<String, String> {
     let sections = sections(rendered);
     let mut blamed = BTreeMap::new();
-    for line in complaints.lines().filter(|line| line.contains("[ALERT]")) {
+    for line in error_output.lines().filter(|line| line.contains("[ALERT]")) {
         let by_line = line_number(line).and_then(|number| {
             let (_, name) = sections.range(..=number).next_back()?;
             name.clone()
@@ -23,7 +23,7 @@ pub fn blame(rendered: &Rendered, complaints: &str) -> BTreeMap<String, String> 
             words.map(service_of).find(|word| rendered.server_options.contains_key(*word)).map(ToOwned::to_owned)
         };
         if let Some(service) = by_line.or_else(named) {
-            blamed.entry(service).or_insert_with(|| complaint(line).to_owned());
+            blamed.entry(service).or_insert_with(|| error_message(line).to_owned());
         }
     }
     blamed
@@ -41,7 +41,7 @@ pub fn is_general(blamed: &BTreeMap<String, String>) -> bool {
 }
 
 /// What is wrong, without where it was found: nobody but HAProxy has seen that place.
-fn complaint(line: &str) -> &str {
+fn error_message(line: &str) -> &str {
     let (_, rest) = line.split_once(" : ").unwrap_or(("", line));
     rest.split_once(".cfg:").and_then(|(_, place)| place.split_once("] : ")).map_or(rest, |(_, why)| why)
 }

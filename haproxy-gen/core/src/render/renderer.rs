@@ -45,7 +45,7 @@ impl Renderer {
     pub fn render(&self, model: &Model, params: &Params) -> Result<Rendered, TemplateError> {
         let environment = environment();
         let templates = self.compile(&environment)?;
-        Draft::new(templates, params).render(model)
+        ConfigBuilder::new(templates, params).render(model)
     }
 
     fn compile<'e>(
@@ -71,7 +71,7 @@ fn environment<'e>() -> Environment<'e> {
     environment
 }
 
-struct Draft<'t> {
+struct ConfigBuilder<'t> {
     templates: BTreeMap<Part, Template<'t, 't>>,
     params: &'t Params,
     /// The same for templates: made once.
@@ -80,7 +80,7 @@ struct Draft<'t> {
     rendered: Rendered,
 }
 
-impl<'t> Draft<'t> {
+impl<'t> ConfigBuilder<'t> {
     fn new(templates: BTreeMap<Part, Template<'t, 't>>, params: &'t Params) -> Self {
         let path = |map: Map| map.path(&params.directory);
         let maps = context! {

@@ -45,8 +45,8 @@ fn frontends_and_backends_of_an_earlier_template_have_different_names() {
 
 #[test]
 fn what_all_services_are_blamed_for_is_the_templates_fault() {
-    let blamed = |complaints: &[(&str, &str)]| {
-        complaints.iter().map(|(service, complaint)| ((*service).to_owned(), (*complaint).to_owned())).collect()
+    let blamed = |error_output: &[(&str, &str)]| {
+        error_output.iter().map(|(service, complaint)| ((*service).to_owned(), (*complaint).to_owned())).collect()
     };
     let same_name =
         [("a_1", "backend 'a_1' was declared at x.cfg:54"), ("b_22", "backend 'b_22' was declared at x.cfg:8")];

@@ -42,8 +42,8 @@ pub enum Next {
 impl AppCache {
     /// Begins with the verdicts of an earlier run, so that a restart does not forget who was healthy.
     #[must_use]
-    pub fn with_verdicts(verdicts: BTreeMap<TaskId, bool>) -> Self {
-        Self { restored: verdicts, ..Self::default() }
+    pub fn with_task_health(task_health: BTreeMap<TaskId, bool>) -> Self {
+        Self { restored: task_health, ..Self::default() }
     }
 
     #[must_use]
@@ -64,7 +64,7 @@ impl AppCache {
     }
 
     /// Notes that the source cannot be reached or answers garbage; what is known stays.
-    pub fn source_away(&mut self, why: String) {
+    pub fn source_unreachable(&mut self, why: String) {
         self.away = Some(why);
     }
 
@@ -240,7 +240,7 @@ impl AppCache {
 
 /// What is known of the tasks' health, to be kept for the next run.
 #[must_use]
-pub fn verdicts(apps: &Apps) -> BTreeMap<TaskId, bool> {
+pub fn task_health(apps: &Apps) -> BTreeMap<TaskId, bool> {
     let tasks = apps.values().flat_map(|app| app.tasks.values()).filter(|task| task.verdict != HealthState::Unknown);
     tasks.map(|task| (task.id.clone(), task.verdict == HealthState::Alive)).collect()
 }

@@ -12,7 +12,7 @@ pub struct Digest([u8; 32]);
 
 impl Digest {
     pub fn of(value: &(impl Hash + ?Sized)) -> Self {
-        let mut feed = Feed(Sha256::new());
+        let mut feed = Sha256Hasher(Sha256::new());
         value.hash(&mut feed);
         Self(feed.0.finalize().into())
     }
@@ -31,9 +31,9 @@ impl fmt::Display for Digest {
 }
 
 /// Lets everything that is hashable be fingerprinted without a second description of its fields.
-struct Feed(Sha256);
+struct Sha256Hasher(Sha256);
 
-impl Hasher for Feed {
+impl Hasher for Sha256Hasher {
     fn write(&mut self, bytes: &[u8]) {
         self.0.update(bytes);
     }

@@ -13,7 +13,7 @@ mod read_task;
 mod task;
 
 pub use app::{App, AppId, AppIdError, AppPort, Apps, CheckProtocol, HealthCheck, Network, Protocol};
-pub use cache::{AppCache, Merge, Next, verdicts};
+pub use cache::{AppCache, Merge, Next, task_health};
 pub use digest::Digest;
 pub use event::{EVENT_TYPES, Event, read_event};
 pub use json::Malformed;

@@ -28,7 +28,7 @@ pub(super) fn task_at(place: &JsonNode<'_>) -> Result<Option<Task>, Malformed> {
         addresses: addresses_at(place)?,
         state,
         started,
-        verdict: verdict_at(place)?,
+        verdict: health_at(place)?,
     }))
 }
 
@@ -66,7 +66,7 @@ pub(super) fn addresses_at(place: &JsonNode<'_>) -> Result<Vec<std::net::IpAddr>
 }
 
 /// Before 1.5 the key is absent while nothing is known, since then the list is empty.
-fn verdict_at(place: &JsonNode<'_>) -> Result<HealthState, Malformed> {
+fn health_at(place: &JsonNode<'_>) -> Result<HealthState, Malformed> {
     let Some(results) = place.get("healthCheckResults") else {
         return Ok(HealthState::Unknown);
     };

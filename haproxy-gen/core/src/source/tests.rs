@@ -2,7 +2,7 @@
 
 use super::{
     App, AppCache, AppId, Event, HealthState, InvalidResponse, Network, Next, TaskState, read_app, read_apps,
-    read_event, verdicts,
+    read_event, task_health,
 };
 use proptest::prelude::*;
 use serde_json::{Value, json};
@@ -69,7 +69,7 @@ fn one_bad_app_or_task_spoils_nothing_else() {
 fn the_source_being_away_changes_nothing() {
     let mut known = known(&[app("/a", &[task("a.1", None)])]);
     let digest = known.digest();
-    known.source_away("connection refused".to_owned());
+    known.source_unreachable("connection refused".to_owned());
     assert_eq!((known.digest(), known.away()), (digest, Some("connection refused")));
     known.merge(answer(&[app("/a", &[task("a.1", None)])]));
     assert_eq!((known.digest(), known.away()), (digest, None));
@@ -141,11 +141,11 @@ fn health_that_is_not_known_stays_as_it_was() {
     let mut known = known(&[app("/a", &[task("a.1", Some(&[true])), task("a.2", Some(&[false, false]))])]);
     for silent in [None, Some(&[][..])] {
         known.merge(answer(&[app("/a", &[task("a.1", silent), task("a.2", silent), task("a.3", silent)])]));
-        let verdicts: Vec<HealthState> = tasks(&known, "/a").into_iter().map(|(_, verdict)| verdict).collect();
-        assert_eq!(verdicts, [HealthState::Alive, HealthState::Dead, HealthState::Unknown]);
+        let task_health: Vec<HealthState> = tasks(&known, "/a").into_iter().map(|(_, verdict)| verdict).collect();
+        assert_eq!(task_health, [HealthState::Alive, HealthState::Dead, HealthState::Unknown]);
     }
     // A restart of ours takes them along.
-    let mut next = AppCache::with_verdicts(verdicts(known.apps()));
+    let mut next = AppCache::with_task_health(task_health(known.apps()));
     next.merge(answer(&[app("/a", &[task("a.1", None), task("a.3", None)])]));
     assert_eq!(tasks(&next, "/a")[0].1, HealthState::Alive);
     known.merge(answer(&[app("/a", &[task("a.1", Some(&[false]))])]));

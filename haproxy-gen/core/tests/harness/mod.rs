@@ -72,7 +72,7 @@ pub(crate) fn of_answer(answer: &[u8]) -> (Built, Rendered) {
 
 /// The complaint of any HAProxy version about a configuration, including warnings.
 pub(crate) fn complaint(rendered: &Rendered) -> Option<String> {
-    let complaint = |HealthState { program, is_valid, said }| {
+    let complaint = |CheckResult { program, is_valid, said }| {
         let is_content = is_valid && !said.contains("[WARNING]");
         (!is_content).then(|| format!("{}: {said}\n{}", program.display(), rendered.config))
     };
@@ -80,14 +80,14 @@ pub(crate) fn complaint(rendered: &Rendered) -> Option<String> {
 }
 
 /// The verdict of `haproxy -c` of one version.
-pub(crate) struct HealthState {
+pub(crate) struct CheckResult {
     pub(crate) program: PathBuf,
     pub(crate) is_valid: bool,
     pub(crate) said: String,
 }
 
 /// The verdicts of all HAProxy versions.
-pub(crate) fn verdicts(rendered: &Rendered) -> Vec<HealthState> {
+pub(crate) fn verdicts(rendered: &Rendered) -> Vec<CheckResult> {
     let directory = tempfile::tempdir().expect("a directory");
     let place = directory.path().to_str().expect("a plain path").to_owned();
     let put = |name: &str, text: &str| {
@@ -107,7 +107,7 @@ pub(crate) fn verdicts(rendered: &Rendered) -> Vec<HealthState> {
         let file = directory.path().join("haproxy.cfg");
         let output = Command::new(&program).arg("-c").arg("-f").arg(file).output().expect("HAProxy runs");
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
-        HealthState { program, is_valid: output.status.success(), said }
+        CheckResult { program, is_valid: output.status.success(), said }
     };
     haproxies().into_iter().map(judge).collect()
 }

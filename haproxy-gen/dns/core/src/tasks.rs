@@ -29,14 +29,14 @@ pub(crate) struct Layout {
     /// The shared names, each with a number.
     pub(crate) shared: BTreeMap<(Owner, Name), usize>,
     pub(crate) unnamed: Option<Unnamed>,
-    branches: Vec<Branch>,
+    branches: Vec<SharedNames>,
 }
 
 /// The shared names of one stem and side.
 #[derive(Debug)]
-struct Branch {
+struct SharedNames {
     stem: String,
-    side: Side,
+    side: AddressOwner,
     owner: Owner,
     /// The number of the name with all addresses.
     addresses: Option<usize>,
@@ -73,7 +73,7 @@ impl Layout {
 
     fn add_stem(&mut self, app: &App, stem: &str, owner: &Owner, options: &DnsOptions) -> Result<(), NameError> {
         options.task(&fit(stem).0)?;
-        for side in [Side::Task, Side::Agent] {
+        for side in [AddressOwner::Task, AddressOwner::Agent] {
             let mut number = |text: &str| {
                 let next = self.shared.len();
                 Some(*self.shared.entry(side.name(app, owner, text, options)?).or_insert(next))
@@ -81,7 +81,7 @@ impl Layout {
             let addresses = number(stem);
             let services =
                 services(app, stem, side).filter_map(|(index, text)| Some((index, number(&text)?))).collect();
-            self.branches.push(Branch { stem: stem.to_owned(), side, owner: owner.clone(), addresses, services });
+            self.branches.push(SharedNames { stem: stem.to_owned(), side, owner: owner.clone(), addresses, services });
         }
         Ok(())
     }
@@ -98,7 +98,7 @@ impl Layout {
         let mut records = TaskRecords::default();
         for branch in &self.branches {
             let is_inside =
-                branch.side == Side::Task && app.network == Network::Container && !task.addresses.is_empty();
+                branch.side == AddressOwner::Task && app.network == Network::Container && !task.addresses.is_empty();
             let addresses = if is_inside { task.addresses.as_slice() } else { agent.as_slice() };
             let addresses: Vec<Record> = addresses.iter().copied().map(Record::address).collect();
             if let Some(number) = branch.addresses {
@@ -122,13 +122,13 @@ impl Layout {
 
 /// Whose addresses a name has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Side {
+enum AddressOwner {
     Task,
     /// Those of the agents under tasks, whatever addresses these have of their own.
     Agent,
 }
 
-impl Side {
+impl AddressOwner {
     /// The full name for a text with its owner, which differs from `owner` if a label had to be shortened. None if the name
     /// is too long as a whole.
     fn name(self, app: &App, owner: &Owner, text: &str, options: &DnsOptions) -> Option<(Owner, Name)> {
@@ -143,12 +143,12 @@ impl Side {
 
 /// The names of an app's ports, each with the port's index: `_web._tcp`, and `_http._web._tcp` if the port has a name. Below
 /// agents each port has the names of both protocols, as Mesos-DNS has it.
-fn services(app: &App, stem: &str, side: Side) -> impl Iterator<Item = (usize, String)> {
+fn services(app: &App, stem: &str, side: AddressOwner) -> impl Iterator<Item = (usize, String)> {
     app.ports.iter().enumerate().flat_map(move |(index, port)| {
         [("tcp", port.protocol.has_tcp()), ("udp", port.protocol.has_udp())].into_iter().flat_map(move |(word, has)| {
             let service = format!("_{stem}._{word}");
             let named = port.name.as_ref().filter(|_| has).map(|name| (index, format!("_{name}.{service}")));
-            [(has || side == Side::Agent).then_some((index, service)), named].into_iter().flatten()
+            [(has || side == AddressOwner::Agent).then_some((index, service)), named].into_iter().flatten()
         })
     })
 }

@@ -9,13 +9,13 @@ use std::{collections::BTreeSet, fs, io, os::unix::fs::MetadataExt, path::Path};
 pub(super) const ENDINGS: [&str; 5] = ["", ".key", ".issuer", ".ocsp", ".sctl"];
 
 /// Changes whenever one of the files does: inode, length and change time of each.
-pub(super) type Stamp = [Option<(u64, u64, i64, i64)>; ENDINGS.len()];
+pub(super) type FileStamp = [Option<(u64, u64, i64, i64)>; ENDINGS.len()];
 
 /// The files of one certificate, by ending.
 #[derive(Debug, Hash)]
 pub(super) struct Content(pub(super) Vec<(&'static str, Vec<u8>)>);
 
-pub(super) fn stamp(file: &str) -> Stamp {
+pub(super) fn stamp(file: &str) -> FileStamp {
     ENDINGS.map(|ending| {
         let found = fs::metadata(format!("{file}{ending}")).ok()?;
         Some((found.ino(), found.len(), found.ctime(), found.ctime_nsec()))

@@ -12,7 +12,7 @@ use crate::haproxy::{
     files::{self, Files},
     program::{self, Program},
 };
-use content::{Content, Stamp, files_in, stamp};
+use content::{Content, FileStamp, files_in, stamp};
 use haproxy_gen_core::{
     certificates::{Certificate, Version, choose},
     labels::FileKind,
@@ -72,7 +72,7 @@ pub(crate) struct Certificates {
 #[derive(Debug)]
 struct Seen {
     /// None: the check failed for another reason than the content, and is repeated.
-    stamp: Option<Stamp>,
+    stamp: Option<FileStamp>,
     changed_at: Instant,
     found: Result<Version, Error>,
 }
@@ -176,12 +176,12 @@ impl Certificates {
             self.seen.insert(file.clone(), Seen { stamp, changed_at: Instant::now(), found });
         }
         // One check for all is much faster, and usually enough.
-        if unchecked.len() > 1 && matches!(self.complaints(&unchecked).await, Ok(None)) {
+        if unchecked.len() > 1 && matches!(self.error_output(&unchecked).await, Ok(None)) {
             return;
         }
         for one in unchecked.chunks(1) {
             let (file, _, copy) = &one[0];
-            let verdict = self.complaints(one).await;
+            let verdict = self.error_output(one).await;
             let Some(seen) = self.seen.get_mut(*file) else { continue };
             match verdict {
                 Ok(None) => {}
@@ -192,7 +192,7 @@ impl Certificates {
     }
 
     /// What HAProxy says against these copies. A check opens no port and no connection.
-    async fn complaints(&self, copies: &[(&String, FileKind, String)]) -> Result<Option<String>, Error> {
+    async fn error_output(&self, copies: &[(&String, FileKind, String)]) -> Result<Option<String>, Error> {
         let mut config = "defaults\n  timeout connect 1s\n  timeout client 1s\n  timeout server 1s\n".to_owned();
         for (number, (_, kind, copy)) in copies.iter().enumerate() {
             let (bind, server) = match kind {
@@ -205,7 +205,7 @@ impl Certificates {
             config.push_str(&lines);
         }
         self.files.write(CHECK, &config)?;
-        Ok(self.program.complaints(&self.files.directory().join(CHECK)).await?)
+        Ok(self.program.error_output(&self.files.directory().join(CHECK)).await?)
     }
 
     /// The path that HAProxy gets for a name, or why there is none.

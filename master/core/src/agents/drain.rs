@@ -27,7 +27,7 @@ impl Master {
             return agent.written;
         }
         let written = self.out.append(principal, Fact::AgentDeactivated { agent: id.clone() });
-        self.agents.set_duty(id, AdminState::Deactivated, principal);
+        self.agents.set_admin_state(id, AdminState::Deactivated, principal);
         self.rescind_agent_offers(id, written);
         Some(written)
     }
@@ -44,7 +44,7 @@ impl Master {
             return written;
         }
         let written = self.out.append(principal, Fact::AgentReactivated { agent: id.clone() });
-        self.agents.set_duty(id, AdminState::Active, principal);
+        self.agents.set_admin_state(id, AdminState::Active, principal);
         self.resume_offers(id, written);
         Some(written)
     }
@@ -59,7 +59,7 @@ impl Master {
 
     fn begin_drain(&mut self, id: &AgentId, principal: &Principal, drain: Drain) -> LogIndex {
         let written = self.out.append(principal, Fact::AgentDrainBegun { agent: id.clone(), drain });
-        self.agents.set_duty(id, AdminState::Draining(drain), principal);
+        self.agents.set_admin_state(id, AdminState::Draining(drain), principal);
         self.rescind_agent_offers(id, written);
         self.arm_drain(id);
         self.kill_for_drain(id);
@@ -71,7 +71,7 @@ impl Master {
         let Some(agent) = self.agents.get(id) else { return };
         match agent.duty {
             AdminState::Drained(drain) if !agent.is_idle() => {
-                let principal = agent.duty_by.clone();
+                let principal = agent.admin_state_by.clone();
                 self.begin_drain(id, &principal, drain);
             }
             _ => self.kill_for_drain(id),
@@ -161,9 +161,9 @@ impl Master {
         for id in idle {
             let Some(agent) = self.agents.get(&id) else { continue };
             let AdminState::Draining(drain) = agent.duty else { continue };
-            let principal = agent.duty_by.clone();
+            let principal = agent.admin_state_by.clone();
             let written = self.out.append(&principal, Fact::AgentDrained { agent: id.clone() });
-            self.agents.set_duty(&id, AdminState::Drained(drain), &principal);
+            self.agents.set_admin_state(&id, AdminState::Drained(drain), &principal);
             if let Some(agent) = self.agents.change(&id) {
                 agent.written = Some(written);
                 self.timers.cancel(agent.drain_timer.take());

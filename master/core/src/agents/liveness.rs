@@ -237,7 +237,7 @@ impl Master {
             self.roles.subtract_total(&total);
         }
         if was.expected {
-            self.roles.expect_no_more(&total);
+            self.roles.stop_expecting(&total);
         }
         if let Some(link) = link {
             self.agents.unbind(link);

@@ -77,7 +77,7 @@ pub(crate) struct Agent {
     pub(crate) marked_by: Principal,
     pub(crate) duty: AdminState,
     /// Who wants it so.
-    pub(crate) duty_by: Principal,
+    pub(crate) admin_state_by: Principal,
     pub(crate) unavailability: Option<Unavailability>,
     /// Who planned it.
     pub(crate) unavailability_by: Principal,
@@ -156,7 +156,7 @@ impl Agent {
             since,
             marked_by: Principal::anonymous(),
             duty: AdminState::Active,
-            duty_by: Principal::anonymous(),
+            admin_state_by: Principal::anonymous(),
             unavailability: None,
             unavailability_by: Principal::anonymous(),
             drain_timer: None,
@@ -310,14 +310,14 @@ impl Agents {
         self.unregistered.remove(id);
         self.draining.remove(id);
         self.gone.remove(&(agent.since, id.clone()));
-        self.set_edges(id, agent.unavailability, None);
+        self.set_maintenance_times(id, agent.unavailability, None);
         Some(agent)
     }
 
-    pub(crate) fn set_duty(&mut self, id: &AgentId, duty: AdminState, by: &Principal) {
+    pub(crate) fn set_admin_state(&mut self, id: &AgentId, duty: AdminState, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
         let is_news = agent.duty.drain() != duty.drain();
-        (agent.duty, agent.duty_by) = (duty, by.clone());
+        (agent.duty, agent.admin_state_by) = (duty, by.clone());
         self.notices_due.extend(is_news.then(|| id.clone()));
         if matches!(duty, AdminState::Draining(_)) {
             self.draining.insert(id.clone());
@@ -331,21 +331,21 @@ impl Agents {
         let old = std::mem::replace(&mut agent.unavailability, planned);
         agent.unavailability_by = by.clone();
         self.notices_due.extend((old != planned).then(|| id.clone()));
-        self.set_edges(id, old, planned);
+        self.set_maintenance_times(id, old, planned);
     }
 
-    fn set_edges(&mut self, id: &AgentId, old: Option<Unavailability>, new: Option<Unavailability>) {
-        for edge in old.into_iter().flat_map(edges) {
+    fn set_maintenance_times(&mut self, id: &AgentId, old: Option<Unavailability>, new: Option<Unavailability>) {
+        for edge in old.into_iter().flat_map(maintenance_times) {
             self.maintenance.remove(&(edge, id.clone()));
         }
-        self.maintenance.extend(new.into_iter().flat_map(edges).map(|edge| (edge, id.clone())));
+        self.maintenance.extend(new.into_iter().flat_map(maintenance_times).map(|edge| (edge, id.clone())));
     }
 
     pub(crate) fn end_maintenance(&mut self, id: &AgentId, by: &Principal) {
         self.set_unavailability(id, None, by);
         let began = |agent: &Agent| agent.duty.drain().is_some_and(|drain| drain.maintenance);
         if self.get(id).is_some_and(began) {
-            self.set_duty(id, AdminState::Active, by);
+            self.set_admin_state(id, AdminState::Active, by);
         }
     }
 
@@ -357,7 +357,7 @@ impl Agents {
         agent.discarded.clear();
         self.unregistered.remove(id);
         self.gone.insert((since, id.clone()));
-        self.set_duty(id, AdminState::Active, by);
+        self.set_admin_state(id, AdminState::Active, by);
         self.set_unavailability(id, None, by);
     }
 
@@ -416,6 +416,6 @@ impl Agents {
 }
 
 /// When something is to be done about what is planned.
-fn edges(planned: Unavailability) -> impl Iterator<Item = Wall> {
+fn maintenance_times(planned: Unavailability) -> impl Iterator<Item = Wall> {
     [planned.start].into_iter().chain(planned.end)
 }

@@ -166,7 +166,7 @@ impl Master {
                 self.agents.insert(id.clone(), agent);
             }
             Some(agent) if agent.counts() => self.roles.subtract_total(&agent.total),
-            Some(agent) if agent.state == AgentState::Recovered => self.roles.expect_no_more(&agent.total),
+            Some(agent) if agent.state == AgentState::Recovered => self.roles.stop_expecting(&agent.total),
             Some(_) => {}
         }
         let wall = self.now.wall;

@@ -50,7 +50,7 @@ impl Master {
         let before = old.map(|old| agent.total.common(&old.makes()).as_registered()).unwrap_or_default();
         check_room(agent_id, agent, &info, &before)?;
         let total = agent.total_with(&info.id, Some(&info));
-        let mut offers = self.offers_in_the_way(agent_id, agent, &total, framework)?;
+        let mut offers = self.conflicting_offers(agent_id, agent, &total, framework)?;
         let same_role = old.is_some_and(|old| old.role == info.role);
         let more = if same_role { info.needs().minus(&before) } else { info.needs() };
         offers.extend(self.check_bounds(framework, &info.role, &more.quantities(), &offers)?);
@@ -75,7 +75,7 @@ impl Master {
         let Some(old) = agent.reservations.get(id) else { return Ok(agent.written) };
         self.check_own(framework, &old.info.role, "reservation_id")?;
         let total = agent.total_with(id, None);
-        let offers = self.offers_in_the_way(agent_id, agent, &total, framework)?;
+        let offers = self.conflicting_offers(agent_id, agent, &total, framework)?;
         let fact = Fact::AgentUnreserved { agent: agent_id.clone(), reservation: id.clone() };
         let written = self.out.append(principal, fact);
         self.change_reservation(agent_id, id, None, offers, written);
@@ -129,7 +129,7 @@ impl Master {
 
     /// The offers that hold what would be another resource then; of a framework that reserves for itself all of the agent,
     /// since what they hold is what it may take.
-    fn offers_in_the_way(
+    fn conflicting_offers(
         &self,
         id: &AgentId,
         agent: &Agent,

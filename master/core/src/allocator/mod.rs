@@ -45,13 +45,13 @@ pub(crate) struct Allocator {
 
 impl Allocator {
     /// Whether a role waits because of guarantees, and these may leave more to it than in the last round.
-    pub(crate) fn may_have_more_to_spare(&self, master: &Master) -> bool {
+    pub(crate) fn may_have_more_headroom(&self, master: &Master) -> bool {
         !self.waiting.behind_guarantees.is_empty()
             && (self.need_changes != master.roles.need_changes() || !master.agents.free.fits_in(&self.free))
     }
 
     /// Takes out the starved frameworks of these roles for which there is enough room now.
-    fn unstarve(&mut self, master: &Master, roles: &BTreeSet<Role>) -> Vec<(FrameworkId, Slot)> {
+    fn take_unblocked(&mut self, master: &Master, roles: &BTreeSet<Role>) -> Vec<(FrameworkId, Slot)> {
         let mut woken = Vec::new();
         for role in roles {
             let room = master.room(role);
@@ -70,7 +70,7 @@ impl Allocator {
     /// round offers them the other agents.
     fn wake_behind_guarantees(&mut self, master: &mut Master) {
         let roles = self.waiting.behind_guarantees.clone();
-        for (id, slot) in self.unstarve(master, &roles) {
+        for (id, slot) in self.take_unblocked(master, &roles) {
             self.parked.remove(master.roles.ranking().ancestors(slot));
             master.frameworks.dirty.insert(id);
         }

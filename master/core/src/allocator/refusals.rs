@@ -61,7 +61,7 @@ impl Refusals {
     }
 
     /// Notes that a framework of the role would get an offer if the role had more room.
-    pub(super) fn wait_for_room(&mut self, agent: &AgentId, role: &Role, room: &Headroom, waiting: &mut Waiting) {
+    pub(super) fn wait_for_headroom(&mut self, agent: &AgentId, role: &Role, room: &Headroom, waiting: &mut Waiting) {
         let bounds = self.bounds.entry(role.clone()).or_default();
         waiting.remove_agent(role, agent, bounds);
         *bounds = room.cutting(&self.free);

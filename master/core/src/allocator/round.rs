@@ -47,7 +47,7 @@ impl<'a> Round<'a> {
         master.roles.refresh();
         let report = RoundReport::default();
         let mut round = Self { master, allocator, wanting: BTreeMap::new(), made: Map::default(), report };
-        let roles = round.review_rooms();
+        let roles = round.review_headroom();
         round.wake_frameworks();
         let changed = std::mem::take(&mut round.master.agents.dirty);
         changed.iter().for_each(|agent| round.offer_agent(agent));
@@ -65,14 +65,14 @@ impl<'a> Round<'a> {
     }
 
     /// Returns the waiting roles whose room may have grown. Their frameworks want offers unless they are still starved.
-    fn review_rooms(&mut self) -> BTreeSet<Role> {
+    fn review_headroom(&mut self) -> BTreeSet<Role> {
         let mut roles = self.allocator.waiting.among(&self.master.roles.take_relaxed());
         let master = &*self.master;
-        if self.allocator.may_have_more_to_spare(master) {
+        if self.allocator.may_have_more_headroom(master) {
             roles.extend(self.allocator.waiting.behind_guarantees.iter().cloned());
         }
         self.allocator.need_changes = master.roles.need_changes();
-        for (id, slot) in self.allocator.unstarve(master, &roles) {
+        for (id, slot) in self.allocator.take_unblocked(master, &roles) {
             self.wanting.entry(id).or_default().push(slot);
         }
         roles

@@ -73,14 +73,14 @@ pub enum NoRoom {
 #[must_use]
 pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<(TaskKey, Proposal)>) -> Vec<Move> {
     let mut simulated = SimulatedCluster::new(cluster, agents);
-    let is_affected = |(_, task): &(&TaskKey, &Arc<TaskView>)| agents.contains(&task.agent) && holds_room(task);
+    let is_affected = |(_, task): &(&TaskKey, &Arc<TaskView>)| agents.contains(&task.agent) && holds_resources(task);
     let mut undecided: BTreeMap<&TaskKey, &TaskView> =
         cluster.tasks.iter().filter(is_affected).map(|(key, task)| (key, &**task)).collect();
     let mut decided = BTreeSet::new();
     let mut proposed = Vec::new();
     for (key, proposal) in proposals {
         let Some((key, task)) = cluster.tasks.get_key_value(&key) else { continue };
-        if holds_room(task) && decided.insert(key) {
+        if holds_resources(task) && decided.insert(key) {
             if undecided.remove(key).is_none() {
                 simulated.release(key, task);
             }
@@ -104,7 +104,7 @@ pub fn without(cluster: Cluster<'_>, agents: &BTreeSet<AgentId>, proposals: Vec<
 }
 
 /// Whether a task is active and has resources of its own. A successor that still waits shares those of its chain.
-fn holds_room(task: &TaskView) -> bool {
+fn holds_resources(task: &TaskView) -> bool {
     let is_successor = task.info.as_ref().is_some_and(|info| info.successor_of().is_some());
     let waits = is_successor && task.latest.state == TaskState::Staging;
     !waits && !task.latest.state.is_terminal()

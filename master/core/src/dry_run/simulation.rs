@@ -1,6 +1,6 @@
 //! Simulates the cluster without some agents, on a copy of its free resources and roles.
 
-use super::{Cluster, NoRoom, holds_room};
+use super::{Cluster, NoRoom, holds_resources};
 use crate::{
     agents::{is_plain_disk, unused},
     effect::{AgentState, AgentView, TaskView},
@@ -127,7 +127,7 @@ fn roles_of(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Roles {
             AgentState::Unreachable | AgentState::Gone => {}
         }
     }
-    for (key, task) in cluster.tasks.iter().filter(|(_, task)| holds_room(task) && counted.contains(&task.agent)) {
+    for (key, task) in cluster.tasks.iter().filter(|(_, task)| holds_resources(task) && counted.contains(&task.agent)) {
         if let Some(info) = &task.info {
             roles.allocate(&task.role, &key.framework, &info.resources);
         }

@@ -7,15 +7,15 @@ use proto_types::{
 };
 
 /// The age of a session: later ones are greater, also over terms.
-type Age = (Epoch, u64);
+type SessionOrder = (Epoch, u64);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct ActiveScheduler {
     scheduler: Option<SchedulerId>,
     /// Its first session in this term. All later sessions of the framework are its own, too.
-    first: Age,
+    first: SessionOrder,
     /// The session of an earlier term with which it came.
-    brought: Option<Age>,
+    brought: Option<SessionOrder>,
 }
 
 /// A subscriber, compared with the active scheduler of the same incarnation.
@@ -51,6 +51,6 @@ impl ActiveScheduler {
     }
 }
 
-fn age(resume: &Resume) -> Option<Age> {
+fn age(resume: &Resume) -> Option<SessionOrder> {
     number_of(resume.session.as_str())
 }

@@ -65,7 +65,7 @@ impl Master {
             }
             Call::UpdateFramework { framework, wants } => validate(&framework, &wants).map(|()| {
                 self.replace_description(&id, principal, *framework, None);
-                self.take_wants(&id, wants);
+                self.update_offer_settings(&id, wants);
                 Reply::Done
             }),
             Call::Teardown => {

@@ -10,7 +10,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 /// What the kept events of a session weigh at most. With less, more broken streams have to begin anew; more would add up
 /// over frameworks whose schedulers are away.
-const RING_WEIGHT_MAX: usize = 4 * 1024 * 1024;
+const BUFFER_BYTES_MAX: usize = 4 * 1024 * 1024;
 
 #[derive(Debug)]
 pub(crate) struct Session {
@@ -43,7 +43,7 @@ impl Session {
         let numbered = Arc::new(NumberedEvent { number: self.last, epoch: self.epoch, event });
         self.ring_weight += numbered.weight();
         self.ring.push_back(BufferedEvent { after, event: Arc::clone(&numbered) });
-        while self.ring.len() > self.ring_max || self.ring_weight > RING_WEIGHT_MAX {
+        while self.ring.len() > self.ring_max || self.ring_weight > BUFFER_BYTES_MAX {
             let Some(oldest) = self.ring.pop_front() else { break };
             self.ring_weight -= oldest.event.weight();
         }
@@ -100,7 +100,7 @@ mod tests {
         let mut session = session(100);
         for _ in 0..5 {
             let (agent, executor) = (AgentId::new("A1-1").unwrap(), ExecutorId::built_in());
-            session.number(None, Event::Message { agent, executor, data: vec![0; RING_WEIGHT_MAX / 3] });
+            session.number(None, Event::Message { agent, executor, data: vec![0; BUFFER_BYTES_MAX / 3] });
         }
         assert!(session.after(2).is_none());
         assert_eq!(numbers(&session.after(3).unwrap()), [4, 5]);

@@ -122,7 +122,7 @@ impl Master {
         let info = Arc::new(FrameworkInfo { id: Some(id.clone()), ..request.framework.clone() });
         self.store_framework(id.clone(), info, request.incarnation, principal);
         self.set_drain_policy(&id, request.drain_policy);
-        self.take_wants(&id, request.wants.clone());
+        self.update_offer_settings(&id, request.wants.clone());
         self.subscribe_roles(&id);
         self.make_active(&id, connection, request);
     }
@@ -130,7 +130,7 @@ impl Master {
     fn reregister_framework(&mut self, id: &FrameworkId, principal: &Principal, request: &Subscribe) {
         self.replace_description(id, principal, request.framework.clone(), Some(request.incarnation));
         self.set_drain_policy(id, request.drain_policy);
-        self.take_wants(id, request.wants.clone());
+        self.update_offer_settings(id, request.wants.clone());
         let Some(framework) = self.frameworks.change(id) else { return };
         framework.subscriber = principal.clone();
         if let Some(away) = framework.away.take() {
@@ -176,7 +176,7 @@ impl Master {
         self.subscribe_roles(id);
     }
 
-    pub(crate) fn take_wants(&mut self, id: &FrameworkId, wants: Wants) {
+    pub(crate) fn update_offer_settings(&mut self, id: &FrameworkId, wants: Wants) {
         let Some(framework) = self.frameworks.change(id) else { return };
         framework.suppressed = wants.suppressed.iter().cloned().collect();
         framework.wants = wants;

@@ -304,7 +304,7 @@ impl Master {
                 self.on_offer_answered(&offer);
             }
         }
-        let repeated = self.repeats_mistakes(id, step.rejected && step.launches.is_empty());
+        let repeated = self.count_rejection(id, step.rejected && step.launches.is_empty());
         for executor in step.new_executors {
             self.charge(&step.agent, id, &step.role, &executor.resources);
             let held = AgentExecutor { framework: id.clone(), info: executor, role: step.role.clone() };
@@ -323,7 +323,7 @@ impl Master {
     }
 
     /// Counts acceptances of which every task was refused. Says whether they are too many to offer the agent again at once.
-    fn repeats_mistakes(&mut self, id: &FrameworkId, all_refused: bool) -> bool {
+    fn count_rejection(&mut self, id: &FrameworkId, all_refused: bool) -> bool {
         let Some(framework) = self.frameworks.change(id) else { return false };
         framework.rejections = if all_refused { framework.rejections.saturating_add(1) } else { 0 };
         framework.rejections > REJECTIONS_MAX

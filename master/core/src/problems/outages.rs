@@ -114,7 +114,7 @@ fn traffic_unknown(key: &ServerKey, server: &Server) -> Option<Problem> {
 
 fn is_missed(scheduler: &Scheduler, now: Now) -> bool {
     let is_away = !scheduler.view.connected && now.monotonic.since(scheduler.since.monotonic) >= RETURN_TIMEOUT;
-    is_away && scheduler.view.tasks > 0 && scheduler.is_lasting()
+    is_away && scheduler.view.tasks > 0 && scheduler.is_long_running()
 }
 
 fn scheduler_away(id: &FrameworkId, scheduler: &Scheduler) -> Problem {

@@ -43,7 +43,7 @@ struct Backlog {
 }
 
 impl Scheduler {
-    pub(super) fn is_lasting(&self) -> bool {
+    pub(super) fn is_long_running(&self) -> bool {
         self.view.info.failover_timeout >= FAILOVER_TIMEOUT_MIN
     }
 
@@ -102,7 +102,7 @@ impl Schedulers {
         }
         let problem = |(id, scheduler): (&FrameworkId, &Scheduler)| {
             if let Some((tasks, since)) = overdue.get(id).filter(|_| is_long_ago(scheduler.since)) {
-                let severity = if scheduler.is_lasting() { Severity::Critical } else { Severity::Warning };
+                let severity = if scheduler.is_long_running() { Severity::Critical } else { Severity::Warning };
                 let (tasks, timeout) = (count(*tasks, "task"), span(ACKNOWLEDGEMENT_TIMEOUT));
                 let symptom = format!("has not acknowledged the updates of {tasks} for more than {timeout}");
                 return Some(scheduler.stuck(id, severity, scheduler.since.wall.max(*since), &symptom));

@@ -100,15 +100,17 @@ impl Master {
                 self.remember_forgotten_agent(&id);
             }
             Fact::AgentDeactivated { agent: id } => {
-                self.agents.set_duty(&id, AdminState::Deactivated, &change.principal);
+                self.agents.set_admin_state(&id, AdminState::Deactivated, &change.principal);
             }
-            Fact::AgentReactivated { agent: id } => self.agents.set_duty(&id, AdminState::Active, &change.principal),
+            Fact::AgentReactivated { agent: id } => {
+                self.agents.set_admin_state(&id, AdminState::Active, &change.principal)
+            }
             Fact::AgentDrainBegun { agent: id, drain } => {
-                self.agents.set_duty(&id, AdminState::Draining(drain), &change.principal);
+                self.agents.set_admin_state(&id, AdminState::Draining(drain), &change.principal);
             }
             Fact::AgentDrained { agent: id } => {
                 let drain = self.agents.get(&id).and_then(|agent| agent.duty.drain()).unwrap_or_default();
-                self.agents.set_duty(&id, AdminState::Drained(drain), &change.principal);
+                self.agents.set_admin_state(&id, AdminState::Drained(drain), &change.principal);
             }
             Fact::AgentMaintenanceScheduled { agent: id, unavailability } => {
                 self.agents.set_unavailability(&id, Some(unavailability), &change.principal);
@@ -238,7 +240,7 @@ impl Master {
                 AgentState::Gone => push(&agent.marked_by, Fact::AgentMarkedGone { agent: id.clone(), since }),
                 AgentState::Connected | AgentState::Disconnected | AgentState::Recovered => {}
             }
-            let by = &agent.duty_by;
+            let by = &agent.admin_state_by;
             if agent.duty == AdminState::Deactivated {
                 push(by, Fact::AgentDeactivated { agent: id.clone() });
             }

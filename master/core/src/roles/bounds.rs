@@ -35,7 +35,7 @@ impl Roles {
     }
 
     /// It is back, or given up: what it has is counted like that of others, or no more.
-    pub(crate) fn expect_no_more(&mut self, resources: &Resources) {
+    pub(crate) fn stop_expecting(&mut self, resources: &Resources) {
         self.missing.subtract(resources);
         self.relaxed.all |= self.highest_limit.iter().any(|(name, bound)| self.missing.get(name) < *bound);
     }

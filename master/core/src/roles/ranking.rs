@@ -24,7 +24,7 @@ pub(crate) enum Member {
 
 impl Member {
     /// A number that orders like the members of one entry, unless it is equal.
-    fn initials(&self) -> u64 {
+    fn sort_prefix(&self) -> u64 {
         let name = match self {
             Self::Root | Self::FrameworksOf(_) => "",
             Self::Role(role) => role.as_str(),
@@ -38,12 +38,12 @@ impl Member {
 #[derive(Debug, Clone, Copy)]
 struct Key {
     share: Share,
-    initials: u64,
+    sort_prefix: u64,
 }
 
 impl Key {
     fn number(self) -> u128 {
-        u128::from(self.share) << u64::BITS | u128::from(self.initials)
+        u128::from(self.share) << u64::BITS | u128::from(self.sort_prefix)
     }
 }
 
@@ -113,7 +113,7 @@ impl Ranking {
 
     /// Adds an inactive entry with a share of zero.
     pub(super) fn add(&mut self, parent: Slot, member: Member) -> Slot {
-        let key = Key { share: 0, initials: member.initials() };
+        let key = Key { share: 0, sort_prefix: member.sort_prefix() };
         let entry = Entry { parent, member, active: false, members: Members::default() };
         if let Some(slot) = self.vacant.pop() {
             *self.entry_mut(slot) = entry;

@@ -10,7 +10,7 @@ use haproxy_gen_core::{
     apply::{Applied, Command, Drains, Running, StoppingTasks, busy_servers, plan},
     model::{Model, Options, build, hosts_named},
     render::{Params, Rendered, Renderer, Topology},
-    source::{Apps, TaskId, verdicts},
+    source::{Apps, TaskId, task_health},
 };
 use marathon_lite_core::scheduler::{self, RequestId};
 use source::Source;
@@ -176,7 +176,7 @@ impl World {
 
 impl Memory {
     fn note(&mut self, apps: &Apps, departures: &StoppingTasks) {
-        self.verdicts = verdicts(apps);
+        self.verdicts = task_health(apps);
         self.departures = StoppingTasks::default();
         for (task, app, servers) in departures.abandoned(apps) {
             self.departures.restore(task.clone(), app.clone(), servers.clone());

@@ -26,7 +26,7 @@ pub(super) struct Source {
 
 impl Source {
     pub(super) fn new(verdicts: BTreeMap<TaskId, bool>) -> Self {
-        Self { known: AppCache::with_verdicts(verdicts), ..Self::default() }
+        Self { known: AppCache::with_task_health(verdicts), ..Self::default() }
     }
 
     /// The apps, once marathon-lite has answered.

@@ -18,15 +18,15 @@ pub(crate) fn set(options: &[EngineOption], body: &mut ContainerCreateBody) -> R
     // A driver of logs comes before its options, wherever they stand.
     settings.sort_by_key(|setting| !matches!(setting, Setting::LogDriver(_)));
     if !matches!(settings.first(), Some(Setting::LogDriver(_))) {
-        settings.retain_mut(may_stay);
+        settings.retain_mut(is_allowed);
     }
-    settings.into_iter().for_each(|setting| set_one(setting, body));
+    settings.into_iter().for_each(|setting| set_option(setting, body));
     Ok(())
 }
 
 /// Whether an option stays where a container has no driver of logs of its own. Its output is in the sandbox then, and
 /// the engine's copy is only the way there: a smaller one will do, but not so small that much of it is lost.
-fn may_stay(setting: &mut Setting) -> bool {
+fn is_allowed(setting: &mut Setting) -> bool {
     let Setting::LogOption(name, value) = setting else { return true };
     match name.as_str() {
         "max-size" => match size(value) {
@@ -51,7 +51,7 @@ fn size(text: &str) -> Option<u64> {
     number.trim_end().parse::<u64>().ok()?.checked_mul(unit)
 }
 
-fn set_one(setting: Setting, body: &mut ContainerCreateBody) {
+fn set_option(setting: Setting, body: &mut ContainerCreateBody) {
     let host = body.host_config.get_or_insert_default();
     match setting {
         Setting::AddHost(host_and_address) => add(&mut host.extra_hosts, host_and_address),
@@ -104,12 +104,12 @@ fn set_one(setting: Setting, body: &mut ContainerCreateBody) {
         }
         Setting::UserMode(mode) => host.userns_mode = Some(mode),
         Setting::UtsMode(mode) => host.uts_mode = Some(mode),
-        other => set_more(other, body),
+        other => set_rare_option(other, body),
     }
 }
 
 /// Options that few containers have.
-fn set_more(setting: Setting, body: &mut ContainerCreateBody) {
+fn set_rare_option(setting: Setting, body: &mut ContainerCreateBody) {
     let host = body.host_config.get_or_insert_default();
     match setting {
         Setting::DiskWeight(weight) => host.blkio_weight = Some(weight),

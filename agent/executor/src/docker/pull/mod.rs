@@ -71,7 +71,7 @@ pub(crate) async fn pull(
     while let Some(step) = timeout(STALL_TIMEOUT, steps.next()).await.map_err(|_| Error::timed_out(STALL_TIMEOUT))? {
         let step = step.map_err(|error| match Error::of("pull the image", &error) {
             Error::Refused { reason, .. } => {
-                let (image, reason) = (image.to_owned(), with_remedy(reason, &credentials));
+                let (image, reason) = (image.to_owned(), with_login_hint(reason, &credentials));
                 if missing { Error::MissingImage { image, reason } } else { Error::Pull { image, reason } }
             }
             other => other,
@@ -87,7 +87,7 @@ pub(crate) async fn pull(
 }
 
 /// A registry's refusal, with why it was asked as nobody if that may be what is wrong.
-fn with_remedy(reason: String, credentials: &Result<DockerCredentials, credentials::Error>) -> String {
+fn with_login_hint(reason: String, credentials: &Result<DockerCredentials, credentials::Error>) -> String {
     let wants_login = ["unauthorized", "denied", "no basic auth"].iter().any(|words| reason.contains(words));
     match credentials {
         Err(why) if wants_login => format!("{reason} ({})", proffer_client::exit::chain(why)),

@@ -1,6 +1,6 @@
 //! Containers of earlier executors, with a real engine.
 
-use super::{Containers, Known, lock, orphans::Orphans};
+use super::{Containers, ContainersByTask, lock, orphans::Orphans};
 use crate::{
     docker::{Engine, SANDBOX_LABEL, Settings},
     environment::ExecutorContext,
@@ -137,7 +137,7 @@ async fn what_an_earlier_executor_left_and_nobody_asks_for_is_removed() {
     let wanted = bench.make("wanted", &bench.sandboxes().join("wanted")).await;
     bench.make("stray", &bench.sandboxes().join("stray")).await;
     let of_another_agent = bench.make("stray", Path::new("/elsewhere/stray")).await;
-    let known = Known::default();
+    let known = ContainersByTask::default();
     lock(&known).insert(TaskId::new("wanted").unwrap(), None);
     Orphans { engine: bench.engine.clone(), sandboxes: bench.sandboxes(), known }.remove(Duration::ZERO).await;
     let mut expected = [wanted, of_another_agent.clone()];

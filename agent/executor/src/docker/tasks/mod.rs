@@ -44,12 +44,12 @@ const AGENT: &str = "proffer.agent";
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The tasks that are not done with, with their containers as soon as there are any.
-pub(crate) type Known = Arc<Mutex<BTreeMap<TaskId, Option<String>>>>;
+pub(crate) type ContainersByTask = Arc<Mutex<BTreeMap<TaskId, Option<String>>>>;
 
 pub(crate) struct Containers {
     engine: Engine,
     events: mpsc::Sender<Event>,
-    known: Known,
+    known: ContainersByTask,
     /// By which starts are told that nobody wants them any more.
     starts: BTreeMap<TaskId, CancellationToken>,
     removals: JoinSet<()>,
@@ -59,7 +59,7 @@ pub(crate) struct Containers {
 impl Containers {
     /// Those of a framework whose sandboxes lie in this directory.
     pub(crate) fn new(engine: Engine, sandboxes: PathBuf, events: mpsc::Sender<Event>) -> Self {
-        let known = Known::default();
+        let known = ContainersByTask::default();
         let left = Orphans { engine: engine.clone(), sandboxes, known: Arc::clone(&known) };
         Self {
             engine,
@@ -135,7 +135,7 @@ impl Containers {
     pub(crate) fn adopt(&self, context: &ExecutorContext, launch: Arc<TaskLaunch>) {
         let (engine, events, known) = (self.engine.clone(), self.events.clone(), Arc::clone(&self.known));
         lock(&known).insert(launch.task.id.clone(), None);
-        let wanted = lasting_labels(context, &launch);
+        let wanted = stable_labels(context, &launch);
         tokio::spawn(async move {
             let task = launch.task.id.clone();
             let found = loop {
@@ -199,17 +199,17 @@ impl Containers {
     }
 }
 
-pub(crate) fn lock(known: &Known) -> std::sync::MutexGuard<'_, BTreeMap<TaskId, Option<String>>> {
+pub(crate) fn lock(known: &ContainersByTask) -> std::sync::MutexGuard<'_, BTreeMap<TaskId, Option<String>>> {
     known.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn labels(context: &ExecutorContext, launch: &TaskLaunch) -> Vec<(String, String)> {
     let agent = context.agent.as_ref().map(|agent| (AGENT.to_owned(), agent.to_string()));
-    lasting_labels(context, launch).into_iter().chain(agent).collect()
+    stable_labels(context, launch).into_iter().chain(agent).collect()
 }
 
 /// Those by which a container is found again, also if its agent got another id meanwhile.
-fn lasting_labels(context: &ExecutorContext, launch: &TaskLaunch) -> Vec<(String, String)> {
+fn stable_labels(context: &ExecutorContext, launch: &TaskLaunch) -> Vec<(String, String)> {
     let own = [
         (FRAMEWORK, context.framework.to_string()),
         (TASK, launch.task.id.to_string()),

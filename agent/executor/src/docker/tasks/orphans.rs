@@ -1,6 +1,6 @@
 //! Removes the containers of an earlier executor that the agent does not ask for any more.
 
-use super::{Known, lock};
+use super::{ContainersByTask, lock};
 use crate::docker::{Engine, ListedContainer};
 use std::{path::PathBuf, time::Duration};
 use tokio::{task::JoinHandle, time::sleep};
@@ -24,7 +24,7 @@ pub(crate) struct Orphans {
     pub(crate) engine: Engine,
     /// The directory of the framework's sandboxes: containers of other agents on this machine have theirs elsewhere.
     pub(crate) sandboxes: PathBuf,
-    pub(crate) known: Known,
+    pub(crate) known: ContainersByTask,
 }
 
 impl OrphanCleanup {

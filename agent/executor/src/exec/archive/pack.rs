@@ -47,7 +47,7 @@ fn add_file(builder: &mut Builder<&mut dyn Write>, file: File, name: &Path) -> i
     let mut header = header(&found, EntryType::Regular);
     if found.len() > 0 {
         header.set_size(found.len());
-        return builder.append_data(&mut header, name, Exactly(file.take(found.len())));
+        return builder.append_data(&mut header, name, ExactSizeReader(file.take(found.len())));
     }
     let mut content = Vec::new();
     let size = file.take(UNSIZED_BYTES_MAX + 1).read_to_end(&mut content)? as u64;
@@ -103,9 +103,9 @@ fn header(found: &Metadata, kind: EntryType) -> Header {
 }
 
 /// As many bytes of a file as its header has announced.
-struct Exactly(io::Take<File>);
+struct ExactSizeReader(io::Take<File>);
 
-impl Read for Exactly {
+impl Read for ExactSizeReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self.0.read(buffer)? {
             0 if self.0.limit() > 0 && !buffer.is_empty() => Err(io::Error::other("it shrank while it was copied")),

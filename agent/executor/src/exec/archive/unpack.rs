@@ -42,7 +42,7 @@ pub fn unpack(
     warn: &mut dyn FnMut(String),
 ) -> io::Result<()> {
     let allowed = Cell::new(HEADER_BYTES_MAX);
-    let mut archive = Archive::new(Limited { from, allowed: &allowed });
+    let mut archive = Archive::new(LimitedReader { from, allowed: &allowed });
     let mut tree: Option<Tree> = None;
     for entry in archive.entries()? {
         let mut entry = entry?;
@@ -65,7 +65,7 @@ pub fn unpack(
 
 pub fn unpack_file(from: impl Read, to: &mut dyn Write) -> io::Result<()> {
     let allowed = Cell::new(HEADER_BYTES_MAX);
-    let mut archive = Archive::new(Limited { from, allowed: &allowed });
+    let mut archive = Archive::new(LimitedReader { from, allowed: &allowed });
     let mut entries = archive.entries()?;
     let mut entry = entries.next().ok_or_else(|| io::Error::other("the archive is empty"))??;
     if !entry.header().entry_type().is_file() {
@@ -78,12 +78,12 @@ pub fn unpack_file(from: impl Read, to: &mut dyn Write) -> io::Result<()> {
 }
 
 /// The bytes of an archive, for which an early end is an error.
-struct Limited<'a, R> {
+struct LimitedReader<'a, R> {
     from: R,
     allowed: &'a Cell<u64>,
 }
 
-impl<R: Read> Read for Limited<'_, R> {
+impl<R: Read> Read for LimitedReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.from.read(buffer)?;
         if count == 0 && !buffer.is_empty() {

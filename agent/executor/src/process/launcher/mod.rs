@@ -88,7 +88,7 @@ pub(crate) enum StartError {
 pub fn launcher(directory: &Path, choice: Choice) -> Result<(), Error> {
     // The executor started it by a path that says nothing to people who list processes.
     let _ = nix::sys::prctl::set_name(c"proffer");
-    umask::set_usual();
+    umask::set_default();
     spawn::prepare_signals();
     let wrong = |source| Error::Directory { path: directory.to_owned(), source };
     std::env::set_current_dir(directory).map_err(wrong)?;

@@ -61,7 +61,7 @@ pub(crate) struct Records {
 impl Records {
     /// A new file, with what an earlier launcher left.
     pub(crate) fn create(live: Contents) -> io::Result<Self> {
-        let (file, length) = write_anew(&live)?;
+        let (file, length) = rewrite(&live)?;
         Ok(Self { file, length, limit: limit_for(length), behind: Vec::new(), live })
     }
 
@@ -88,7 +88,7 @@ impl Records {
         self.length += self.behind.len() as u64;
         self.behind.clear();
         if self.length > self.limit
-            && let Ok((file, length)) = write_anew(&self.live)
+            && let Ok((file, length)) = rewrite(&self.live)
         {
             (self.file, self.length, self.limit) = (file, length, limit_for(length));
         }
@@ -123,9 +123,9 @@ fn limit_for(length: u64) -> u64 {
 }
 
 /// Puts a new file in the place of the old one, whole at once.
-fn write_anew(live: &Contents) -> io::Result<(File, u64)> {
+fn rewrite(live: &Contents) -> io::Result<(File, u64)> {
     let mut bytes = Vec::new();
-    Frames::write(&begun(live), &mut bytes);
+    Frames::write(&header_record(live), &mut bytes);
     live.tasks.values().for_each(|recorded| Frames::write(&recorded.record(), &mut bytes));
     let temporary = format!("{RECORDS}.new");
     let file = File::create(&temporary)?;
@@ -134,7 +134,7 @@ fn write_anew(live: &Contents) -> io::Result<(File, u64)> {
     Ok((file, bytes.len() as u64))
 }
 
-fn begun(live: &Contents) -> LauncherRecord {
+fn header_record(live: &Contents) -> LauncherRecord {
     let header = Header { cluster_id: String::new(), format: FORMAT, minimum_reader: FORMAT };
     let (cgroup, earlier_cgroups) = (live.cgroup.clone(), live.earlier_cgroups.clone());
     let begun = LauncherBegun { header: Some(header), boot_id: boot_id(), cgroup, earlier_cgroups };
@@ -189,7 +189,7 @@ mod tests {
 
     #[test]
     fn the_last_word_on_each_task_counts() {
-        let contents = decode(&bytes(&[begun(&base("home")), started("a", 1), started("b", 2), exited("a")]));
+        let contents = decode(&bytes(&[header_record(&base("home")), started("a", 1), started("b", 2), exited("a")]));
         assert_eq!(contents.cgroup, "home");
         assert!(matches!(contents.tasks["a"], Recorded::Exited(ProcessExited { code: Some(3), .. })));
         assert!(matches!(contents.tasks["b"], Recorded::Started(ProcessStarted { pid: 2, .. })));
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn a_torn_end_is_left_out_and_nothing_before_it() {
-        let whole = bytes(&[begun(&base("")), started("a", 1)]);
+        let whole = bytes(&[header_record(&base("")), started("a", 1)]);
         let mut torn = whole.clone();
         torn.extend_from_slice(&bytes(&[exited("a")])[..5]);
         assert_eq!(decode(&torn), decode(&whole));
@@ -207,7 +207,7 @@ mod tests {
     #[test]
     fn what_is_of_another_boot_or_a_later_format_is_nothing() {
         let change = |change: fn(&mut LauncherBegun)| {
-            let mut first = begun(&base(""));
+            let mut first = header_record(&base(""));
             if let Some(Record::Begun(begun)) = &mut first.record {
                 change(begun);
             }
@@ -221,7 +221,7 @@ mod tests {
 
     #[test]
     fn damage_is_no_panic() {
-        let whole = bytes(&[begun(&base("home")), started("a", 1), exited("a"), started("b", 2)]);
+        let whole = bytes(&[header_record(&base("home")), started("a", 1), exited("a"), started("b", 2)]);
         for index in 0..whole.len() {
             let mut damaged = whole.clone();
             damaged[index] ^= 0xff;

@@ -120,7 +120,7 @@ extern "C" fn child_main(shared: *mut libc::c_void) -> libc::c_int {
     #[expect(unsafe_code, reason = "what the kernel passes on is a bare pointer")]
     unsafe {
         let context = &mut *shared.cast::<ChildContext<'_>>();
-        context.failure = Some(become_program(context.prepared));
+        context.failure = Some(exec_program(context.prepared));
         libc::_exit(127)
     }
 }
@@ -199,7 +199,7 @@ fn candidates(spec: &ProcessSpec) -> Result<Vec<CString>, StartError> {
 
 /// Turns the child into the program; returns only if that fails. Nothing here allocates or locks.
 #[expect(unsafe_code, reason = "before exec only plain system calls are allowed")]
-fn become_program(prepared: &Prepared) -> (Stage, i32) {
+fn exec_program(prepared: &Prepared) -> (Stage, i32) {
     let failed = |stage: Stage| (stage, Errno::last_raw());
     if let Some(affinity) = &prepared.affinity {
         // Also needed in a cpuset, which the inherited affinity would narrow. If its cores are gone, the task runs on others.

@@ -4,7 +4,7 @@ use crate::{Cost, Operation};
 use anyhow::{Error, Result, ensure};
 use haproxy_gen_core::{
     model::{Built, Options, build},
-    source::{AppCache, Event, read_apps, read_event, verdicts},
+    source::{AppCache, Event, read_apps, read_event, task_health},
 };
 use haproxy_gen_dns_core::{Agent, Answer, DnsOptions, Kind, Name, Zone};
 use serde_json::{Value, json};
@@ -29,7 +29,7 @@ fn task_events(tasks: usize) -> Result<Cost> {
             snapshot = known.apps().clone();
         }
     });
-    ensure!(verdicts(&snapshot).into_values().filter(|alive| *alive).count() == tasks, "not all tasks are healthy");
+    ensure!(task_health(&snapshot).into_values().filter(|alive| *alive).count() == tasks, "not all tasks are healthy");
     Ok(cost)
 }
 

@@ -28,7 +28,7 @@ pub(crate) fn remove_everywhere(hierarchy: &Hierarchy, name: &Path) {
 /// Gives the cgroup `name` a cpuset with these cores, and returns its directory.
 pub(crate) fn make_cpuset(hierarchy: &Hierarchy, name: &Path, cores: &[u32]) -> io::Result<PathBuf> {
     let directory = hierarchy.base(CPUSET).join(name);
-    for (parent, child) in descent(&directory, name) {
+    for (parent, child) in path_from_base(&directory, name) {
         match hierarchy {
             Hierarchy::V1 { .. } => inherit(parent, child)?,
             Hierarchy::V2 { .. } if child.join("cpuset.cpus").exists() => {}
@@ -44,7 +44,7 @@ pub(crate) fn set_cores(directory: &Path, cores: &[u32]) -> io::Result<()> {
 }
 
 /// Returns the directory that counts the CPU time of the cgroup `name`. Creates it if cpuacct has a tree of its own.
-pub(crate) fn make_account(hierarchy: &Hierarchy, name: &Path) -> io::Result<PathBuf> {
+pub(crate) fn make_cpuacct(hierarchy: &Hierarchy, name: &Path) -> io::Result<PathBuf> {
     let cpu = hierarchy.base("cpu").join(name);
     if matches!(hierarchy, Hierarchy::V2 { .. }) || cpu.join("cpuacct.usage").exists() {
         return Ok(cpu);
@@ -57,7 +57,7 @@ pub(crate) fn make_account(hierarchy: &Hierarchy, name: &Path) -> io::Result<Pat
 }
 
 /// Each directory from Proffer's base directory down to the cgroup `name`, after its parent.
-fn descent<'a>(directory: &'a Path, name: &Path) -> Vec<(&'a Path, &'a Path)> {
+fn path_from_base<'a>(directory: &'a Path, name: &Path) -> Vec<(&'a Path, &'a Path)> {
     let steps = directory.ancestors().skip(1).zip(directory.ancestors());
     let mut steps: Vec<_> = steps.take(name.components().count() + 1).collect();
     steps.reverse();
@@ -95,7 +95,7 @@ mod tests {
         let top = tempfile::tempdir().unwrap();
         let (hierarchy, name) =
             (Hierarchy::V1 { mounts: top.path().into(), controllers: vec!["cpu"] }, Path::new("launcher/1"));
-        assert!(make_cpuset(&hierarchy, name, &[0]).is_err() && make_account(&hierarchy, name).is_err());
+        assert!(make_cpuset(&hierarchy, name, &[0]).is_err() && make_cpuacct(&hierarchy, name).is_err());
         assert_eq!(fs::read_dir(top.path()).unwrap().count(), 0);
     }
 }

@@ -69,7 +69,7 @@ impl Meter {
     }
 
     /// Processes are left in the cgroup, so its CPU time will still grow.
-    pub(crate) const fn on_leftovers(&mut self) {
+    pub(crate) const fn on_leftover_processes(&mut self) {
         self.measured = None;
     }
 

@@ -135,7 +135,7 @@ impl Pool {
         let is_pinned = !limits.cores.is_empty();
         let cpuset =
             is_pinned.then(|| controllers::make_cpuset(&self.hierarchy, &name, &limits.cores)).and_then(available);
-        let account = limits.measured.then(|| controllers::make_account(&self.hierarchy, &name)).and_then(available);
+        let account = limits.measured.then(|| controllers::make_cpuacct(&self.hierarchy, &name)).and_then(available);
         let denied = (!limits.denied.is_empty()).then(|| self.hierarchy.deny_devices(&name, &limits.denied));
         let devices =
             denied.and_then(|made| made.inspect_err(|error| tracing::warn!(%error, "a task can open all GPUs")).ok());
@@ -193,10 +193,10 @@ impl Pool {
     /// Takes a slot back: one that is empty at once, another when its last process is gone.
     pub(crate) fn give_back(&mut self, mut slot: Slot, empty: bool) {
         if !empty {
-            slot.meter.iter_mut().for_each(Meter::on_leftovers);
+            slot.meter.iter_mut().for_each(Meter::on_leftover_processes);
             slot.is_clean = false;
             self.dying.push(slot);
-        } else if self.is_as_new(&mut slot) {
+        } else if self.is_reusable(&mut slot) {
             self.idle.push(slot);
             if self.idle.len() > IDLE_MAX {
                 let oldest = self.idle.remove(0);
@@ -208,7 +208,7 @@ impl Pool {
     }
 
     /// Whether the next task will notice nothing of the last one.
-    fn is_as_new(&self, slot: &mut Slot) -> bool {
+    fn is_reusable(&self, slot: &mut Slot) -> bool {
         if !std::mem::take(&mut slot.is_clean) && self.hierarchy.oom_kills(&slot.name).count > 0 {
             return false;
         }
