@@ -1,5 +1,6 @@
 //! Streams the master's part of a backup to an administrator.
 
+use super::failed;
 use crate::{driver::Message, shared::Shared};
 use access::Permissions;
 use coordination::restore;
@@ -93,8 +94,4 @@ async fn send_all(chunks: &Chunks, cluster: BackupCluster, registry: &[u8], memb
 
 async fn send(chunks: &Chunks, chunk: BackupChunk) -> Result<(), Status> {
     chunks.send(Ok(chunk)).await.map_err(|_| Status::cancelled("the caller has hung up"))
-}
-
-fn failed(error: &(dyn std::error::Error + 'static)) -> Status {
-    Status::internal(proffer_client::exit::chain(error))
 }

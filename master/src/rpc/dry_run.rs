@@ -1,5 +1,6 @@
 //! Dry runs on a snapshot of the read model.
 
+use super::invalid;
 use crate::{driver::handle::Handle, read_model::Snapshot, shared::Shared};
 use master_core::dry_run::{self, Cluster, Move, Proposal, SimulatedCluster};
 use proffer_proto::{
@@ -167,8 +168,4 @@ fn parse<T: FromStr<Err: Display>>(text: &str, field: &str) -> Result<T, Status>
 
 fn parse_all<T: FromStr<Err: Display>>(texts: &[String], field: &str) -> Result<Vec<T>, Status> {
     texts.iter().map(|text| parse(text, field)).collect()
-}
-
-fn invalid(field: &str, why: impl Display) -> Status {
-    status::refused(&Refusal::Invalid { field: field.to_owned(), message: why.to_string() })
 }

@@ -1,5 +1,6 @@
 //! The gRPC service for the members of the cluster: certificates, credentials of their callers, and their audit logs.
 
+use super::failed;
 use crate::security::{AccessStore, Security};
 use access::Kind;
 use futures::{Stream, StreamExt};
@@ -78,10 +79,6 @@ impl Drop for Following {
             followers.remove(&self.principal);
         }
     }
-}
-
-fn failed(error: &history::Error) -> Status {
-    Status::internal(proffer_client::exit::chain(error))
 }
 
 #[tonic::async_trait]

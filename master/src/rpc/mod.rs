@@ -22,16 +22,17 @@ pub(crate) use operator::OperatorHandler;
 use crate::shared::Shared;
 use axum::{Router, extract::Request, http::Uri};
 use proffer_proto::{
-    convert::registration::AGENT_MESSAGE_BYTES_MAX,
+    convert::{registration::AGENT_MESSAGE_BYTES_MAX, status::refused},
     v1::{
         access_service_server::AccessServiceServer, agent_service_server::AgentServiceServer,
         membership_service_server::MembershipServiceServer, operator_service_server::OperatorServiceServer,
         scheduler_service_server::SchedulerServiceServer,
     },
 };
-use std::sync::Arc;
+use proto_types::scheduling::Refusal;
+use std::{fmt::Display, sync::Arc};
 use tokio::sync::Semaphore;
-use tonic::{server::NamedService, service::Routes};
+use tonic::{Status, server::NamedService, service::Routes};
 use tower::util::MapRequest;
 
 /// The paths of calls in 0.2, and today. Their messages have the same encoding.
@@ -79,6 +80,14 @@ fn with_old_names(services: Routes) -> Routes {
         router.route_service(old, MapRequest::new(current.clone(), rename))
     };
     RENAMED.into_iter().fold(current.clone(), add).into()
+}
+
+fn invalid(field: &str, message: impl Display) -> Status {
+    refused(&Refusal::Invalid { field: field.to_owned(), message: message.to_string() })
+}
+
+fn failed(error: &(dyn std::error::Error + 'static)) -> Status {
+    Status::internal(proffer_client::exit::chain(error))
 }
 
 fn name<S: NamedService>(_: &S) -> &'static str {

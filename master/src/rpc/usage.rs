@@ -1,18 +1,13 @@
 //! The calls about usage: agents report it, and operators read it.
 
+use super::invalid;
 use crate::{security::Visibility, shared::Shared, usage::Selection};
-use proffer_proto::{
-    convert::status::refused,
-    v1::{
-        self,
-        usage_service_server::{UsageService, UsageServiceServer},
-    },
+use proffer_proto::v1::{
+    self,
+    usage_service_server::{UsageService, UsageServiceServer},
 };
 use proffer_server::gate::Caller;
-use proto_types::{
-    scheduling::Refusal,
-    subject::{Subject, SubjectKind},
-};
+use proto_types::subject::{Subject, SubjectKind};
 use std::{fmt::Display, str::FromStr};
 use tonic::{Request, Response, Status, service::Routes};
 
@@ -87,8 +82,4 @@ fn kind(name: &str, field: &str) -> Result<SubjectKind, Status> {
 
 fn optional<T: FromStr<Err: Display>>(text: &str, field: &str) -> Result<Option<T>, Status> {
     (!text.is_empty()).then(|| text.parse().map_err(|error| invalid(field, error))).transpose()
-}
-
-fn invalid(field: &str, message: impl Display) -> Status {
-    refused(&Refusal::Invalid { field: field.to_owned(), message: message.to_string() })
 }
