@@ -1,6 +1,6 @@
 //! How the cost of the cores' operations grows with their work: at the usual size, and at ten times that size.
 
-use crate::figures::Figures;
+use crate::harness::figures::Figures;
 use anyhow::Result;
 
 pub(crate) fn run(json: bool) -> Result<()> {

@@ -1,7 +1,7 @@
 //! What a cluster of one master and three agents costs when nothing happens: processor time, and memory with shared
 //! pages counted once.
 
-use crate::{figures::Figures, ground};
+use crate::harness::{clusters, figures::Figures};
 use anyhow::{Context, Result};
 use e2e::{
     clients::scheduler::{Scheduler, shell},
@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 const WATCH: Duration = Duration::from_secs(20);
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
-    let cluster = ground::plan(3, "cpus:1;mem:512").start().await?;
+    let cluster = clusters::plan(3, "cpus:1;mem:512").start().await?;
     report(figures, &cluster, "idle").await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "bench").await?;
     for index in 0..3 {

@@ -1,34 +1,24 @@
 //! Benchmarks: `cargo run --release -p bench -- NAME... [--json]`. Each prints its figures: medians, and ratios to a
 //! floor or a peer measured in the same run.
 
-mod agent_restart;
-mod agents;
+mod batch;
 mod console;
-mod election;
-mod enrolment;
 mod failover;
-mod feeder;
-mod figures;
 mod floor;
-mod ground;
 mod growth;
+mod harness;
 mod idle;
-mod jobs;
-mod large_agent;
-mod latency;
-mod launch_docker;
-mod launch_process;
+mod launch;
 mod offers;
 mod registry;
+mod restart;
 mod services;
-mod slurm;
 mod traffic;
-mod watcher;
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
 use e2e::cluster::auth::Auth;
-use figures::Figures;
+use harness::figures::Figures;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Name {
@@ -98,18 +88,18 @@ async fn main() -> Result<()> {
         Auth::Open.credential().adopt();
         let figures = |name| Figures::new(name, options.json);
         match name {
-            Name::LaunchProcess => launch_process::run(&figures("launch-process"), options.zk).await?,
-            Name::LaunchDocker => launch_docker::run(&figures("launch-docker")).await?,
-            Name::Latency => latency::run(&figures("latency")).await?,
+            Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk).await?,
+            Name::LaunchDocker => launch::docker::run(&figures("launch-docker")).await?,
+            Name::Latency => launch::latency::run(&figures("latency")).await?,
             Name::Offers => offers::run(&figures("offers"), options.zk).await?,
             Name::Idle => idle::run(&figures("idle")).await?,
-            Name::AgentRestart => agent_restart::run(&figures("agent-restart")).await?,
-            Name::LargeAgent => large_agent::run(&figures("large-agent")).await?,
-            Name::Election => election::run(&figures("election")).await?,
+            Name::AgentRestart => restart::agent::run(&figures("agent-restart")).await?,
+            Name::LargeAgent => restart::large_agent::run(&figures("large-agent")).await?,
+            Name::Election => failover::election::run(&figures("election")).await?,
             Name::Failover => failover::run(&figures("failover")).await?,
             Name::Registry => registry::run(&figures("registry")).await?,
-            Name::Slurm => slurm::run(&figures("slurm")).await?,
-            Name::Jobs => jobs::run(&figures("jobs")).await?,
+            Name::Slurm => batch::slurm::run(&figures("slurm")).await?,
+            Name::Jobs => batch::jobs::run(&figures("jobs")).await?,
             Name::Services => services::run(&figures("services")).await?,
             Name::Traffic => traffic::run(&figures("traffic")).await?,
             Name::Console => Box::pin(console::run(&figures("console"))).await?,

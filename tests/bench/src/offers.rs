@@ -3,12 +3,14 @@
 //! In turns with a secured cluster, where each agent has a certificate and the scheduler a token.
 
 use crate::{
-    agents::{Agent, Agents, Lifetime},
-    enrolment,
-    feeder::{Feeder, Until},
-    figures::{Figures, median},
     floor::echo,
-    ground::{Ground, size},
+    harness::{
+        agents::{Agent, Agents, Lifetime},
+        clusters::{Ground, size},
+        enrolment,
+        feeder::{Feeder, Until},
+        figures::{Figures, median},
+    },
 };
 use anyhow::{Context, Result};
 use e2e::{

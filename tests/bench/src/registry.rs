@@ -1,10 +1,10 @@
 //! What admitting an agent costs, from its connection to its answer: the registry is a log in a real ZooKeeper, so that a
 //! write should cost the same however many agents there are.
 
-use crate::{
+use crate::harness::{
     agents::{Agent, connect},
+    clusters::Masters,
     figures::{Figures, median},
-    ground::Masters,
 };
 use anyhow::{Context, Result};
 use coordination::Detector;

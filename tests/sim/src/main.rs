@@ -5,8 +5,7 @@ use clap::{Args, Parser, Subcommand};
 use sim::{
     Frameworks, Header, Record, World,
     faults::parse_kinds,
-    record::{Sink, Writer},
-    replay::replay,
+    record::{Sink, Writer, replay::replay},
     sabotage::Switch,
     script::{self, Script},
 };
@@ -145,7 +144,7 @@ fn report(world: &World, seed: u64, wall: Duration) {
     let rested = world
         .rested_at
         .zip(world.healed_at)
-        .map_or("-".to_owned(), |(rested, healed)| sim::time::seconds(rested - healed));
+        .map_or("-".to_owned(), |(rested, healed)| sim::kernel::time::seconds(rested - healed));
     println!("seed        {seed}");
     println!("simulated   {} s", world.kernel.now);
     println!("events      {}", world.kernel.event);
@@ -176,7 +175,7 @@ fn run_again(log: &PathBuf, until: Option<u64>) -> anyhow::Result<ExitCode> {
         println!("the last lines of the record:");
         world.kernel.record.last().for_each(|line| println!("  {line}"));
         println!();
-        print!("{}", sim::show::state(world));
+        print!("{}", sim::record::show::state(world));
         println!();
     }
     if let Some(until) = until.filter(|until| *until > world.kernel.event) {

@@ -1,11 +1,10 @@
 //! What a simulation is made of. Together with the seed it says everything that happens.
 
 use crate::{
-    behaviour::Behaviour,
-    chance::Chance,
     faults::{FaultKind, parse_kinds, print_kinds},
-    network::Quality,
+    kernel::{network::Quality, rng::Chance},
     sabotage::Switch,
+    schedulers::behaviour::Behaviour,
 };
 use proto_types::{AgentInfo, Attributes, Role, resources::parse_attributes};
 use std::{collections::BTreeSet, time::Duration};

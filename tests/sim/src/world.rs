@@ -1,22 +1,23 @@
 //! A whole cluster: masters, agents with their executors, and frameworks with their schedulers, in one queue of events.
 
 use crate::{
-    agents::AgentHost,
+    agents::{AgentHost, executors::ProcessId},
     balancer::Balancer,
-    checker::{Checker, first_unrest},
-    coordination::Coordination,
-    executors::ProcessId,
-    followers::Follower,
-    hosts::{AgentIndex, Host, Life, MasterIndex},
-    kernel::{Event, Kernel},
-    masters::{MasterHost, MasterState},
-    model::ReadModel,
-    network::{NetId, Packet, Side},
+    checker::{
+        Checker, first_unrest,
+        invariants::{Invariant, Violation},
+    },
+    kernel::{
+        Event, Kernel,
+        hosts::{AgentIndex, Host, Life, MasterIndex},
+        network::{NetId, Packet, Side},
+        time::Time,
+    },
+    masters::{MasterHost, MasterState, coordination::Coordination, read_model::ReadModel},
     record::Record,
     schedulers::{FrameworkHost, SchedulerHost},
     settings::Settings,
-    time::Time,
-    violation::{Invariant, Violation},
+    zookeeper::followers::Follower,
 };
 use framework_core::{Ticket, Unanswered};
 use master_core::{Effect, Master, OperatorCall, OperatorReply, RoleChange};
@@ -282,7 +283,7 @@ impl World {
         };
         if self.kernel.now - healed >= self.settings.rest_within {
             let Violation { invariant, detail } = unrest;
-            let within = crate::time::seconds(self.settings.rest_within);
+            let within = crate::kernel::time::seconds(self.settings.rest_within);
             return self.checker.violate(invariant, format!("{detail} (no rest within {within} after the faults)"));
         }
         self.kernel.after(Duration::from_secs(1), Event::RestCheck);

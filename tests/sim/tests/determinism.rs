@@ -3,8 +3,7 @@
 use sim::{
     Frameworks, Header, Record, World,
     faults::parse_kinds,
-    record::{Sink, Writer},
-    replay::replay,
+    record::{Sink, Writer, replay::replay},
 };
 use std::{
     cell::RefCell,

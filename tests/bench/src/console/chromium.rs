@@ -1,6 +1,6 @@
 //! What a person sees in a real browser: the first paint, and the time until a change appears.
 
-use crate::figures::{Figures, median, percentile};
+use crate::harness::figures::{Figures, median, percentile};
 use anyhow::{Context, Result};
 use e2e::{browser::Browser, clients::scheduler::Scheduler, cluster::Cluster};
 use serde_json::json;

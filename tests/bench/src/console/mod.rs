@@ -5,13 +5,15 @@ mod chromium;
 mod viewers;
 
 use crate::{
-    agents::{Agent, Agents, Lifetime},
-    enrolment,
     failover::simulated,
-    figures::{Figures, median},
-    ground::{Ground, size},
+    harness::{
+        agents::{Agent, Agents, Lifetime},
+        clusters::{Ground, size},
+        enrolment,
+        figures::{Figures, median},
+        watcher::role,
+    },
     idle::processor_seconds,
-    watcher::role,
 };
 use anyhow::{Context, Result, ensure};
 use e2e::{

@@ -19,7 +19,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-const AGENTS: usize = crate::ground::size(40_000);
+const AGENTS: usize = crate::harness::clusters::size(40_000);
 
 const TASKS_PER_AGENT: usize = 10;
 

@@ -1,12 +1,13 @@
 //! How long a large cluster is without offers when its master fails over.
 
 mod core;
+pub(crate) mod election;
 mod network;
 pub(crate) mod simulated;
 
-use crate::{
+use crate::harness::{
+    clusters::Masters,
     figures::{Figures, median},
-    ground::Masters,
 };
 use anyhow::Result;
 

@@ -2,10 +2,10 @@
 //! new leader through a real ZooKeeper and come back to it. On a secured cluster each has a certificate.
 
 use super::simulated;
-use crate::{
+use crate::harness::{
+    clusters::{Masters, size},
     enrolment,
     figures::median,
-    ground::{Masters, size},
     watcher::Watchers,
 };
 use anyhow::{Context, Result};

@@ -1,7 +1,7 @@
 //! The process of the simulated agents: each with a connection, a link and tasks, as real ones would have; only the eyes
 //! on ZooKeeper are shared, for real agents are on machines of their own.
 
-use crate::{
+use crate::harness::{
     agents::{Agent, Lifetime},
     enrolment,
     watcher::role,

@@ -1,7 +1,7 @@
 //! Apps made one after the other: the thousandth takes as long as the tenth.
 
 use super::{app, run_all};
-use crate::figures::{Figures, median};
+use crate::harness::figures::{Figures, median};
 use anyhow::Result;
 use e2e::roles::marathon::Api;
 use std::time::Instant;

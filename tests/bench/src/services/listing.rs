@@ -1,7 +1,7 @@
 //! Everything in one answer, as load balancers ask for it.
 
 use super::{creation::APPS, run_all};
-use crate::figures::{Figures, median};
+use crate::harness::figures::{Figures, median};
 use anyhow::Result;
 use e2e::roles::marathon::Api;
 use serde_json::json;

@@ -5,10 +5,10 @@ mod listing;
 mod replacement;
 mod scaling;
 
-use crate::{
+use crate::harness::{
     agents::{Agent, Agents, Lifetime},
+    clusters,
     figures::Figures,
-    ground,
 };
 use anyhow::Result;
 use e2e::{
@@ -43,7 +43,7 @@ struct Stage {
 
 impl Stage {
     async fn set() -> Result<Self> {
-        let cluster = ground::plan(0, "").start().await?;
+        let cluster = clusters::plan(0, "").start().await?;
         let agents = (0..AGENTS).map(|index| Agent::new(index, CPUS).with_ports());
         let agents = Agents::register(&cluster.address, agents, Lifetime::UntilKilled).await?;
         cluster.wait_for_agents(AgentState::Connected, AGENTS).await?;

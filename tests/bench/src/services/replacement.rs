@@ -1,7 +1,7 @@
 //! A new version of an app with thousands of instances, a tenth of them at a time.
 
 use super::{Stage, app};
-use crate::figures::{Figures, median};
+use crate::harness::figures::{Figures, median};
 use anyhow::Result;
 use serde_json::json;
 use std::time::Instant;

@@ -2,10 +2,10 @@
 //! else.
 
 use super::{app, start_marathon};
-use crate::{
+use crate::harness::{
+    clusters,
     feeder::{Feeder, Until},
     figures::{Figures, median},
-    ground,
 };
 use anyhow::Result;
 use e2e::cluster::Cluster;
@@ -39,7 +39,7 @@ pub(super) async fn measure(figures: &Figures) -> Result<()> {
 }
 
 async fn cluster() -> Result<Cluster> {
-    ground::plan(1, &format!("cpus:{INSTANCES};mem:8192;ports:[31000-31999]")).start().await
+    clusters::plan(1, &format!("cpus:{INSTANCES};mem:8192;ports:[31000-31999]")).start().await
 }
 
 /// Processes per second from the request to the last that runs.

@@ -1,7 +1,7 @@
 //! From the moment at which an instance is healthy to the first answer that it gives through HAProxy, and to its name.
 
 use super::Stage;
-use crate::figures::{Figures, median, percentile};
+use crate::harness::figures::{Figures, median, percentile};
 use anyhow::Result;
 use e2e::{
     clients::events::{Event, Events},

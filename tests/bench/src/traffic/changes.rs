@@ -1,7 +1,7 @@
 //! Requests that fail while a service and those who look after it change: the aim is none.
 
 use super::Stage;
-use crate::figures::Figures;
+use crate::harness::figures::Figures;
 use anyhow::{Context, Result};
 use e2e::{
     clients::load::{Load, Outcome},

@@ -4,7 +4,7 @@ mod arrival;
 mod changes;
 mod rendering;
 
-use crate::{figures::Figures, ground};
+use crate::harness::{clusters, figures::Figures};
 use anyhow::Result;
 use e2e::{
     cluster::Cluster,
@@ -28,7 +28,7 @@ struct Stage {
 
 impl Stage {
     async fn set() -> Result<Self> {
-        let mut plan = ground::plan(2, "");
+        let mut plan = clusters::plan(2, "");
         for (flags, ports) in plan.agents.iter_mut().zip(["31000-31499", "31500-31999"]) {
             let resources = format!("cpus:8;mem:4096;ports:[{ports}]");
             *flags = ["--hostname", "127.0.0.1", "--resources", &resources].map(str::to_owned).into();

@@ -1,6 +1,6 @@
 //! From the answer of an API with a thousand apps to a configuration and to a plan, and what the change of one task takes.
 
-use crate::figures::{Figures, median};
+use crate::harness::figures::{Figures, median};
 use anyhow::{Context, Result};
 use haproxy_gen_core::{
     apply::{Applied, Drains, Plan, Running, RunningServer, ServerKey, plan},

@@ -1,6 +1,6 @@
 //! A simulated HAProxy: its servers, maps and sessions, and the commands of its Runtime API.
 
-use crate::chance::Chance;
+use crate::kernel::rng::Chance;
 use haproxy_gen_core::{
     apply::{Command, Running, RunningServer, ServerKey},
     model::{Model, Server, ServerState},

@@ -5,7 +5,12 @@ mod source;
 
 pub use haproxy::Haproxy;
 
-use crate::{kernel::Event, sabotage::Switch, time::Time, violation::Invariant, world::World};
+use crate::{
+    checker::invariants::Invariant,
+    kernel::{Event, time::Time},
+    sabotage::Switch,
+    world::World,
+};
 use haproxy_gen_core::{
     apply::{Applied, Command, Drains, Running, StoppingTasks, busy_servers, plan},
     model::{Model, Options, build, hosts_named},

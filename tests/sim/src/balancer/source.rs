@@ -3,7 +3,7 @@
 //! It asks for all apps only when it connects or when an event calls for it. So a change without an event is noticed
 //! by the checker, and not hidden by polling.
 
-use crate::{hosts::SchedulerIndex, world::World};
+use crate::{kernel::hosts::SchedulerIndex, world::World};
 use haproxy_gen_core::source::{AppCache, Apps, EVENT_TYPES, Next, TaskId, read_app, read_apps, read_event};
 use marathon_lite_core::{
     app::{AppDefinition, PathId},

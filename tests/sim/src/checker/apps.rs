@@ -1,10 +1,9 @@
 //! The invariants of marathon-lite.
 
-use super::Checker;
+use super::{Checker, invariants::Invariant};
 use crate::{
-    hosts::{AgentIndex, SchedulerIndex},
-    users::Definition,
-    violation::Invariant,
+    durable::users::Definition,
+    kernel::hosts::{AgentIndex, SchedulerIndex},
     world::World,
 };
 use durable_core::Effect;

@@ -1,10 +1,9 @@
 //! What really ran, as the machines write it down.
 
-use super::Checker;
+use super::{Checker, invariants::Invariant};
 use crate::{
-    executors::End,
-    hosts::{AgentIndex, FrameworkIndex, SchedulerIndex},
-    violation::Invariant,
+    agents::executors::End,
+    kernel::hosts::{AgentIndex, FrameworkIndex, SchedulerIndex},
 };
 use agent_core::Fact;
 use proto_types::{AgentInfo, FrameworkId, Resources, TaskKey, TaskState};

@@ -1,7 +1,7 @@
 //! The invariants of the batch framework.
 
-use super::Checker;
-use crate::{executors::PLAN_VARIABLE, violation::Invariant, world::World};
+use super::{Checker, invariants::Invariant};
+use crate::{agents::executors::PLAN_VARIABLE, world::World};
 use batch_core::{
     Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, RestoreCheck, Spec, View,
 };

@@ -1,7 +1,6 @@
 //! What the masters' log in ZooKeeper holds: books that are kept from what was written, whoever reads it how.
 
-use super::Checker;
-use crate::violation::Invariant;
+use super::{Checker, invariants::Invariant};
 use coordination::entry::author;
 use coordination_core::{Answer, Author, Paths, Request, Sealed};
 use proffer_proto::storage::v1;

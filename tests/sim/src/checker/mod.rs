@@ -4,27 +4,28 @@
 mod apps;
 mod evidence;
 mod fence;
+pub mod invariants;
 mod jobs;
 mod journals;
 mod log;
 mod offers;
 mod registry;
 mod rest;
-mod seen;
 mod traffic;
+mod updates;
 
 pub use evidence::TaskRecord;
 pub use log::Meaning;
 pub use rest::first_unrest;
 
-use crate::{
+use crate::kernel::{
     hosts::{AgentIndex, FrameworkIndex},
     time::Time,
-    violation::{Invariant, Violation},
 };
 use apps::AppBook;
 use evidence::Evidence;
 use fence::Fence;
+use invariants::{Invariant, Violation};
 use jobs::JobBook;
 use journals::Journal;
 use log::LogBook;

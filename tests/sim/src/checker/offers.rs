@@ -1,6 +1,7 @@
 //! What becomes of offers.
 
-use crate::{time::Time, violation::Invariant};
+use super::invariants::Invariant;
+use crate::kernel::time::Time;
 use proto_types::{Epoch, FrameworkId, Offer, OfferId, RequestId, Role, TaskId, scheduling::Accept};
 use std::{
     collections::{BTreeMap, VecDeque},

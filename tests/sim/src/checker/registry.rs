@@ -1,6 +1,7 @@
 //! What the registry's log holds: nothing that depends on a record may be said before it is there.
 
-use crate::{time::Time, violation::Invariant};
+use super::invariants::Invariant;
+use crate::kernel::time::Time;
 use master_core::{Body, ConnectionId, Effect};
 use proto_types::{
     AgentId, FrameworkId, ReservationId, TaskState, VolumeId,

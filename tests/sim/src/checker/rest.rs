@@ -1,10 +1,13 @@
 //! What holds when a world has come to rest: the faults are over, and everything has found its place.
 
-use super::{apps, jobs, traffic};
+use super::{
+    apps,
+    invariants::{Invariant, Violation},
+    jobs, traffic,
+};
 use crate::{
     agents::AgentHost,
-    hosts::{AgentIndex, SchedulerIndex},
-    violation::{Invariant, Violation},
+    kernel::hosts::{AgentIndex, SchedulerIndex},
     world::World,
 };
 use master_core::effect::AgentState;

@@ -1,9 +1,8 @@
 //! The invariants of haproxy-gen.
 
-use super::{Checker, apps::running_by_app};
+use super::{Checker, apps::running_by_app, invariants::Invariant};
 use crate::{
     balancer::{Haproxy, resolve},
-    violation::Invariant,
     world::World,
 };
 use haproxy_gen_core::{

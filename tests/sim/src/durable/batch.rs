@@ -1,7 +1,11 @@
 //! The shell around [`Batch`]: its inputs, and what its actions mean.
 
 use super::term::{Action, Core, View};
-use crate::{behaviour::Behaviour, hosts::SchedulerIndex, schedulers::Objects, world::World};
+use crate::{
+    kernel::hosts::SchedulerIndex,
+    schedulers::{Objects, behaviour::Behaviour},
+    world::World,
+};
 use batch_core::{Batch, Body, Command, Config, Input, RequestId};
 use durable_core::Machine;
 use framework_core::UserCall;

@@ -1,7 +1,11 @@
 //! The shell around [`Marathon`]: its inputs, and what its actions mean.
 
 use super::term::{Action, Core, View};
-use crate::{behaviour::Behaviour, hosts::SchedulerIndex, schedulers::Objects, world::World};
+use crate::{
+    kernel::hosts::SchedulerIndex,
+    schedulers::{Objects, behaviour::Behaviour},
+    world::World,
+};
 use durable_core::{
     Machine,
     dry_run::{FreeResources, Scenario},

@@ -10,16 +10,19 @@ mod probes;
 mod restore;
 mod sabotage;
 mod term;
+pub mod users;
 
 pub use term::{Term, View};
 
 use crate::{
-    behaviour::Behaviour,
+    checker::invariants::Invariant,
     faults::Fault,
-    hosts::{FrameworkIndex, Life, SchedulerIndex},
-    kernel::Event,
+    kernel::{
+        Event,
+        hosts::{FrameworkIndex, Life, SchedulerIndex},
+    },
     sabotage::Switch,
-    violation::Invariant,
+    schedulers::behaviour::Behaviour,
     world::World,
 };
 use durable_core::{CommitNumber, ObjectWrite};

@@ -1,6 +1,9 @@
 //! marathon-lite's health checks. A probe reaches whichever task listens at its address now.
 
-use crate::{hosts::SchedulerIndex, time::Time, world::World};
+use crate::{
+    kernel::{hosts::SchedulerIndex, time::Time},
+    world::World,
+};
 use marathon_lite_core::{
     health::{Probe, ProbeResult, ProbeTarget},
     scheduler::Input,

@@ -2,7 +2,7 @@
 
 use super::View;
 use crate::{
-    hosts::{FrameworkIndex, SchedulerIndex},
+    kernel::hosts::{FrameworkIndex, SchedulerIndex},
     world::World,
 };
 use batch_core::{Evidence, Input, RestoreCheck, SeenTask};

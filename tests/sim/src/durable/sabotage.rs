@@ -1,7 +1,11 @@
 //! The sabotage switches of marathon-lite and the batch framework, and the worlds in which they matter.
 
 use crate::{
-    behaviour::Behaviour, faults::FaultKind, sabotage::Switch, schedulers::Objects, settings::Settings, world::World,
+    faults::FaultKind,
+    sabotage::Switch,
+    schedulers::{Objects, behaviour::Behaviour},
+    settings::Settings,
+    world::World,
 };
 use batch_core::RestoreCheck;
 use durable_core::{Effect, RESTORED_KEY};

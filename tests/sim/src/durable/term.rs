@@ -1,7 +1,7 @@
 //! A core with its pending writes. Actions and views wait until the commits before them are stored.
 
 use super::probes::Probes;
-use crate::time::Time;
+use crate::kernel::time::Time;
 use batch_core::Batch;
 use durable_core::{CommitNumber, Effect, Machine, ObjectWrite};
 use marathon_lite_core::scheduler::{self as marathon, Marathon};

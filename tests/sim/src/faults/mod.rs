@@ -5,10 +5,12 @@ mod kinds;
 pub use kinds::{FaultKind, UnknownFault, parse_kinds, print_kinds};
 
 use crate::{
-    behaviour::Behaviour,
-    hosts::{AgentIndex, FrameworkIndex, Host, MasterIndex, SchedulerIndex},
-    kernel::Event,
+    kernel::{
+        Event,
+        hosts::{AgentIndex, FrameworkIndex, Host, MasterIndex, SchedulerIndex},
+    },
     masters::MasterState,
+    schedulers::behaviour::Behaviour,
     world::World,
     zookeeper::Loss,
 };
@@ -371,7 +373,7 @@ impl World {
         self.restore_ensemble();
         self.healed_at = Some(self.kernel.now);
         self.kernel.note(format_args!("HEALED"));
-        self.kernel.network.set_quality(crate::network::Quality::GOOD);
+        self.kernel.network.set_quality(crate::kernel::network::Quality::GOOD);
         for (one, another) in self.kernel.network.cuts() {
             self.heal_between(one, another);
         }

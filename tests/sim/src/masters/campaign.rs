@@ -2,12 +2,13 @@
 
 use super::{MasterInput, MasterState, TermLog, writer::Writer};
 use crate::{
-    checker::Meaning,
-    hosts::{Host, Life, MasterIndex},
-    kernel::Event,
-    network::{NetId, Packet, Side},
+    checker::{Meaning, invariants::Invariant},
+    kernel::{
+        Event,
+        hosts::{Host, Life, MasterIndex},
+        network::{NetId, Packet, Side},
+    },
     sabotage::Switch,
-    violation::Invariant,
     world::World,
     zookeeper::{FromZooKeeper, SessionNumber, ToZooKeeper},
 };

@@ -1,20 +1,25 @@
 //! Master processes: the shell around [`master_core::Master`], with its log, its stalls and its end.
 
 mod campaign;
-mod hearing;
+pub mod coordination;
+mod inbound;
+mod operators;
+mod outbound;
+pub mod read_model;
 mod writer;
-mod writing;
 
 pub use campaign::Campaign;
 pub use writer::Writer;
 
 use crate::{
     faults::Fault,
-    hosts::{Host, Life, MasterIndex},
-    kernel::{Caller, Event},
-    network::{CallPacket, CallResult, NetId, Packet},
-    outbox::Outbox,
-    time::Time,
+    kernel::{
+        Caller, Event,
+        hosts::{Host, Life, MasterIndex},
+        network::{CallPacket, CallResult, NetId, Packet},
+        outbox::Outbox,
+        time::Time,
+    },
     world::World,
 };
 use master_core::{CallId, Config, Effect, Input, Master, OperatorCall, Recipient};

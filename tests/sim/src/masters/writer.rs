@@ -1,7 +1,7 @@
 //! How a leader writes its log through ZooKeeper: one batch in flight, everything that came meanwhile in the next.
 
 use super::{MasterState, TermLog};
-use crate::{checker::Meaning, hosts::MasterIndex, sabotage::Switch, world::World};
+use crate::{checker::Meaning, kernel::hosts::MasterIndex, sabotage::Switch, world::World};
 use coordination::entry::{Author, batches, pieces};
 use coordination_core::{Input, Request, Sealed};
 use proffer_proto::storage::v1::log_entry::Content;

@@ -6,8 +6,8 @@ mod switches;
 pub use switches::{Switch, UnknownSwitch};
 
 use crate::{
-    behaviour::Behaviour, faults::FaultKind, hosts::AgentIndex, record::Record, settings::Settings,
-    violation::Violation, world::World,
+    checker::invariants::Violation, faults::FaultKind, kernel::hosts::AgentIndex, record::Record,
+    schedulers::behaviour::Behaviour, settings::Settings, world::World,
 };
 use agent_core::Fact;
 use coordination_core::Request;

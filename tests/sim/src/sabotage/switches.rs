@@ -1,6 +1,6 @@
 //! The sabotage switches, and the invariants that must notice each of them.
 
-use crate::violation::Invariant;
+use crate::checker::invariants::Invariant;
 use std::{fmt, str::FromStr};
 
 macro_rules! switches {

@@ -1,18 +1,21 @@
 //! Scheduler processes: the shell around [`framework_core::Session`], and frameworks, which outlive their schedulers.
 
-mod asking;
-mod hearing;
+pub mod behaviour;
+mod calls;
+mod events;
 
 use crate::{
-    behaviour::Behaviour,
     durable::Term,
-    hosts::{FrameworkIndex, Host, Life, MasterIndex, SchedulerIndex},
-    kernel::Event,
-    network::NetId,
+    kernel::{
+        Event,
+        hosts::{FrameworkIndex, Host, Life, MasterIndex, SchedulerIndex},
+        network::NetId,
+        time::Time,
+    },
     settings::FrameworkSettings,
-    time::Time,
     world::World,
 };
+use behaviour::Behaviour;
 use framework_core::{Config, Effect, Input, Moment, Outcome, Session, StreamId};
 use proto_types::{
     AgentId, ClusterId, FrameworkId, FrameworkInfo, Labels, Offer, OfferId, Role, SessionId, TaskId, TaskState,

@@ -61,15 +61,15 @@
 //! | `show masters`, `agents`, `schedulers`, `tasks`, `offers`, `servers`, `jobs`, `log`, `state` | prints how things stand |
 //! | `trace updates offers ...` | prints what happened since the last `trace`, of these topics ([`trace::Topic`]) |
 
-mod act;
-mod ask;
+mod calls;
+mod faults;
 mod file;
-mod operate;
+mod operator;
 mod report;
-mod stage;
+mod runner;
 pub mod trace;
 mod words;
 
 pub use file::{Block, Script};
 pub use report::{Failure, Mismatch, run};
-pub use stage::{Stage, Wrong};
+pub use runner::{Stage, Wrong};

@@ -1,7 +1,7 @@
 //! A script is run, and what it prints is compared with what it says.
 
 use super::{Block, Script, Stage};
-use crate::{sabotage::Switch, violation::Violation};
+use crate::{checker::invariants::Violation, sabotage::Switch};
 use std::fmt;
 
 /// Something in a script that is not as it says.

@@ -3,13 +3,14 @@
 //! Its clients are modelled with it as the library's are: they connect again by themselves, and where their session has
 //! ended meanwhile they open another without a word. A watch that was set over a broken connection is gone.
 
-mod serving;
+pub mod followers;
+mod server;
 mod tree;
 
-pub use serving::Turn;
+pub use server::Turn;
 pub use tree::{Fired, Tree};
 
-use crate::{
+use crate::kernel::{
     hosts::{Life, MasterIndex},
     network::NetId,
     time::Time,

@@ -1,7 +1,7 @@
 //! What ZooKeeper keeps: nodes, who they live with, and who wants to hear of their next change.
 
 use super::SessionNumber;
-use crate::network::NetId;
+use crate::kernel::network::NetId;
 use coordination_core::{Answer, Mode, Request};
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,0 +1,4 @@
+//! Benchmarks of the batch framework.
+
+pub(crate) mod jobs;
+pub(crate) mod slurm;

@@ -1,0 +1,5 @@
+//! Benchmarks of how fast tasks start.
+
+pub(crate) mod docker;
+pub(crate) mod latency;
+pub(crate) mod process;

@@ -1,0 +1,4 @@
+//! Benchmarks that restart an agent while its tasks run.
+
+pub(crate) mod agent;
+pub(crate) mod large_agent;

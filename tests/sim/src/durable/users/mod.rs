@@ -1,0 +1,31 @@
+//! The users of marathon-lite and the batch framework. They send random requests to the current leader.
+
+mod apps;
+mod jobs;
+
+pub use apps::Definition;
+
+use crate::{kernel::Event, schedulers::behaviour::Behaviour, world::World};
+
+impl World {
+    /// A new framework gets its user, and marathon-lite also its load balancer.
+    pub(crate) fn add_clients(&mut self, behaviour: &Behaviour) {
+        if *behaviour == Behaviour::Marathon {
+            self.plan_request(Event::AppUserActs);
+            self.add_balancer();
+        } else if *behaviour == Behaviour::Jobs {
+            self.plan_request(Event::JobUserActs);
+        }
+    }
+
+    fn plan_request(&mut self, event: Event) {
+        let pause = self.kernel.chances.users.waiting(self.settings.request_mean);
+        self.kernel.after(pause, event);
+    }
+
+    /// A number that no other request has.
+    pub(crate) fn next_request(&mut self) -> u64 {
+        self.requests += 1;
+        self.requests
+    }
+}
