@@ -6,7 +6,7 @@ use crate::{
     floor::echo,
     harness::{
         agents::{Agent, Agents, Lifetime},
-        clusters::{Ground, size},
+        clusters::{RegistryBackend, size},
         enrolment,
         feeder::{Feeder, Until},
         figures::{Figures, median},
@@ -34,8 +34,8 @@ const TASKS: usize = size(60_000);
 const RUNS: usize = 3;
 
 pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
-    let mut ground = Ground::prepare(zookeeper).await?;
-    let figures = ground.figures(figures);
+    let mut backend = RegistryBackend::prepare(zookeeper).await?;
+    let figures = backend.figures(figures);
     let (mut rates, mut unary, mut stream, mut pairs) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     let mut secured = Vec::new();
     for _ in 0..RUNS {
@@ -43,8 +43,8 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
         unary.push(echoes.unary);
         stream.push(echoes.stream);
         pairs.push(echoes.pairs());
-        rates.push(rate(&mut ground, Security::Open).await?);
-        secured.push(rate(&mut ground, Security::Secured).await?);
+        rates.push(rate(&mut backend, Security::Open).await?);
+        secured.push(rate(&mut backend, Security::Secured).await?);
     }
     let (rate, secured) = (median(&mut rates), median(&mut secured));
     figures.print("round_trips_per_second", rate, "1/s");
@@ -56,8 +56,8 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
     Ok(())
 }
 
-async fn rate(ground: &mut Ground, security: Security) -> Result<f64> {
-    let cluster = ground.start(security, 0, "").await?;
+async fn rate(backend: &mut RegistryBackend, security: Security) -> Result<f64> {
+    let cluster = backend.start(security, 0, "").await?;
     let mut credentials = enrolment::credentials(enrolment::enrol(&cluster.auth, AGENTS).await?)?;
     let agents = (0..AGENTS).map(|index| Agent::new(index, CPUS).with_credential(credentials.pop()));
     let _agents = Agents::register(&cluster.address, agents, Lifetime::None).await?;

@@ -83,7 +83,7 @@ struct RunOptions {
     /// So many simulated hours of faults.
     #[arg(long, default_value_t = 1.0)]
     hours: f64,
-    /// Where chance begins.
+    /// The seed of all random numbers.
     #[arg(long, default_value_t = 1)]
     seed: u64,
     /// Which frameworks run.

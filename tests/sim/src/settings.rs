@@ -2,7 +2,7 @@
 
 use crate::{
     faults::{FaultKind, parse_kinds, print_kinds},
-    kernel::{network::Quality, rng::Chance},
+    kernel::{network::Quality, rng::SeededRng},
     sabotage::Switch,
     schedulers::behaviour::Behaviour,
 };
@@ -186,8 +186,8 @@ impl Settings {
     }
 
     /// How long a write takes now.
-    pub(crate) fn disk_delay(&self, chance: &mut Chance, slow: bool) -> Duration {
-        let delay = chance.between(self.disk.0, self.disk.1);
+    pub(crate) fn disk_delay(&self, rng: &mut SeededRng, slow: bool) -> Duration {
+        let delay = rng.between(self.disk.0, self.disk.1);
         if slow { delay * 200 } else { delay }
     }
 

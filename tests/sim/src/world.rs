@@ -4,7 +4,7 @@ use crate::{
     agents::{AgentHost, executors::ProcessId},
     balancer::Balancer,
     checker::{
-        Checker, first_unrest,
+        Checker, first_unsettled,
         invariants::{Invariant, Violation},
     },
     kernel::{
@@ -73,7 +73,7 @@ pub struct World {
     pub(crate) master_effects: Vec<Effect>,
     pub(crate) slow_disk: bool,
     /// Whether frameworks launch nothing new, so that the world can come to rest.
-    pub(crate) behaving: bool,
+    pub(crate) faults_over: bool,
     pub(crate) processes: u64,
     pub(crate) executor_connections: u64,
     pub(crate) dead_executors: BTreeMap<ProcessId, (Life, FrameworkId, ExecutorId, String)>,
@@ -113,7 +113,7 @@ impl World {
             schedulers_streams: BTreeSet::new(),
             master_effects: Vec::new(),
             slow_disk: false,
-            behaving: false,
+            faults_over: false,
             processes: 0,
             executor_connections: 0,
             dead_executors: BTreeMap::new(),
@@ -133,12 +133,12 @@ impl World {
             self.kernel.after(Duration::from_millis(1), Event::MasterStarts(MasterIndex(index), Life(0)));
         }
         for index in 0..self.agents.len() as u32 {
-            let pause = self.kernel.chances.backoff.between(Duration::from_millis(100), Duration::from_secs(2));
+            let pause = self.kernel.rngs.backoff.between(Duration::from_millis(100), Duration::from_secs(2));
             self.kernel.after(pause, Event::AgentStarts(AgentIndex(index), Life(0)));
         }
         for framework in self.settings.frameworks.clone() {
             let index = self.add_framework(framework);
-            let pause = self.kernel.chances.backoff.between(Duration::from_millis(200), Duration::from_secs(3));
+            let pause = self.kernel.rngs.backoff.between(Duration::from_millis(200), Duration::from_secs(3));
             self.kernel.after(pause, Event::SchedulerTakesOver(index));
         }
         if !self.settings.faults.is_empty() {
@@ -252,7 +252,7 @@ impl World {
                     let arrivals = self.kernel.network.break_connection(
                         connection,
                         self.kernel.now,
-                        &mut self.kernel.chances.network,
+                        &mut self.kernel.rngs.network,
                     );
                     return self.kernel.arrive(arrivals);
                 }
@@ -275,14 +275,14 @@ impl World {
     fn on_rest_check(&mut self) {
         self.give_agents_back();
         let healed = self.healed_at.unwrap_or_default();
-        let Some(unrest) = first_unrest(self) else {
+        let Some(unsettled) = first_unsettled(self) else {
             self.check_everything();
             self.kernel.note(format_args!("RESTED"));
             self.rested_at = Some(self.kernel.now);
             return;
         };
         if self.kernel.now - healed >= self.settings.rest_within {
-            let Violation { invariant, detail } = unrest;
+            let Violation { invariant, detail } = unsettled;
             let within = crate::kernel::time::seconds(self.settings.rest_within);
             return self.checker.violate(invariant, format!("{detail} (no rest within {within} after the faults)"));
         }
@@ -352,7 +352,7 @@ impl World {
 
     /// The operator changes a weight now and then, so that something is written.
     fn on_operator_acts(&mut self) {
-        let Some(every) = self.settings.operator_every.filter(|_| !self.behaving) else { return };
+        let Some(every) = self.settings.operator_every.filter(|_| !self.faults_over) else { return };
         self.kernel.after(every, Event::OperatorActs);
         let Ok(role) = Role::new("tuned") else { return };
         let weight_milli = Some(1001 + self.operator_calls % 1000);

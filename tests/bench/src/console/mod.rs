@@ -8,7 +8,7 @@ use crate::{
     failover::simulated,
     harness::{
         agents::{Agent, Agents, Lifetime},
-        clusters::{Ground, size},
+        clusters::{RegistryBackend, size},
         enrolment,
         figures::{Figures, median},
         watcher::role,
@@ -42,7 +42,7 @@ const WATCH: Duration = viewers::REFRESH;
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
     proffer_os::rlimits::raise_open_files();
-    let cluster = Ground::prepare(false).await?.start(Security::Secured, 0, "").await?;
+    let cluster = RegistryBackend::prepare(false).await?.start(Security::Secured, 0, "").await?;
     let (mut scheduler, _agents) = populate(&cluster).await?;
     for (name, path) in [("first_page", "/"), ("task_list", "/ui/tasks"), ("filtered_tasks", "/ui/tasks?q=task-7-")] {
         let (milliseconds, bytes) = page(&cluster, path).await?;

@@ -35,8 +35,9 @@ pub(super) struct Run {
 /// Gives one master a standby and agents, and kills the leader so many times.
 pub(super) async fn run(mut masters: Masters, count: usize) -> Result<Run> {
     masters.add_standby().await?;
-    let papers = serde_json::to_vec(&enrolment::enrol(&masters.auth, AGENTS).await?)?;
-    std::fs::write(masters.directory().join(simulated::PAPERS), papers).context("store the agents' certificates")?;
+    let certificates = serde_json::to_vec(&enrolment::enrol(&masters.auth, AGENTS).await?)?;
+    std::fs::write(masters.directory().join(simulated::CERTIFICATES_FILE), certificates)
+        .context("store the agents' certificates")?;
     let detector = Detector::new(masters.address.parse().context("address of ZooKeeper")?);
     let mut watchers = Watchers::subscribe(&masters.address, FRAMEWORKS).await?;
     let frameworks: Vec<String> = watchers.frameworks.iter().map(ToString::to_string).collect();

@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 pub(crate) const WORD: &str = "agents";
 
 /// The file in the working directory with the agents' certificates. Without any, they use no TLS.
-pub(super) const PAPERS: &str = "papers.json";
+pub(super) const CERTIFICATES_FILE: &str = "certificates.json";
 
 /// Between two agents that start, so that a cluster is built and not stormed.
 const START_PAUSE: Duration = Duration::from_micros(500);
@@ -47,8 +47,8 @@ pub(crate) async fn run(arguments: &[String]) -> Result<()> {
     let (agents, cpus): (usize, u64) = (agents.parse()?, cpus.parse()?);
     let tasks: usize = tasks.parse()?;
     let detector = Arc::new(Detector::new(address.parse().context("address of ZooKeeper")?));
-    let papers = std::fs::read(PAPERS).context("read the agents' certificates")?;
-    let mut credentials = enrolment::credentials(serde_json::from_slice(&papers)?)?;
+    let certificates = std::fs::read(CERTIFICATES_FILE).context("read the agents' certificates")?;
+    let mut credentials = enrolment::credentials(serde_json::from_slice(&certificates)?)?;
     let mut living = JoinSet::new();
     for index in 0..agents {
         let held = (0..tasks).map(|number| task(index, number, frameworks)).collect();

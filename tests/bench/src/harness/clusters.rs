@@ -33,12 +33,12 @@ pub(crate) fn plan(agents: usize, resources: &str) -> Plan {
 
 /// Where registries are.
 #[derive(Debug)]
-pub(crate) struct Ground {
+pub(crate) struct RegistryBackend {
     ensemble: Option<Ensemble>,
     paths: usize,
 }
 
-impl Ground {
+impl RegistryBackend {
     /// A directory of each cluster's own, or a ZooKeeper server for all.
     pub(crate) async fn prepare(zookeeper: bool) -> Result<Self> {
         let ensemble = if zookeeper { Some(Ensemble::start(1).await?) } else { None };

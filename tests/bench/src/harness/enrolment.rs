@@ -16,10 +16,10 @@ use tonic::transport::Channel;
 const AT_ONCE: usize = 8;
 
 /// What an agent keeps: the fingerprints that it trusts, and its certificates with its key as PEM.
-pub(crate) type Papers = (Vec<String>, String);
+pub(crate) type AgentCertificate = (Vec<String>, String);
 
 /// Has the first master issue a certificate to each of so many agents. Empty: the cluster is not secured.
-pub(crate) async fn enrol(auth: &Auth, agents: usize) -> Result<Vec<Papers>> {
+pub(crate) async fn enrol(auth: &Auth, agents: usize) -> Result<Vec<AgentCertificate>> {
     let (Some(tokens), Some(token)) = (auth.tokens(), auth.joining(Role::Agent)) else { return Ok(Vec::new()) };
     let stranger = Credential::of_keyring(Arc::new(Keyring::trusting(token.fingerprints.clone())), "to join");
     let client = MembershipServiceClient::new(proffer_client::channel::to_master(&tokens.master, &stranger).await?);
@@ -27,7 +27,11 @@ pub(crate) async fn enrol(auth: &Auth, agents: usize) -> Result<Vec<Papers>> {
     stream::iter(requests).buffered(AT_ONCE).try_collect().await
 }
 
-async fn enrol_one(mut client: MembershipServiceClient<Channel>, token: String, index: usize) -> Result<Papers> {
+async fn enrol_one(
+    mut client: MembershipServiceClient<Channel>,
+    token: String,
+    index: usize,
+) -> Result<AgentCertificate> {
     let key = KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256).context("make a key")?;
     let signing_request = CertificateParams::default().serialize_request(&key)?.pem()?;
     let request =
@@ -36,12 +40,12 @@ async fn enrol_one(mut client: MembershipServiceClient<Channel>, token: String, 
     Ok((enrolment.standing.unwrap_or_default().fingerprints, enrolment.chain + &key.serialize_pem()))
 }
 
-/// What the agents with these papers show to masters.
-pub(crate) fn credentials(papers: Vec<Papers>) -> Result<Vec<Credential>> {
-    papers.into_iter().map(credential).collect()
+/// What the agents with these certificates show to masters.
+pub(crate) fn credentials(certificates: Vec<AgentCertificate>) -> Result<Vec<Credential>> {
+    certificates.into_iter().map(credential).collect()
 }
 
-fn credential((fingerprints, text): Papers) -> Result<Credential> {
+fn credential((fingerprints, text): AgentCertificate) -> Result<Credential> {
     let keyring = Keyring::trusting(fingerprints);
     keyring.hold(Some(Arc::new(certificate::with_key(certificate::read(&text)?, &text)?)), None);
     Ok(Credential::of_keyring(Arc::new(keyring), "with the agent's certificate"))

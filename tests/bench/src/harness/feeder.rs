@@ -45,27 +45,27 @@ pub(crate) struct Feeder<F> {
     done: usize,
     start: Option<Instant>,
     end: Option<Instant>,
-    trouble: Option<String>,
+    error: Option<String>,
 }
 
 impl<F: FnMut(usize) -> TaskBuilder + Send> Feeder<F> {
     /// `count` tasks, each as `make` makes it and with these cpus.
     pub(crate) fn new(count: usize, cpus: Scalar, until: Until, make: F) -> Self {
-        Self { make, cpus, count, until, launched: 0, done: 0, start: None, end: None, trouble: None }
+        Self { make, cpus, count, until, launched: 0, done: 0, start: None, end: None, error: None }
     }
 
     /// Runs them on the cluster of this master.
     pub(crate) async fn run(mut self, master: &str) -> Result<Outcome> {
         Framework::builder("bench").master(master).run(&mut self).await.context("run the framework")?;
-        if let Some(trouble) = self.trouble {
-            bail!("{trouble}");
+        if let Some(error) = self.error {
+            bail!("{error}");
         }
         let (start, end) = self.start.zip(self.end).context("no task was run")?;
         Ok(Outcome { tasks: self.done, time: end - start })
     }
 
-    fn give_up(&mut self, context: &mut Context<'_>, trouble: String) {
-        self.trouble = Some(trouble);
+    fn give_up(&mut self, context: &mut Context<'_>, error: String) {
+        self.error = Some(error);
         context.teardown();
     }
 

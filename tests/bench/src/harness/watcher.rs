@@ -10,22 +10,22 @@ use tokio::{
     time::{Instant as Deadline, timeout_at},
 };
 
-/// What a scheduler heard.
+/// What a scheduler received.
 #[derive(Debug)]
-enum Heard {
+enum Received {
     Subscribed(FrameworkId),
     Offers { at: Instant, offers: Vec<Offer> },
 }
 
 struct Watcher {
     /// Without a bound: whoever measures reads all the time, and handlers must not wait.
-    heard: mpsc::UnboundedSender<Heard>,
+    received: mpsc::UnboundedSender<Received>,
 }
 
 /// Some schedulers, each with a role of its own. They end when this is dropped.
 #[derive(Debug)]
 pub(crate) struct Watchers {
-    heard: mpsc::UnboundedReceiver<Heard>,
+    received: mpsc::UnboundedReceiver<Received>,
     /// Their ids, once they are subscribed.
     pub(crate) frameworks: Vec<FrameworkId>,
     _running: JoinSet<()>,
@@ -40,9 +40,9 @@ impl Watchers {
     /// Subscribes so many at masters with this address.
     pub(crate) async fn subscribe(address: &str, count: usize) -> Result<Self> {
         let (mut frameworks, mut running) = (Vec::new(), JoinSet::new());
-        let (sender, mut heard) = mpsc::unbounded_channel();
+        let (sender, mut received) = mpsc::unbounded_channel();
         for number in 0..count {
-            let mut watcher = Watcher { heard: sender.clone() };
+            let mut watcher = Watcher { received: sender.clone() };
             let builder = Framework::builder(format!("watcher{number}")).roles([role(number)]).master(address);
             let framework = builder.build().context("describe a framework")?;
             running.spawn(async move {
@@ -52,12 +52,12 @@ impl Watchers {
             });
             // One after the other: their ids are in the order of their roles.
             while frameworks.len() <= number {
-                if let Heard::Subscribed(id) = next(&mut heard, Deadline::now() + WAIT_TIMEOUT).await? {
+                if let Received::Subscribed(id) = next(&mut received, Deadline::now() + WAIT_TIMEOUT).await? {
                     frameworks.push(id);
                 }
             }
         }
-        Ok(Self { heard, frameworks, _running: running })
+        Ok(Self { received, frameworks, _running: running })
     }
 
     /// When so many agents have been offered, each with just so many cpus, from now on; and when the first was.
@@ -68,9 +68,9 @@ impl Watchers {
         let deadline = Deadline::now() + WAIT_TIMEOUT;
         let (mut seen, mut first) = (BTreeSet::new(), None);
         loop {
-            let heard = next(&mut self.heard, deadline).await;
-            let heard = heard.with_context(|| format!("{} of {agents} agents were offered", seen.len()))?;
-            let Heard::Offers { at, offers } = heard else { continue };
+            let received = next(&mut self.received, deadline).await;
+            let received = received.with_context(|| format!("{} of {agents} agents were offered", seen.len()))?;
+            let Received::Offers { at, offers } = received else { continue };
             for offer in offers {
                 let offered = offer.resources.scalar(&ResourceName::Cpus);
                 anyhow::ensure!(offered == cpus, "agent {} was offered with {offered} cpus", offer.agent);
@@ -84,17 +84,17 @@ impl Watchers {
     }
 }
 
-async fn next(heard: &mut mpsc::UnboundedReceiver<Heard>, deadline: Deadline) -> Result<Heard> {
-    timeout_at(deadline, heard.recv()).await.context("no word in time")?.context("the schedulers ended")
+async fn next(received: &mut mpsc::UnboundedReceiver<Received>, deadline: Deadline) -> Result<Received> {
+    timeout_at(deadline, received.recv()).await.context("no word in time")?.context("the schedulers ended")
 }
 
 impl Scheduler for Watcher {
     fn subscribed(&mut self, _: &mut Context<'_>, framework: &FrameworkId, _: bool) {
-        let _ = self.heard.send(Heard::Subscribed(framework.clone()));
+        let _ = self.received.send(Received::Subscribed(framework.clone()));
     }
 
     fn offers(&mut self, _: &mut Context<'_>, offers: Vec<Offer>) {
-        let _ = self.heard.send(Heard::Offers { at: Instant::now(), offers });
+        let _ = self.received.send(Received::Offers { at: Instant::now(), offers });
     }
 
     fn update(&mut self, _: &mut Context<'_>, _: TaskStatus) {}

@@ -17,15 +17,15 @@ struct OneByOne {
     submitted: Option<Instant>,
     launched: usize,
     millis: Vec<f64>,
-    trouble: Option<String>,
+    error: Option<String>,
 }
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
     let cluster = clusters::plan(1, "cpus:1;mem:1024").start().await?;
     let mut scheduler = OneByOne::default();
     Framework::builder("bench").master(&cluster.address).run(&mut scheduler).await.context("run the framework")?;
-    if let Some(trouble) = scheduler.trouble {
-        bail!("{trouble}");
+    if let Some(error) = scheduler.error {
+        bail!("{error}");
     }
     // The first one starts the executor, which later ones find running.
     let mut millis = scheduler.millis.split_off(1);
@@ -58,7 +58,7 @@ impl Scheduler for OneByOne {
             }
             TaskState::Finished if self.millis.len() > TASKS => context.teardown(),
             TaskState::Failed | TaskState::Dropped | TaskState::Error => {
-                self.trouble = Some(format!("task {} ended {}: {}", status.task, status.state, status.message));
+                self.error = Some(format!("task {} ended {}: {}", status.task, status.state, status.message));
                 context.teardown();
             }
             _ => {}
@@ -66,7 +66,7 @@ impl Scheduler for OneByOne {
     }
 
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
-        self.trouble = Some(format!("task {task} was refused: {}", rejection.message));
+        self.error = Some(format!("task {task} was refused: {}", rejection.message));
         context.teardown();
     }
 }

@@ -5,7 +5,7 @@
 use crate::{
     floor::xargs,
     harness::{
-        clusters::{Ground, size},
+        clusters::{RegistryBackend, size},
         feeder::{Feeder, Until},
         figures::{Figures, median},
     },
@@ -21,8 +21,8 @@ const TASKS: usize = size(10_000);
 const RUNS: usize = 3;
 
 pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
-    let mut ground = Ground::prepare(zookeeper).await?;
-    let figures = ground.figures(figures);
+    let mut backend = RegistryBackend::prepare(zookeeper).await?;
+    let figures = backend.figures(figures);
     let (mut rates, mut floors, mut wide) = (Vec::new(), Vec::new(), Vec::new());
     let mut secured = Vec::new();
     // Directories stay until the end: ext4 searches long for inodes after tens of thousands were just deleted, and the
@@ -30,9 +30,9 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
     let mut directories = Vec::new();
     for _ in 0..RUNS {
         floors.push(xargs::processes_per_second(TASKS)?);
-        rates.push(rate(&mut ground, Open, Scalar::from_milli(100), TASKS, &mut directories).await?);
-        secured.push(rate(&mut ground, Secured, Scalar::from_milli(100), TASKS, &mut directories).await?);
-        wide.push(rate(&mut ground, Open, Scalar::from_units(1), TASKS / 4, &mut directories).await?);
+        rates.push(rate(&mut backend, Open, Scalar::from_milli(100), TASKS, &mut directories).await?);
+        secured.push(rate(&mut backend, Secured, Scalar::from_milli(100), TASKS, &mut directories).await?);
+        wide.push(rate(&mut backend, Open, Scalar::from_units(1), TASKS / 4, &mut directories).await?);
     }
     let (rate, floor, wide) = (median(&mut rates), median(&mut floors), median(&mut wide));
     figures.print("tasks_per_second", rate, "1/s");
@@ -47,14 +47,14 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
 }
 
 async fn rate(
-    ground: &mut Ground,
+    backend: &mut RegistryBackend,
     security: Security,
     cpus: Scalar,
     tasks: usize,
     directories: &mut Vec<TempDir>,
 ) -> Result<f64> {
     let cores = std::thread::available_parallelism().context("count the cores")?;
-    let cluster = ground.start(security, 1, &format!("cpus:{cores};mem:4096")).await?;
+    let cluster = backend.start(security, 1, &format!("cpus:{cores};mem:4096")).await?;
     let feeder = Feeder::new(tasks, cpus, Until::Finished, |index| task(format!("t{index}")).command(["true"]));
     let rate = feeder.run(&cluster.address).await?.rate();
     directories.push(cluster.end());

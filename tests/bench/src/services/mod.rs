@@ -25,24 +25,24 @@ const AGENTS: usize = 100;
 const CPUS: u64 = 16;
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
-    let stage = Stage::set().await?;
-    creation::measure(figures, &stage.marathon.api).await?;
-    listing::measure(figures, &stage.marathon.api).await?;
-    drop(stage);
+    let setup = Setup::start().await?;
+    creation::measure(figures, &setup.marathon.api).await?;
+    listing::measure(figures, &setup.marathon.api).await?;
+    drop(setup);
     replacement::measure(figures).await?;
     scaling::measure(figures).await
 }
 
 /// marathon-lite on agents that are as fast as their messages, so that it is what is measured. Everything ends when this
 /// is dropped.
-struct Stage {
+struct Setup {
     marathon: Marathon,
     _agents: Agents,
     _cluster: Cluster,
 }
 
-impl Stage {
-    async fn set() -> Result<Self> {
+impl Setup {
+    async fn start() -> Result<Self> {
         let cluster = clusters::plan(0, "").start().await?;
         let agents = (0..AGENTS).map(|index| Agent::new(index, CPUS).with_ports());
         let agents = Agents::register(&cluster.address, agents, Lifetime::UntilKilled).await?;

@@ -1,6 +1,6 @@
 //! A new version of an app with thousands of instances, a tenth of them at a time.
 
-use super::{Stage, app};
+use super::{Setup, app};
 use crate::harness::figures::{Figures, median};
 use anyhow::Result;
 use serde_json::json;
@@ -15,8 +15,8 @@ const RUNS: usize = 3;
 pub(super) async fn measure(figures: &Figures) -> Result<()> {
     let mut each = Vec::new();
     for size in SIZES {
-        let stage = Stage::set().await?;
-        let api = &stage.marathon.api;
+        let setup = Setup::start().await?;
+        let api = &setup.marathon.api;
         let mut rolling = app("/rolling", size);
         rolling["upgradeStrategy"] = json!({"minimumHealthCapacity": 0.9, "maximumOverCapacity": 0.1});
         api.post("/v2/apps", &rolling).await?;

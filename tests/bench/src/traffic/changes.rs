@@ -1,6 +1,6 @@
 //! Requests that fail while a service and those who look after it change: the aim is none.
 
-use super::Stage;
+use super::Setup;
 use crate::harness::figures::Figures;
 use anyhow::{Context, Result};
 use e2e::{
@@ -41,24 +41,24 @@ impl Change {
     }
 }
 
-pub(super) async fn measure(figures: &Figures, stage: &mut Stage) -> Result<()> {
-    let pids = stage.cluster.directory.path().join("pids");
+pub(super) async fn measure(figures: &Figures, setup: &mut Setup) -> Result<()> {
+    let pids = setup.cluster.directory.path().join("pids");
     fs::create_dir(&pids)?;
-    stage.marathon.api.post("/v2/apps", &service("1", &pids)).await?;
-    stage.settle(INSTANCES).await?;
+    setup.marathon.api.post("/v2/apps", &service("1", &pids)).await?;
+    setup.settle(INSTANCES).await?;
     let mut reloads = 0;
     for change in Change::ALL {
-        let before = stage.balancer.workers().await?;
-        let load = Load::start(stage.balancer.http, "web.org")?;
+        let before = setup.balancer.workers().await?;
+        let load = Load::start(setup.balancer.http, "web.org")?;
         load.goes_on().await?;
-        stage.make(change, &pids).await?;
-        stage.settle(INSTANCES).await?;
+        setup.make(change, &pids).await?;
+        setup.settle(INSTANCES).await?;
         load.goes_on().await?;
         let Outcome { answers, failures } = load.outcome().await?;
         figures.print(&format!("{}_requests", change.name()), (answers + failures.len()) as f64, "1");
         figures.print(&format!("{}_failed", change.name()), failures.len() as f64, "1");
         failures.iter().take(3).for_each(|failure| eprintln!("{failure}"));
-        let reloaded = stage.balancer.workers().await? != before;
+        let reloaded = setup.balancer.workers().await? != before;
         reloads += u32::from(reloaded && !matches!(change, Change::NewVirtualHost));
     }
     figures.print("reloads_for_membership", f64::from(reloads), "1");
@@ -73,7 +73,7 @@ fn service(version: &str, pids: &Path) -> Value {
     service
 }
 
-impl Stage {
+impl Setup {
     async fn settle(&self, instances: u32) -> Result<()> {
         self.marathon.api.settles().await?;
         self.balancer.served_by("/web", instances.into()).await

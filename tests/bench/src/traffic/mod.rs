@@ -13,21 +13,21 @@ use e2e::{
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
     rendering::measure(figures)?;
-    let mut stage = Stage::set().await?;
-    changes::measure(figures, &mut stage).await?;
-    arrival::measure(figures, &stage).await
+    let mut setup = Setup::start().await?;
+    changes::measure(figures, &mut setup).await?;
+    arrival::measure(figures, &setup).await
 }
 
 /// A cluster with marathon-lite, haproxy-gen and a name server beside it. Everything ends when this is dropped.
-struct Stage {
+struct Setup {
     balancer: Balancer,
     names: NameServer,
     marathon: Marathon,
     cluster: Cluster,
 }
 
-impl Stage {
-    async fn set() -> Result<Self> {
+impl Setup {
+    async fn start() -> Result<Self> {
         let mut plan = clusters::plan(2, "");
         for (flags, ports) in plan.agents.iter_mut().zip(["31000-31499", "31500-31999"]) {
             let resources = format!("cpus:8;mem:4096;ports:[{ports}]");

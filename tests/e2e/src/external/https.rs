@@ -19,7 +19,7 @@ use std::{
 };
 
 /// How long a client may be silent: a test that hangs must end.
-const SILENCE_MAX: Duration = Duration::from_secs(30);
+const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Serves one file until it is dropped.
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl Drop for Server {
 }
 
 fn answer(stream: TcpStream, config: &Arc<ServerConfig>, file: &[u8]) -> Result<()> {
-    stream.set_read_timeout(Some(SILENCE_MAX)).context("limit a silence")?;
+    stream.set_read_timeout(Some(READ_TIMEOUT)).context("limit a silence")?;
     let connection = ServerConnection::new(Arc::clone(config)).context("begin a connection")?;
     let mut stream = BufReader::new(StreamOwned::new(connection, stream));
     let mut request = String::new();

@@ -9,29 +9,29 @@ use std::{
 
 /// A log that schedulers share.
 #[derive(Debug, Clone, Default)]
-pub struct Log(Arc<Mutex<Books>>);
+pub struct Log(Arc<Mutex<State>>);
 
 #[derive(Debug, Default)]
-struct Books {
+struct State {
     history: History,
     /// The epochs of offers.
     offers: BTreeMap<String, u64>,
 }
 
 impl Log {
-    fn write<T>(&self, change: impl FnOnce(&mut Books) -> T) -> T {
+    fn write<T>(&self, change: impl FnOnce(&mut State) -> T) -> T {
         change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// What was written so far.
     #[must_use]
     pub fn history(&self) -> History {
-        self.write(|books| books.history.clone())
+        self.write(|state| state.history.clone())
     }
 
     /// A master of this epoch makes offers.
     pub fn offered(&self, epoch: u64, offers: &[Offer]) {
-        self.write(|books| books.offers.extend(offers.iter().map(|offer| (offer.id.clone(), epoch))));
+        self.write(|state| state.offers.extend(offers.iter().map(|offer| (offer.id.clone(), epoch))));
     }
 
     /// A scheduler launches what these operations say on an offer, asking the master of an epoch; the answer is open.
@@ -41,9 +41,9 @@ impl Log {
             None => &[],
         });
         let at = now();
-        self.write(|books| {
-            let offer_epoch = books.offers.get(&offer.id).copied().unwrap_or(session_epoch);
-            books.history.launches.extend(tasks.map(|task| Launched {
+        self.write(|state| {
+            let offer_epoch = state.offers.get(&offer.id).copied().unwrap_or(session_epoch);
+            state.history.launches.extend(tasks.map(|task| Launched {
                 key: TaskKey { framework: offer.framework_id.clone(), task: task.id.clone() },
                 agent: offer.agent_id.clone(),
                 amounts: Amounts::of(&task.resources),
@@ -57,9 +57,9 @@ impl Log {
 
     /// The master answered.
     pub fn answered(&self, framework: &str, verdicts: &[TaskVerdict]) {
-        self.write(|books| {
+        self.write(|state| {
             for verdict in verdicts {
-                let mut launches = books.history.launches.iter_mut().rev();
+                let mut launches = state.history.launches.iter_mut().rev();
                 let is_meant =
                     |launch: &&mut Launched| launch.key.task == verdict.task_id && launch.key.framework == framework;
                 if let Some(launch) = launches.find(is_meant) {
@@ -80,12 +80,12 @@ impl Log {
             sequence: status.sequence,
             at,
         };
-        self.write(|books| books.history.seen.extend(statuses.iter().map(seen)));
+        self.write(|state| state.history.seen.extend(statuses.iter().map(seen)));
     }
 
     /// An agent says which epoch it obeys.
     pub fn obeys(&self, agent: &str, epoch: u64) {
         let at = now();
-        self.write(|books| books.history.obeyed.push(Obeyed { agent: agent.to_owned(), epoch, at }));
+        self.write(|state| state.history.obeyed.push(Obeyed { agent: agent.to_owned(), epoch, at }));
     }
 }

@@ -24,7 +24,7 @@ impl World {
         let life = host.life;
         if host.journal.append(fact) {
             host.journal.begin_flush();
-            let delay = self.settings.disk_delay(&mut self.kernel.chances.disk, self.slow_disk) / 4;
+            let delay = self.settings.disk_delay(&mut self.kernel.rngs.disk, self.slow_disk) / 4;
             self.kernel.after(delay, Event::JournalFlushed(index, life));
         }
     }
@@ -47,7 +47,7 @@ impl World {
         }
         if more {
             host.journal.begin_flush();
-            let delay = self.settings.disk_delay(&mut self.kernel.chances.disk, slow) / 4;
+            let delay = self.settings.disk_delay(&mut self.kernel.rngs.disk, slow) / 4;
             self.kernel.after(delay, Event::JournalFlushed(index, life));
         }
         let host = &mut self.agents[index.0 as usize];
@@ -64,7 +64,7 @@ impl World {
         let life = host.life;
         if host.durability.begin_sync() {
             host.syncing = host.journal.safe();
-            let delay = self.settings.disk_delay(&mut self.kernel.chances.disk, self.slow_disk);
+            let delay = self.settings.disk_delay(&mut self.kernel.rngs.disk, self.slow_disk);
             self.kernel.after(delay, Event::JournalSynced(index, life));
         }
     }
@@ -92,7 +92,7 @@ impl World {
             _ => stored,
         });
         for effect in released {
-            self.leave_agent(index, effect);
+            self.emit_agent_effect(index, effect);
         }
     }
 

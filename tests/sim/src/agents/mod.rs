@@ -161,7 +161,7 @@ impl World {
             self.follow(Host::Agent(index), life);
         }
         self.kernel.after(agent_core::config::TICK, Event::AgentTicks(index, life));
-        let pause = self.kernel.chances.backoff.between(Duration::from_millis(1), Duration::from_millis(50));
+        let pause = self.kernel.rngs.backoff.between(Duration::from_millis(1), Duration::from_millis(50));
         self.kernel.after(pause, Event::AgentConnects(index, life));
         self.check_agent(index);
         self.carry_out_agent(index, effects);
@@ -200,7 +200,7 @@ impl World {
             return Some(hint);
         }
         if self.follows(index) {
-            return self.sighted(Host::Agent(index));
+            return self.detected_leader(Host::Agent(index));
         }
         let count = self.masters.len() as u32;
         let host = self.agent_mut(index);
@@ -249,7 +249,7 @@ impl World {
         host.failures = (host.failures + 1).min(6);
         let (life, failures) = (host.life, host.failures);
         let pause = Duration::from_millis(50) * (1 << failures);
-        let mut pause = self.kernel.chances.backoff.between(pause / 2, pause);
+        let mut pause = self.kernel.rngs.backoff.between(pause / 2, pause);
         if self.agent(index).hint.is_some() && failures as usize <= self.masters.len() + 1 {
             pause = Duration::from_millis(1);
         }
@@ -269,10 +269,10 @@ impl World {
                 if !matches!(message, ToAgent::Ping(_)) {
                     self.kernel.note(format_args!("{index} <- epoch {epoch}: {}", brief::to_agent(&message)));
                 }
-                self.checker.agent_hears(index, epoch);
+                self.checker.agent_receives(index, epoch);
                 let epoch = self.tamper_epoch(index, epoch);
                 self.give_agent(index, Input::FromMaster { link: LinkId(connection.0), epoch, message });
-                self.checker.agent_heard(index);
+                self.checker.agent_received(index);
             }
             None | Some(Packet::End | Packet::NotLeader(_)) => {
                 if let Some(Packet::NotLeader(leader)) = packet {
@@ -322,17 +322,17 @@ impl World {
             let recipient = effect.recipient();
             let safe = if early { host.stored } else { host.safe_for(recipient) };
             if let Some(effect) = host.outbox.push(recipient, after, effect, safe) {
-                self.leave_agent(index, effect);
+                self.emit_agent_effect(index, effect);
             }
         }
     }
 
-    fn leave_agent(&mut self, index: AgentIndex, effect: Effect) {
+    fn emit_agent_effect(&mut self, index: AgentIndex, effect: Effect) {
         self.checker.agent_sends(index, &effect);
         match effect.body {
             Body::Append(..) | Body::RetireSandbox(_) | Body::SetVolumesAside => {}
             Body::WipeVolume(volume) => {
-                let length = self.kernel.chances.disk.between(Duration::from_millis(1), Duration::from_secs(2));
+                let length = self.kernel.rngs.disk.between(Duration::from_millis(1), Duration::from_secs(2));
                 self.kernel.after(length, Event::VolumeWiped(index, self.agent(index).life, volume));
             }
             Body::ToMaster(link, message) => {
@@ -350,7 +350,7 @@ impl World {
                 }
             }
             Body::ToExecutor(connection, message) => self.send_to_executor(index, connection, message),
-            Body::CloseExecutor(connection, why) => self.dismiss_executor(index, connection, &why),
+            Body::CloseExecutor(connection, why) => self.close_executor(index, connection, &why),
             Body::StartExecutor(start) => self.start_executor(index, *start),
             Body::WatchExecutor { framework, executor, token } => {
                 self.watch_executor(index, framework, executor, token)
@@ -385,7 +385,7 @@ impl World {
         }
         host.life.0 += 1;
         let before = host.journal.entries().len();
-        host.journal.crash(&mut self.kernel.chances.disk);
+        host.journal.crash(&mut self.kernel.rngs.disk);
         let after = host.journal.entries().len();
         host.synced = host.synced.min(after);
         (host.link, host.registered) = (None, false);
@@ -401,7 +401,7 @@ impl World {
     pub(crate) fn reboot_agent(&mut self, index: AgentIndex) {
         self.crash_agent(index, false);
         let host = &mut self.agents[index.0 as usize];
-        let kept = self.kernel.chances.disk.below((host.journal.entries().len() - host.synced) as u64 + 1) as usize;
+        let kept = self.kernel.rngs.disk.below((host.journal.entries().len() - host.synced) as u64 + 1) as usize;
         host.journal.lose_after(host.synced + kept);
         host.synced = host.journal.entries().len();
         host.booted = false;

@@ -1,6 +1,6 @@
 //! A simulated HAProxy: its servers, maps and sessions, and the commands of its Runtime API.
 
-use crate::kernel::rng::Chance;
+use crate::kernel::rng::SeededRng;
 use haproxy_gen_core::{
     apply::{Command, Running, RunningServer, ServerKey},
     model::{Model, Server, ServerState},
@@ -28,14 +28,14 @@ fn server_of(server: &Server, state: ServerState) -> RunningServer {
 
 impl Haproxy {
     /// Clients open and close sessions. Only ready servers get new ones.
-    pub(super) fn carry_traffic(&mut self, chance: &mut Chance) {
+    pub(super) fn carry_traffic(&mut self, rng: &mut SeededRng) {
         for server in self.running.servers.values_mut() {
             match server.state {
-                ServerState::Ready => server.sessions = chance.below(3),
-                _ => server.sessions = server.sessions.saturating_sub(chance.below(2)),
+                ServerState::Ready => server.sessions = rng.below(3),
+                _ => server.sessions = server.sessions.saturating_sub(rng.below(2)),
             }
         }
-        self.finishing.retain(|_, _| !chance.once_in(4));
+        self.finishing.retain(|_, _| !rng.once_in(4));
     }
 
     /// haproxy-gen writes the configuration file.

@@ -36,7 +36,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(15);
 pub struct Balancer {
     /// HAProxy. It keeps serving while haproxy-gen is down.
     pub haproxy: Haproxy,
-    memory: Memory,
+    stored: StoredState,
     process: Process,
     /// haproxy-gen does not run before this time.
     down_until: Time,
@@ -44,9 +44,9 @@ pub struct Balancer {
 
 /// What haproxy-gen stores for its next start.
 #[derive(Debug, Default)]
-struct Memory {
-    verdicts: BTreeMap<TaskId, bool>,
-    departures: StoppingTasks,
+struct StoredState {
+    task_health: BTreeMap<TaskId, bool>,
+    stopping_tasks: StoppingTasks,
     options: Options,
     loaded: Option<Topology>,
 }
@@ -56,7 +56,7 @@ struct Memory {
 struct Process {
     source: Source,
     drains: Drains,
-    departures: StoppingTasks,
+    stopping_tasks: StoppingTasks,
     composed: Option<Composed>,
 }
 
@@ -85,14 +85,14 @@ impl World {
     /// haproxy-gen crashes, its event stream breaks, or HAProxy restarts with its last configuration.
     pub(crate) fn disturb_balancer(&mut self) {
         let Some(balancer) = &mut self.balancer else { return };
-        match self.kernel.chances.faults.below(3) {
+        match self.kernel.rngs.faults.below(3) {
             0 => balancer.process.source.disconnect(),
             1 => balancer.haproxy.restart(),
             _ => {
-                let Memory { verdicts, departures, .. } = &balancer.memory;
-                let source = Source::new(verdicts.clone());
-                balancer.process = Process { source, departures: departures.clone(), ..Process::default() };
-                balancer.down_until = self.kernel.now + self.kernel.chances.faults.between(ROUND, 15 * ROUND);
+                let StoredState { task_health, stopping_tasks, .. } = &balancer.stored;
+                let source = Source::new(task_health.clone());
+                balancer.process = Process { source, stopping_tasks: stopping_tasks.clone(), ..Process::default() };
+                balancer.down_until = self.kernel.now + self.kernel.rngs.faults.between(ROUND, 15 * ROUND);
             }
         }
     }
@@ -100,7 +100,7 @@ impl World {
     pub(crate) fn on_balancer_ticks(&mut self) {
         self.kernel.after(ROUND, Event::BalancerTicks);
         let Some(mut balancer) = self.balancer.take() else { return };
-        balancer.haproxy.carry_traffic(&mut self.kernel.chances.traffic);
+        balancer.haproxy.carry_traffic(&mut self.kernel.rngs.traffic);
         let mut released = BTreeSet::new();
         if self.kernel.now >= balancer.down_until {
             match self.run_round(&mut balancer) {
@@ -119,72 +119,72 @@ impl World {
 
     /// Brings HAProxy up to date. Returns the tasks that are being killed and that nobody uses any more.
     fn run_round(&mut self, balancer: &mut Balancer) -> Result<BTreeSet<TaskId>, String> {
-        let Balancer { haproxy, memory, process, .. } = balancer;
+        let Balancer { haproxy, stored, process, .. } = balancer;
         process.source.follow(self.marathon())?;
         let Some(apps) = process.source.apps() else { return Ok(BTreeSet::new()) };
-        memory.options.healthy_only = !self.sabotages(Switch::UnhealthyInstanceServed);
+        stored.options.healthy_only = !self.sabotages(Switch::UnhealthyInstanceServed);
         if self.sabotages(Switch::PortOwnerForgotten) {
-            memory.options.owners = Default::default();
+            stored.options.owners = Default::default();
         }
-        let Process { drains, departures, composed, .. } = process;
-        let next = compose(apps, &mut memory.options, composed.take())?;
+        let Process { drains, stopping_tasks, composed, .. } = process;
+        let next = compose(apps, &mut stored.options, composed.take())?;
         let Composed { apps, model, rendered } = &*composed.insert(next);
-        departures.note(apps, model);
-        let stopping = departures.stopping(apps);
-        drains.spare(departures.servers_of(&stopping));
+        stopping_tasks.note(apps, model);
+        let stopping = stopping_tasks.stopping(apps);
+        drains.spare(stopping_tasks.servers_of(&stopping));
 
         let (running, directory) = (haproxy.running.clone(), Params::default().directory);
-        let applied = Applied { topology: memory.loaded.as_ref(), directory: &directory };
+        let applied = Applied { topology: stored.loaded.as_ref(), directory: &directory };
         let plan = plan(&running, model, rendered, applied, drains, self.kernel.now.now(0).monotonic, DRAIN_TIMEOUT);
-        let commands = plan.batches.iter().flat_map(|exchange| &exchange.commands);
+        let commands = plan.batches.iter().flat_map(|batch| &batch.commands);
         let keeps_servers = self.sabotages(Switch::ServerNotRemoved);
         for command in commands.filter(|command| !(keeps_servers && matches!(command, Command::DeleteServer(_)))) {
             self.kernel.note(format_args!("haproxy <- {command}"));
             haproxy.run(command, &directory).map_err(|why| format!("HAProxy rejects \"{command}\": {why}"))?;
         }
-        let unused = self.unused(departures, stopping, &running, haproxy);
+        let unused = self.unused(stopping_tasks, stopping, &running, haproxy);
         haproxy.write_configuration(model, rendered);
         if let Some(reason) = plan.reload.first() {
             self.kernel.note(format_args!("haproxy reloads: {reason}"));
             haproxy.reload();
-            memory.loaded = Some(rendered.topology.clone());
+            stored.loaded = Some(rendered.topology.clone());
         }
         self.checker.balancer_updated(haproxy, apps);
         self.checker.balancer_releases(haproxy, apps, &unused);
-        memory.note(apps, departures);
-        Ok(self.forget_unknown(departures, unused))
+        stored.note(apps, stopping_tasks);
+        Ok(self.forget_unknown(stopping_tasks, unused))
     }
 
     fn unused(
         &self,
-        departures: &StoppingTasks,
+        stopping_tasks: &StoppingTasks,
         mut stopping: BTreeSet<TaskId>,
         running: &Running,
         haproxy: &Haproxy,
     ) -> BTreeSet<TaskId> {
         if !self.sabotages(Switch::InstanceReleasedInUse) {
             let busy = busy_servers(running, &haproxy.finishing);
-            stopping.retain(|task| !departures.is_used(task, &busy));
+            stopping.retain(|task| !stopping_tasks.is_used(task, &busy));
         }
         stopping
     }
 
     /// marathon-lite answers the release of a task that has ended with 404, and haproxy-gen then forgets the task.
-    fn forget_unknown(&self, departures: &mut StoppingTasks, unused: BTreeSet<TaskId>) -> BTreeSet<TaskId> {
+    fn forget_unknown(&self, stopping_tasks: &mut StoppingTasks, unused: BTreeSet<TaskId>) -> BTreeSet<TaskId> {
         let Some((_, view)) = self.marathon() else { return BTreeSet::new() };
         let is_known = |task: &TaskId| view.instances.values().any(|all| all.keys().any(|id| id.as_str() == task.0));
         let (known, unknown): (BTreeSet<TaskId>, _) = unused.into_iter().partition(is_known);
-        unknown.iter().for_each(|task| departures.forget(task));
+        unknown.iter().for_each(|task| stopping_tasks.forget(task));
         known
     }
 }
 
-impl Memory {
-    fn note(&mut self, apps: &Apps, departures: &StoppingTasks) {
-        self.verdicts = task_health(apps);
-        self.departures = StoppingTasks::default();
-        for (task, app, servers) in departures.abandoned(apps) {
-            self.departures.restore(task.clone(), app.clone(), servers.clone());
+impl StoredState {
+    fn note(&mut self, apps: &Apps, stopping_tasks: &StoppingTasks) {
+        self.task_health = task_health(apps);
+        self.stopping_tasks = StoppingTasks::default();
+        for (task, app, servers) in stopping_tasks.abandoned(apps) {
+            self.stopping_tasks.restore(task.clone(), app.clone(), servers.clone());
         }
     }
 }

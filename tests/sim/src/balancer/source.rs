@@ -25,8 +25,8 @@ pub(super) struct Source {
 }
 
 impl Source {
-    pub(super) fn new(verdicts: BTreeMap<TaskId, bool>) -> Self {
-        Self { known: AppCache::with_task_health(verdicts), ..Self::default() }
+    pub(super) fn new(task_health: BTreeMap<TaskId, bool>) -> Self {
+        Self { known: AppCache::with_task_health(task_health), ..Self::default() }
     }
 
     /// The apps, once marathon-lite has answered.

@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What users asked of marathon-lite, and what its instances did.
 #[derive(Debug, Default)]
-pub struct AppBook {
+pub struct AppHistory {
     /// How many changes were acknowledged.
     pub changes: u64,
     /// The definitions that each app may have: the last acknowledged one, and later ones that were not refused. None
@@ -32,7 +32,7 @@ pub struct AppBook {
     passing: BTreeSet<(SchedulerIndex, TaskId)>,
 }
 
-impl AppBook {
+impl AppHistory {
     /// Whether an instance passed a probe at some time.
     #[must_use]
     pub fn has_passed(&self, instance: &TaskId) -> bool {
@@ -159,13 +159,13 @@ pub(super) fn no_acknowledged_app_is_lost(world: &World) -> Option<String> {
 }
 
 pub(super) fn every_app_has_its_instances(world: &World) -> Option<String> {
-    let book = &world.checker.apps;
-    if book.possible.is_empty() {
+    let history = &world.checker.apps;
+    if history.possible.is_empty() {
         return None;
     }
     let Some((_, view)) = world.marathon() else { return Some("marathon-lite has no leader".to_owned()) };
     let running = running_by_app(world);
-    book.possible.keys().find_map(|id| {
+    history.possible.keys().find_map(|id| {
         if let Some(deployment) = view.deployment_of(id) {
             return Some(format!("deployment {} of {id} has not ended", deployment.id));
         }
@@ -173,7 +173,7 @@ pub(super) fn every_app_has_its_instances(world: &World) -> Option<String> {
         let tasks = RunSpec::find(&view.root, id).map_or(0, |spec| spec.tasks() * spec.instances() as usize);
         let wanted = vec![definition.as_ref().map(|definition| &definition.command); tasks];
         let found: Vec<_> =
-            running.get(id).into_iter().flatten().map(|(_, key)| book.commands.get(&key.task)).collect();
+            running.get(id).into_iter().flatten().map(|(_, key)| history.commands.get(&key.task)).collect();
         let shown = view.instances.get(id).into_iter().flat_map(|all| all.values());
         let shown: Vec<bool> = shown.flat_map(|one| one.tasks().map(move |_| one.serves())).collect();
         (found != wanted || shown != vec![true; tasks])

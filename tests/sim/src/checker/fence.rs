@@ -10,17 +10,17 @@ pub(super) struct Fence {
     seen: Epoch,
     /// In its journal.
     stored: Epoch,
-    /// What it hears just now, if that is of a lower epoch.
+    /// What it receives just now, if that is of a lower epoch.
     stale: Option<Epoch>,
 }
 
 impl Fence {
-    pub(super) fn hears(&mut self, epoch: Epoch) {
+    pub(super) fn receives(&mut self, epoch: Epoch) {
         self.stale = (epoch < self.seen).then_some(epoch);
         self.seen = self.seen.max(epoch);
     }
 
-    pub(super) fn heard(&mut self) {
+    pub(super) fn received(&mut self) {
         self.stale = None;
     }
 

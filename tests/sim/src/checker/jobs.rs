@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What users asked of the batch framework, and what became of each attempt.
 #[derive(Debug, Default)]
-pub struct JobBook {
+pub struct JobHistory {
     /// The jobs whose submission was acknowledged.
     pub submitted: BTreeMap<JobId, Spec>,
     /// The numbers of all jobs that were acknowledged, also of those that a restore has removed.
@@ -44,7 +44,7 @@ struct Attempt {
     is_lost: bool,
 }
 
-impl JobBook {
+impl JobHistory {
     fn attempt(&mut self, task: &TaskId) -> Option<(RankId, &mut Attempt)> {
         let id = RankId::of(task)?;
         Some((id, self.attempts.entry(id.element).or_default().entry(id.attempt).or_default()))
@@ -109,7 +109,7 @@ impl Checker {
     }
 
     /// The session reports something to the batch framework. Other invariants check that these reports are true.
-    pub fn batch_hears(&mut self, input: &Input) {
+    pub fn batch_receives(&mut self, input: &Input) {
         match input {
             Input::Scheduler(SchedulerEvent::Update(status)) => {
                 self.note_report(&status.task, status.state, status.reason)
@@ -185,14 +185,14 @@ pub(super) fn every_job_ends(world: &World) -> Option<String> {
 
 /// Unless a job was cancelled or its program fails, each of its elements has run to its end and is shown so.
 pub(super) fn every_element_has_run(world: &World) -> Option<String> {
-    let (book, (_, view)) = (&world.checker.jobs, world.batch()?);
+    let (history, (_, view)) = (&world.checker.jobs, world.batch()?);
     let succeeds = |spec: &Spec| spec.environment.get(PLAN_VARIABLE).is_some_and(|plan| plan.ends_with(" 0"));
-    let mut jobs = book.submitted.iter().filter(|(id, spec)| succeeds(spec) && !book.cancelled.contains(id));
+    let mut jobs = history.submitted.iter().filter(|(id, spec)| succeeds(spec) && !history.cancelled.contains(id));
     jobs.find_map(|(id, spec)| {
         (0..spec.array.as_ref().map_or(1, |array| array.count())).find_map(|index| {
             let element = view.jobs.get(id)?.elements.get(&index);
             let is_completed = element.is_some_and(|element| element.outcome() == Some(Outcome::Completed));
-            let has_finished = book.has_finished(ElementId { job: *id, index });
+            let has_finished = history.has_finished(ElementId { job: *id, index });
             (!is_completed || !has_finished).then(|| format!("{id}_{index} is {element:?}; finished: {has_finished}"))
         })
     })

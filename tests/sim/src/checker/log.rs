@@ -33,7 +33,7 @@ pub enum Meaning {
 }
 
 #[derive(Debug, Default)]
-pub struct LogBook {
+pub struct LogHistory {
     /// What was sealed and is not known to be written, and by which campaign.
     sealed: BTreeMap<u64, (u64, Meaning)>,
     /// Who wrote the entries that are there.
@@ -54,7 +54,7 @@ pub struct LogBook {
     appended: BTreeMap<Epoch, VecDeque<(u64, RegistryChange)>>,
 }
 
-impl LogBook {
+impl LogHistory {
     /// The changes that the log amounts to.
     #[must_use]
     pub fn amount(&self) -> &[RegistryChange] {
@@ -86,7 +86,7 @@ impl Checker {
     }
 
     pub fn log_wiped(&mut self) {
-        self.log = LogBook::default();
+        self.log = LogHistory::default();
     }
 
     /// ZooKeeper has carried out a request.
@@ -108,15 +108,15 @@ impl Checker {
     }
 
     fn log_written(&mut self, index: u64, author: Author) {
-        let book = &mut self.log;
-        if let Some(before) = book.entries.insert(index, author) {
+        let history = &mut self.log;
+        if let Some(before) = history.entries.insert(index, author) {
             let detail =
                 format!("entry {index} of epoch {} is written over that of epoch {}", author.epoch, before.epoch);
             return self.violate(Invariant::NoEntryIsWrittenOver, detail);
         }
-        let Some((campaign, meaning)) = book.sealed.remove(&author.nonce) else { return };
-        let last = book.entries.last_key_value().is_some_and(|(last, _)| *last == index);
-        if let Some((newest, _)) = book.newest.filter(|(newest, _)| author.epoch < *newest) {
+        let Some((campaign, meaning)) = history.sealed.remove(&author.nonce) else { return };
+        let last = history.entries.last_key_value().is_some_and(|(last, _)| *last == index);
+        if let Some((newest, _)) = history.newest.filter(|(newest, _)| author.epoch < *newest) {
             let detail = format!("entry {index} of epoch {} is written after epoch {newest} began", author.epoch);
             return self.violate(Invariant::ADeposedLeaderWritesNothing, detail);
         }
@@ -134,18 +134,18 @@ impl Checker {
     }
 
     fn log_begins(&mut self, index: u64, epoch: Epoch) {
-        let book = &mut self.log;
-        book.newest = Some((epoch, index));
-        (book.batch, book.partial) = (Vec::new(), None);
+        let history = &mut self.log;
+        history.newest = Some((epoch, index));
+        (history.batch, history.partial) = (Vec::new(), None);
         self.elected = epoch;
         self.registry.settled();
     }
 
     fn log_grows(&mut self, index: u64, epoch: Epoch, campaign: u64, changes: Vec<RegistryChange>, more: bool) {
-        let book = &mut self.log;
-        book.partial = None;
-        let of = book.leaders.get(&epoch).copied();
-        let appended = book.appended.entry(epoch).or_default();
+        let history = &mut self.log;
+        history.partial = None;
+        let of = history.leaders.get(&epoch).copied();
+        let appended = history.appended.entry(epoch).or_default();
         for change in &changes {
             match appended.pop_front() {
                 Some((_, next)) if next == *change => {}
@@ -160,9 +160,9 @@ impl Checker {
             let detail = format!("campaigns {of:?} and {campaign} both write in epoch {epoch}");
             return self.violate(Invariant::NoEpochHasTwoLeaders, detail);
         }
-        book.batch.extend(changes);
+        history.batch.extend(changes);
         if !more {
-            let batch = std::mem::take(&mut book.batch);
+            let batch = std::mem::take(&mut history.batch);
             self.registry.write(&batch);
             self.log.amount.extend(batch.iter().map(stored));
         }
@@ -170,36 +170,36 @@ impl Checker {
 
     /// Says where the snapshot begins of which the last piece is written.
     fn log_piece(&mut self, index: u64, piece: usize, count: usize) -> Option<u64> {
-        let book = &mut self.log;
-        book.batch.clear();
-        let (first, pieces) = match book.partial.take().filter(|_| piece > 0) {
+        let history = &mut self.log;
+        history.batch.clear();
+        let (first, pieces) = match history.partial.take().filter(|_| piece > 0) {
             Some((first, pieces)) => (first, pieces + 1),
             None => (index, 1),
         };
         if pieces < count {
-            book.partial = Some((first, pieces));
+            history.partial = Some((first, pieces));
             return None;
         }
         Some(first)
     }
 
     fn log_replaced(&mut self, first: u64, epoch: Epoch, whole: &[RegistryChange], upto: u64) {
-        let book = &mut self.log;
-        book.snapshot = Some(first);
-        book.amount = whole.iter().map(stored).collect();
-        let within = book.take_appended(epoch, upto);
+        let history = &mut self.log;
+        history.snapshot = Some(first);
+        history.amount = whole.iter().map(stored).collect();
+        let within = history.take_appended(epoch, upto);
         self.registry.write(&within);
     }
 
     fn log_removed(&mut self, index: u64) {
-        let book = &mut self.log;
-        book.entries.remove(&index);
-        let fence = book.fence();
+        let history = &mut self.log;
+        history.entries.remove(&index);
+        let fence = history.fence();
         if fence == Some(index) {
             let detail = format!("entry {index}, the first of the newest epoch, is removed");
             return self.violate(Invariant::CompactionKeepsWhatReadersNeed, detail);
         }
-        let snapshot = book.snapshot;
+        let snapshot = history.snapshot;
         if snapshot.is_none_or(|snapshot| index >= snapshot) {
             let detail = format!("entry {index} is removed, and the last whole snapshot begins at {snapshot:?}");
             self.violate(Invariant::CompactionKeepsWhatReadersNeed, detail);

@@ -16,19 +16,19 @@ mod updates;
 
 pub use evidence::TaskRecord;
 pub use log::Meaning;
-pub use rest::first_unrest;
+pub use rest::first_unsettled;
 
 use crate::kernel::{
     hosts::{AgentIndex, FrameworkIndex},
     time::Time,
 };
-use apps::AppBook;
+use apps::AppHistory;
 use evidence::Evidence;
 use fence::Fence;
 use invariants::{Invariant, Violation};
-use jobs::JobBook;
+use jobs::JobHistory;
 use journals::Journal;
-use log::LogBook;
+use log::LogHistory;
 use master_core::{Body, CallId, Change, ConnectionId, Effect, Input, OperatorCall, OperatorReply};
 use offers::{AcceptWatch, Offers};
 use proto_types::{
@@ -40,7 +40,7 @@ use proto_types::{
 };
 use registry::Registry;
 use std::{collections::BTreeMap, time::Duration};
-use traffic::TrafficBook;
+use traffic::TrafficHistory;
 
 /// So many violations are kept; the first is what matters.
 const VIOLATIONS_MAX: usize = 20;
@@ -54,12 +54,12 @@ pub struct Checker {
     pub evidence: Evidence,
     pub offers: Offers,
     pub registry: Registry,
-    pub log: LogBook,
+    pub log: LogHistory,
     /// What marathon-lite was asked for.
-    pub apps: AppBook,
+    pub apps: AppHistory,
     /// What the batch framework was asked for.
-    pub jobs: JobBook,
-    traffic: TrafficBook,
+    pub jobs: JobHistory,
+    traffic: TrafficHistory,
     journals: Vec<Journal>,
     fences: Vec<Fence>,
     sessions: BTreeMap<SessionId, FrameworkId>,
@@ -102,10 +102,10 @@ impl Checker {
             evidence: Evidence::new(agents),
             offers: Offers::default(),
             registry: Registry::default(),
-            log: LogBook::default(),
-            apps: AppBook::default(),
-            jobs: JobBook::default(),
-            traffic: TrafficBook::default(),
+            log: LogHistory::default(),
+            apps: AppHistory::default(),
+            jobs: JobHistory::default(),
+            traffic: TrafficHistory::default(),
             journals: std::iter::repeat_with(Journal::default).take(agents).collect(),
             fences: std::iter::repeat_with(Fence::default).take(agents).collect(),
             sessions: BTreeMap::new(),
@@ -380,14 +380,14 @@ impl Checker {
         }
     }
 
-    /// An agent is about to hear something.
-    pub fn agent_hears(&mut self, index: AgentIndex, epoch: Epoch) {
-        self.fences[index.0 as usize].hears(epoch);
+    /// An agent is about to receive a message.
+    pub fn agent_receives(&mut self, index: AgentIndex, epoch: Epoch) {
+        self.fences[index.0 as usize].receives(epoch);
     }
 
-    /// It has heard it.
-    pub fn agent_heard(&mut self, index: AgentIndex) {
-        self.fences[index.0 as usize].heard();
+    /// It has received the message.
+    pub fn agent_received(&mut self, index: AgentIndex) {
+        self.fences[index.0 as usize].received();
     }
 
     /// An agent does something, though it may have to wait.

@@ -46,7 +46,7 @@ pub(super) struct AcceptWatch {
 
 #[derive(Debug)]
 struct Part {
-    offers: Vec<(OfferId, Option<Trouble>)>,
+    offers: Vec<(OfferId, Option<InvalidReason>)>,
     role: Option<Role>,
     tasks: Vec<TaskId>,
     groups: Vec<Vec<TaskId>>,
@@ -54,7 +54,7 @@ struct Part {
 
 /// Why an offer should not be honoured.
 #[derive(Debug)]
-enum Trouble {
+enum InvalidReason {
     OldEpoch(Epoch),
     Used(RequestId),
     Expired,
@@ -124,16 +124,16 @@ impl Offers {
         epoch: Epoch,
         timeout: Duration,
     ) -> AcceptWatch {
-        let trouble = |offer: &OfferId| {
-            let Some(record) = self.records.get(offer) else { return Some(Trouble::Gone) };
+        let invalid = |offer: &OfferId| {
+            let Some(record) = self.records.get(offer) else { return Some(InvalidReason::Gone) };
             if record.epoch != epoch {
-                return Some(Trouble::OldEpoch(record.epoch));
+                return Some(InvalidReason::OldEpoch(record.epoch));
             }
             match &record.state {
-                State::Used(request) if *request != accept.request => Some(Trouble::Used(request.clone())),
+                State::Used(request) if *request != accept.request => Some(InvalidReason::Used(request.clone())),
                 // The clock of the master moves by ticks: what expires between two of them lives until the later.
-                _ if ticked.min(now) >= record.made + timeout => Some(Trouble::Expired),
-                State::Gone => Some(Trouble::Gone),
+                _ if ticked.min(now) >= record.made + timeout => Some(InvalidReason::Expired),
+                State::Gone => Some(InvalidReason::Gone),
                 State::Outstanding | State::Used(_) => None,
             }
         };
@@ -142,7 +142,7 @@ impl Offers {
                 launch.tasks.iter().map(|task| task.id.clone()).collect::<Vec<_>>()
             };
             Part {
-                offers: acceptance.offers.iter().map(|offer| (offer.clone(), trouble(offer))).collect(),
+                offers: acceptance.offers.iter().map(|offer| (offer.clone(), invalid(offer))).collect(),
                 role: acceptance
                     .offers
                     .iter()
@@ -183,16 +183,16 @@ impl AcceptWatch {
     pub(super) fn judge(&self, verdicts: &[(TaskId, bool)]) -> Vec<(Invariant, String)> {
         let mut wrong = Vec::new();
         for part in self.accepted_parts(verdicts) {
-            for (offer, trouble) in &part.offers {
-                let Some(trouble) = trouble else { continue };
+            for (offer, invalid) in &part.offers {
+                let Some(invalid) = invalid else { continue };
                 let by = format!("{offer} is honoured for {} {}", self.framework, self.request);
-                wrong.push(match trouble {
-                    Trouble::OldEpoch(epoch) => {
+                wrong.push(match invalid {
+                    InvalidReason::OldEpoch(epoch) => {
                         (Invariant::NoOfferOfAnOldEpochIsHonoured, format!("{by}, of epoch {epoch}"))
                     }
-                    Trouble::Used(request) => (Invariant::NoOfferIsUsedTwice, format!("{by}, used by {request}")),
-                    Trouble::Expired => (Invariant::NoExpiredOfferIsHonoured, format!("{by}, expired")),
-                    Trouble::Gone => (Invariant::NoOfferIsHonouredThatIsGone, format!("{by}, gone")),
+                    InvalidReason::Used(request) => (Invariant::NoOfferIsUsedTwice, format!("{by}, used by {request}")),
+                    InvalidReason::Expired => (Invariant::NoExpiredOfferIsHonoured, format!("{by}, expired")),
+                    InvalidReason::Gone => (Invariant::NoOfferIsHonouredThatIsGone, format!("{by}, gone")),
                 });
             }
         }

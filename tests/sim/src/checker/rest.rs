@@ -40,7 +40,7 @@ const CHECKS: [(Invariant, Check); 16] = [
 
 /// The first thing that has not found its place yet.
 #[must_use]
-pub fn first_unrest(world: &World) -> Option<Violation> {
+pub fn first_unsettled(world: &World) -> Option<Violation> {
     CHECKS.iter().find_map(|(invariant, check)| check(world).map(|detail| Violation { invariant: *invariant, detail }))
 }
 
@@ -54,9 +54,9 @@ fn somebody_leads(world: &World) -> Option<String> {
 
 fn every_living_agent_is_connected(world: &World) -> Option<String> {
     agents(world).filter(|(_, agent)| !agent.lost).find_map(|(index, agent)| {
-        let standing = agent.id.as_ref().and_then(|id| world.model.agents.get(id)).map(|view| view.state);
-        let here = agent.is_up() && agent.registered && standing == Some(AgentState::Connected);
-        (!here).then(|| format!("{index} is {standing:?}, up: {}, registered: {}", agent.is_up(), agent.registered))
+        let state = agent.id.as_ref().and_then(|id| world.model.agents.get(id)).map(|view| view.state);
+        let here = agent.is_up() && agent.registered && state == Some(AgentState::Connected);
+        (!here).then(|| format!("{index} is {state:?}, up: {}, registered: {}", agent.is_up(), agent.registered))
     })
 }
 
@@ -124,7 +124,7 @@ fn every_accepted_task_ends_or_runs(world: &World) -> Option<String> {
             return None;
         }
         // An agent that nobody knows any more may hold it for all the master knows.
-        if record.started.is_none() && ghosts(world) {
+        if record.started.is_none() && waits_for_forgotten_agent(world) {
             return None;
         }
         let on_lost = record.started.is_some_and(|index| world.agents[index.0 as usize].lost);
@@ -137,8 +137,8 @@ fn every_accepted_task_ends_or_runs(world: &World) -> Option<String> {
 }
 
 /// Whether the master waits for an agent that forgot who it was before it had written it down.
-fn ghosts(world: &World) -> bool {
-    let waiting = |standing| matches!(standing, AgentState::Unreachable | AgentState::Recovered);
+fn waits_for_forgotten_agent(world: &World) -> bool {
+    let waiting = |state| matches!(state, AgentState::Unreachable | AgentState::Recovered);
     world
         .model
         .agents
@@ -148,11 +148,11 @@ fn ghosts(world: &World) -> bool {
 
 fn every_update_is_acknowledged(world: &World) -> Option<String> {
     agents(world).filter(|(_, agent)| agent.is_up()).find_map(|(index, agent)| {
-        let heard = |key: &TaskKey| {
+        let received = |key: &TaskKey| {
             let scheduler = scheduler_of(world, &key.framework).map(|index| world.scheduler(index));
             scheduler.is_none_or(|scheduler| scheduler.session.is_some())
         };
-        let waiting = agent.unacknowledged.iter().find(|(key, _)| heard(key))?;
+        let waiting = agent.unacknowledged.iter().find(|(key, _)| received(key))?;
         Some(format!("{} of {} on {index}", waiting.1, waiting.0))
     })
 }

@@ -15,13 +15,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// The ports at which HAProxy has served each app.
 #[derive(Debug, Default)]
-pub(super) struct TrafficBook {
+pub(super) struct TrafficHistory {
     ports: BTreeMap<AppId, u16>,
     /// How often each app may still lose its port, because a user has asked to delete it.
     deletions: BTreeMap<AppId, u32>,
 }
 
-impl TrafficBook {
+impl TrafficHistory {
     pub(super) fn app_deleted(&mut self, id: &PathId) {
         if let Ok(id) = AppId::new(id.as_str()) {
             *self.deletions.entry(id).or_default() += 1;

@@ -31,9 +31,9 @@ impl World {
         Ok(Core::Batch(Box::new(core)))
     }
 
-    pub(super) fn tell_batch(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
+    pub(super) fn notify_batch(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
         if let Some(input) = Batch::input_for(notice) {
-            self.checker.batch_hears(&input);
+            self.checker.batch_receives(&input);
             self.give_batch(index, input);
         }
     }

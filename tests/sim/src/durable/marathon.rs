@@ -36,14 +36,14 @@ impl World {
             launch: launch::Settings { role, ..launch::Settings::default() },
             ..Config::default()
         };
-        let seed = self.kernel.chances.users.below(u64::MAX);
+        let seed = self.kernel.rngs.users.below(u64::MAX);
         let core = Marathon::recover(config, objects, self.tamper_seed(seed).into(), self.kernel.now.now(0));
         let core = core.map_err(|error| error.to_string())?;
         self.checker.marathon_recovered(&core.view());
         Ok(Core::Marathon(Box::new(core)))
     }
 
-    pub(super) fn tell_marathon(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
+    pub(super) fn notify_marathon(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
         if let Some(input) = Marathon::input_for(notice) {
             self.give_marathon(index, input);
         }
@@ -75,7 +75,7 @@ impl World {
     }
 
     /// The free resources according to the leading master, if there is one.
-    fn vacancies(&self, roles: &BTreeSet<Role>) -> Option<Scenario> {
+    fn free_resources(&self, roles: &BTreeSet<Role>) -> Option<Scenario> {
         self.leading()?;
         let model = &self.model;
         let cluster = Cluster {
@@ -83,15 +83,15 @@ impl World {
             tasks: &model.tasks.clone().into(),
             roles: &model.roles.clone().into(),
         };
-        let imagined = SimulatedCluster::new(cluster, &BTreeSet::new());
-        let vacancy = |(id, free): (&AgentId, &Resources)| {
+        let simulated = SimulatedCluster::new(cluster, &BTreeSet::new());
+        let free_on = |(id, free): (&AgentId, &Resources)| {
             let agent = &model.agents[id];
             let info = Arc::clone(&agent.info);
             (id.clone(), FreeResources { info, free: free.clone(), unavailability: agent.unavailability })
         };
         Some(Scenario {
-            agents: imagined.free().iter().map(vacancy).collect(),
-            headrooms: roles.iter().map(|role| (role.clone(), imagined.headroom(role))).collect(),
+            agents: simulated.free().iter().map(free_on).collect(),
+            headrooms: roles.iter().map(|role| (role.clone(), simulated.headroom(role))).collect(),
             ..Scenario::default()
         })
     }
@@ -110,7 +110,7 @@ impl World {
             Body::SetRoles(roles) => UserCall::SetRoles(roles),
             Body::Reconcile(queries) => UserCall::Reconcile(queries),
             Body::ListFreeResources { asked, roles } => {
-                let Some(scenario) = self.vacancies(&roles) else { return };
+                let Some(scenario) = self.free_resources(&roles) else { return };
                 return self.give_marathon(index, Input::FreeResources { asked, scenario: Box::new(scenario) });
             }
             Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, check, probe),

@@ -88,10 +88,10 @@ impl World {
     }
 
     /// Hands a notice of the session to the scheduler's core, if it has one.
-    pub(crate) fn tell_term(&mut self, index: SchedulerIndex, notice: &SchedulerEvent) {
+    pub(crate) fn notify_term(&mut self, index: SchedulerIndex, notice: &SchedulerEvent) {
         match self.scheduler(index).term.as_ref().map(|term| &term.core) {
-            Some(Core::Marathon(_)) => self.tell_marathon(index, notice.clone()),
-            Some(Core::Batch(_)) => self.tell_batch(index, notice.clone()),
+            Some(Core::Marathon(_)) => self.notify_marathon(index, notice.clone()),
+            Some(Core::Batch(_)) => self.notify_batch(index, notice.clone()),
             None => {}
         }
     }
@@ -118,9 +118,9 @@ impl World {
             self.kernel.note(format_args!("{index} cannot store commit {}: a newer scheduler leads", number.0));
             return self.crash_scheduler(index);
         }
-        let may_fail = !self.behaving && self.scheduler(index).life == life;
-        let fails = may_fail && self.kernel.chances.disk.once_in(self.settings.fatal_write_one_in);
-        if !fails || self.kernel.chances.disk.once_in(2) {
+        let may_fail = !self.faults_over && self.scheduler(index).life == life;
+        let fails = may_fail && self.kernel.rngs.disk.once_in(self.settings.fatal_write_one_in);
+        if !fails || self.kernel.rngs.disk.once_in(2) {
             self.kernel.note(format_args!("{index} stores commit {} with {} objects", number.0, writes.len()));
             let objects = &mut self.framework_mut(owner).objects;
             for ObjectWrite { key, value } in writes {
@@ -131,16 +131,16 @@ impl World {
             }
         }
         if fails {
-            return self.strike(Fault::SchedulerCrash(index));
+            return self.inject_fault(Fault::SchedulerCrash(index));
         }
-        let delay = self.settings.disk_delay(&mut self.kernel.chances.disk, self.slow_disk);
+        let delay = self.settings.disk_delay(&mut self.kernel.rngs.disk, self.slow_disk);
         self.kernel.after(delay, Event::Term(index, life, TermEvent::Stored(number)));
     }
 
     /// Starts the next write, and carries out the actions whose commits are stored.
     pub(crate) fn settle_term(&mut self, index: SchedulerIndex) {
         if let Some((number, writes)) = self.term_mut(index).and_then(Term::next_write) {
-            let delay = self.settings.disk_delay(&mut self.kernel.chances.disk, self.slow_disk);
+            let delay = self.settings.disk_delay(&mut self.kernel.rngs.disk, self.slow_disk);
             let life = self.scheduler(index).life;
             self.kernel.after(delay, Event::Term(index, life, TermEvent::Write(number, writes)));
         }
@@ -160,9 +160,9 @@ impl World {
     /// The leader of a framework dies, or it is replaced while it still runs, cut off from the masters or not.
     pub(crate) fn fail_over(&mut self, framework: FrameworkIndex) {
         let Some(index) = self.framework(framework).scheduler else { return };
-        match self.kernel.chances.faults.below(3) {
-            0 => self.strike(Fault::SchedulerCrash(index)),
-            1 => self.strike(Fault::SchedulerReplaced(framework)),
+        match self.kernel.rngs.faults.below(3) {
+            0 => self.inject_fault(Fault::SchedulerCrash(index)),
+            1 => self.inject_fault(Fault::SchedulerReplaced(framework)),
             _ => self.on_scheduler_takes_over(framework),
         }
     }

@@ -55,11 +55,11 @@ impl World {
         let Some(key) = running.find(|key| self.checker.evidence.port_of(key) == Some(*port)) else { return false };
         let apps = &self.checker.apps;
         // A new instance needs some time before it listens.
-        let fails_one_in = match (apps.has_passed(&key.task), self.behaving) {
+        let fails_one_in = match (apps.has_passed(&key.task), self.faults_over) {
             (false, _) => 2,
             (true, false) => FAILS_ONE_IN,
             (true, true) => 0,
         };
-        apps.can_serve(&key.task) && !self.kernel.chances.tasks.once_in(fails_one_in)
+        apps.can_serve(&key.task) && !self.kernel.rngs.tasks.once_in(fails_one_in)
     }
 }

@@ -12,7 +12,7 @@ use proto_types::TaskStatus;
 use std::time::Duration;
 
 /// How long evidence waits for agents that have not returned to a new master, as in the real shell.
-const PATIENCE: Duration = Duration::from_secs(15);
+const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(15);
 
 impl World {
     /// Copies a framework's store. A backup needs a leader, which has dealt with the previous restore.
@@ -26,7 +26,7 @@ impl World {
     /// Stops all schedulers of a framework, replaces its store by the backup, and starts a new scheduler.
     pub(crate) fn restore(&mut self, framework: FrameworkIndex) {
         let backup = self.framework_mut(framework).backup.take();
-        let Some(mut objects) = backup.filter(|_| !self.behaving) else { return };
+        let Some(mut objects) = backup.filter(|_| !self.faults_over) else { return };
         for index in (0..self.schedulers.len() as u32).map(SchedulerIndex) {
             if self.scheduler(index).framework == framework {
                 self.crash_scheduler(index);
@@ -51,7 +51,7 @@ impl World {
         };
         let waited = now - *term.checks_since.get_or_insert(now);
         let is_complete = self.model.agents.values().all(|agent| agent.state != AgentState::Recovered);
-        if self.leading().is_none() || (!is_complete && waited < PATIENCE) {
+        if self.leading().is_none() || (!is_complete && waited < EVIDENCE_TIMEOUT) {
             return;
         }
         let own = self.model.tasks.iter().filter(|(key, _)| key.framework == framework);
@@ -62,7 +62,7 @@ impl World {
         let evidence = Evidence { tasks: tasks.collect(), ..Evidence::default() };
         self.kernel.note(format_args!("{index} compares its store with {} tasks", evidence.tasks.len()));
         let input = Input::RestoreCheck(RestoreCheck::Evidence(evidence));
-        self.checker.batch_hears(&input);
+        self.checker.batch_receives(&input);
         self.give_batch(index, input);
     }
 }

@@ -104,7 +104,7 @@ impl World {
         {
             if self.sabotages(Switch::JobEndIgnored) {
                 status.state = TaskState::Running;
-            } else if self.sabotages(Switch::FinishedTakenForLost) && self.kernel.chances.sabotage.once_in(5) {
+            } else if self.sabotages(Switch::FinishedTakenForLost) && self.kernel.rngs.sabotage.once_in(5) {
                 status.state = TaskState::Gone;
             }
         }

@@ -80,7 +80,7 @@ impl World {
 
     fn plan_fault(&mut self, kind: FaultKind) {
         let mean = self.settings.fault_interval(kind);
-        let pause = self.kernel.chances.faults.waiting(mean);
+        let pause = self.kernel.rngs.faults.waiting(mean);
         if let Some(fault) = self.draw(kind) {
             self.kernel.after(pause, Event::Fault(fault));
         }
@@ -88,10 +88,10 @@ impl World {
 
     fn draw(&mut self, kind: FaultKind) -> Option<Fault> {
         let elects = self.coordination.ensemble.is_some();
-        let chance = &mut self.kernel.chances.faults;
-        let master = MasterIndex(chance.below(self.masters.len() as u64) as u32);
-        let agent = AgentIndex(chance.below(self.agents.len() as u64) as u32);
-        let framework = FrameworkIndex(chance.below(self.frameworks.len() as u64) as u32);
+        let rng = &mut self.kernel.rngs.faults;
+        let master = MasterIndex(rng.below(self.masters.len() as u64) as u32);
+        let agent = AgentIndex(rng.below(self.agents.len() as u64) as u32);
+        let framework = FrameworkIndex(rng.below(self.frameworks.len() as u64) as u32);
         let scheduler = SchedulerIndex(0);
         Some(match kind {
             FaultKind::Network => return None,
@@ -99,11 +99,11 @@ impl World {
                 return None;
             }
             FaultKind::Session => Fault::SessionReplaced(master),
-            FaultKind::Partition if chance.once_in(3) => Fault::MasterCut(master),
+            FaultKind::Partition if rng.once_in(3) => Fault::MasterCut(master),
             FaultKind::Partition => Fault::ZooKeeperCut(master),
             FaultKind::Ensemble => {
                 let losses = [Loss::Minority, Loss::Minority, Loss::Leader, Loss::Leader, Loss::Whole];
-                Fault::EnsembleLost(losses[chance.index(losses.len())])
+                Fault::EnsembleLost(losses[rng.index(losses.len())])
             }
             FaultKind::Master => Fault::MasterCrash(master),
             FaultKind::Stall => Fault::MasterStall(master),
@@ -114,11 +114,11 @@ impl World {
             FaultKind::Reboot => Fault::AgentReboot(agent),
             FaultKind::Cut => Fault::AgentCut(agent),
             FaultKind::Mass => {
-                let count = self.agents.len() as u64 / 4 + chance.below(self.agents.len() as u64 / 2 + 1);
+                let count = self.agents.len() as u64 / 4 + rng.below(self.agents.len() as u64 / 2 + 1);
                 Fault::ManyCut(agent, count as u32)
             }
             FaultKind::Executor => Fault::ExecutorCrash(agent),
-            FaultKind::Scheduler if chance.once_in(2) => Fault::SchedulerCut(scheduler),
+            FaultKind::Scheduler if rng.once_in(2) => Fault::SchedulerCut(scheduler),
             FaultKind::Scheduler => Fault::SchedulerCrash(scheduler),
             FaultKind::Takeover => Fault::SchedulerReplaced(framework),
             FaultKind::Lost => Fault::SchedulerLost(framework),
@@ -127,7 +127,7 @@ impl World {
             FaultKind::Failover => {
                 let all = (0..).map(FrameworkIndex).zip(&self.frameworks);
                 let durable: Vec<_> = all.filter(|(_, one)| one.behaviour.is_durable()).collect();
-                Fault::Failover(chance.pick(&durable)?.0)
+                Fault::Failover(rng.pick(&durable)?.0)
             }
             FaultKind::Address => Fault::NewAddress(agent),
             FaultKind::Restore => Fault::Restore(self.framework_with(&Behaviour::Jobs)?),
@@ -139,22 +139,22 @@ impl World {
     }
 
     pub(crate) fn on_fault(&mut self, fault: Fault) {
-        if self.behaving {
+        if self.faults_over {
             return;
         }
         self.faults += 1;
         let kind = fault.kind();
-        let fault = self.aim(fault);
+        let fault = self.choose_target(fault);
         if self.schedulers.is_empty() && matches!(fault, Fault::SchedulerCrash(_) | Fault::SchedulerCut(_)) {
             return self.plan_fault(kind);
         }
         self.kernel.note(format_args!("FAULT {fault:?}"));
-        self.strike(fault);
+        self.inject_fault(fault);
         self.plan_fault(kind);
     }
 
-    /// Faults of processes hit whoever is there when they strike.
-    fn aim(&mut self, fault: Fault) -> Fault {
+    /// Faults of processes hit whoever is there when they happen.
+    fn choose_target(&mut self, fault: Fault) -> Fault {
         let leader = self.coordination.leader;
         match fault {
             Fault::MasterCrash(index) => Fault::MasterCrash(leader.unwrap_or(index)),
@@ -169,15 +169,15 @@ impl World {
 
     fn some_scheduler(&mut self) -> Option<SchedulerIndex> {
         let newest: Vec<SchedulerIndex> = self.frameworks.iter().filter_map(|framework| framework.scheduler).collect();
-        self.kernel.chances.faults.pick(&newest).copied()
+        self.kernel.rngs.faults.pick(&newest).copied()
     }
 
     fn draw_length(&mut self, low: u64, high: u64) -> Duration {
-        self.kernel.chances.faults.between(Duration::from_millis(low), Duration::from_millis(high))
+        self.kernel.rngs.faults.between(Duration::from_millis(low), Duration::from_millis(high))
     }
 
     /// Something breaks now.
-    pub fn strike(&mut self, fault: Fault) {
+    pub fn inject_fault(&mut self, fault: Fault) {
         match fault {
             Fault::MasterCrash(index) => {
                 self.crash_master(index);
@@ -201,7 +201,7 @@ impl World {
                 let length = self.draw_length(500, 60_000);
                 self.kernel.after(length, Event::FaultOver(fault));
             }
-            Fault::EnsembleLost(loss) => self.strike_ensemble(loss),
+            Fault::EnsembleLost(loss) => self.inject_ensemble_fault(loss),
             Fault::ClockJump(index) => {
                 let jump = self.draw_length(0, 7_200_000).as_millis() as i64;
                 self.master_mut(index).skew_ms = jump - 3_600_000;
@@ -255,7 +255,7 @@ impl World {
                 self.kernel.after(length, Event::FaultOver(fault));
             }
             Fault::NewAddress(index) => {
-                self.strike(Fault::AgentCrash(index));
+                self.inject_fault(Fault::AgentCrash(index));
                 self.agent_mut(index).info.hostname = format!("host{}", self.agents.len() as u64 + self.faults);
             }
             Fault::Restore(framework) => {
@@ -311,7 +311,7 @@ impl World {
 
     /// Cuts two hosts off from each other.
     pub(crate) fn cut_between(&mut self, one: Host, another: Host) {
-        let arrivals = self.kernel.network.cut(one, another, self.kernel.now, &mut self.kernel.chances.network);
+        let arrivals = self.kernel.network.cut(one, another, self.kernel.now, &mut self.kernel.rngs.network);
         self.kernel.arrive(arrivals);
         self.listen_to_sessions();
     }
@@ -331,7 +331,7 @@ impl World {
 
     /// Joins two hosts again.
     pub(crate) fn heal_between(&mut self, one: Host, another: Host) {
-        let arrivals = self.kernel.network.heal(one, another, self.kernel.now, &mut self.kernel.chances.network);
+        let arrivals = self.kernel.network.heal(one, another, self.kernel.now, &mut self.kernel.rngs.network);
         self.kernel.arrive(arrivals);
         self.listen_to_sessions();
     }
@@ -368,7 +368,7 @@ impl World {
 
     /// The faults are over: everything that is cut off is joined again, and nothing breaks any more.
     pub(crate) fn on_healed(&mut self) {
-        self.behaving = true;
+        self.faults_over = true;
         self.slow_disk = false;
         self.restore_ensemble();
         self.healed_at = Some(self.kernel.now);

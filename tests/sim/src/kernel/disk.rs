@@ -1,6 +1,6 @@
 //! A file that is only appended to. What was written is safe after a while; a crash before that may lose it.
 
-use super::rng::Chance;
+use super::rng::SeededRng;
 
 /// A log on a simulated disk.
 #[derive(Debug)]
@@ -48,9 +48,9 @@ impl<T> Disk<T> {
     }
 
     /// The writer is gone, and with it some, all or none of what was not safe: a prefix of it survives.
-    pub fn crash(&mut self, chance: &mut Chance) {
+    pub fn crash(&mut self, rng: &mut SeededRng) {
         let unsafe_entries = self.entries.len() - self.safe;
-        let survive = chance.below(unsafe_entries as u64 + 1) as usize;
+        let survive = rng.below(unsafe_entries as u64 + 1) as usize;
         self.entries.truncate(self.safe + survive);
         self.settle();
     }
@@ -81,7 +81,7 @@ mod tests {
     #[test]
     fn a_crash_loses_only_what_was_not_safe() {
         for seed in 0..50 {
-            let mut chance = Chance::new(seed, "disk");
+            let mut rng = SeededRng::new(seed, "disk");
             let mut disk = Disk::default();
             assert!(disk.append(1));
             disk.begin_flush();
@@ -89,7 +89,7 @@ mod tests {
             assert!(disk.end_flush());
             disk.append(3);
             assert_eq!(disk.safe(), 1);
-            disk.crash(&mut chance);
+            disk.crash(&mut rng);
             assert!([&[1][..], &[1, 2], &[1, 2, 3]].contains(&disk.entries()));
         }
     }

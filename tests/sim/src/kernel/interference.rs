@@ -15,7 +15,7 @@ use std::{fmt, time::Duration};
 
 /// What is done to a message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Trick {
+pub enum MessageFault {
     /// It never arrives. Where it travels on a stream, the stream breaks there: streams are whole until they break.
     Lose,
     /// It arrives twice.
@@ -30,12 +30,12 @@ pub struct Interference {
     /// The name of the message.
     pub message: String,
     pub to: Host,
-    pub trick: Trick,
+    pub message_fault: MessageFault,
     /// To the next so many of them.
     pub times: u32,
 }
 
-impl Trick {
+impl MessageFault {
     /// How much later a message arrives.
     #[must_use]
     pub fn delay(self) -> Duration {
@@ -46,7 +46,7 @@ impl Trick {
     }
 }
 
-impl fmt::Display for Trick {
+impl fmt::Display for MessageFault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Lose => f.write_str("lost"),

@@ -18,11 +18,11 @@ use crate::{
 };
 use framework_core::CallId;
 use hosts::{AgentIndex, FrameworkIndex, Host, Life, MasterIndex, SchedulerIndex};
-use interference::{Interference, Trick};
+use interference::{Interference, MessageFault};
 use network::{Arrival, CallPacket, CallResult, NetId, Network, Packet, Quality, Side};
 use proto_types::{Epoch, TaskKey, VolumeId};
 use queue::Queue;
-use rng::Chances;
+use rng::Rngs;
 use std::{fmt, time::Duration};
 use time::Time;
 
@@ -130,7 +130,7 @@ pub struct Kernel {
     /// How many events there were, the present one included.
     pub event: u64,
     pub queue: Queue<Event>,
-    pub chances: Chances,
+    pub rngs: Rngs,
     pub network: Network,
     pub record: Record,
     pub interferences: Vec<Interference>,
@@ -144,7 +144,7 @@ impl Kernel {
             now: Time::default(),
             event: 0,
             queue: Queue::default(),
-            chances: Chances::new(seed),
+            rngs: Rngs::new(seed),
             network: Network::new(quality),
             record,
             interferences: Vec::new(),
@@ -164,33 +164,33 @@ impl Kernel {
     /// Sends something from one end of a connection.
     pub fn send(&mut self, connection: NetId, from: Side, packet: Packet) {
         let to = if self.interferences.is_empty() { None } else { self.network.holder(connection, from.other()) };
-        let arrivals = match to.and_then(|(to, _)| self.trick(to, interference::packet(&packet))) {
-            Some(Trick::Lose) => self.network.break_connection(connection, self.now, &mut self.chances.network),
-            Some(Trick::Double) => {
+        let arrivals = match to.and_then(|(to, _)| self.message_fault(to, interference::packet(&packet))) {
+            Some(MessageFault::Lose) => self.network.break_connection(connection, self.now, &mut self.rngs.network),
+            Some(MessageFault::Double) => {
                 let first = packet.clone();
-                let mut both = self.network.send(connection, from, first, self.now, &mut self.chances.network);
-                both.extend(self.network.send(connection, from, packet, self.now, &mut self.chances.network));
+                let mut both = self.network.send(connection, from, first, self.now, &mut self.rngs.network);
+                both.extend(self.network.send(connection, from, packet, self.now, &mut self.rngs.network));
                 both
             }
-            Some(Trick::Delay(delay)) => {
-                self.network.send(connection, from, packet, self.now + delay, &mut self.chances.network)
+            Some(MessageFault::Delay(delay)) => {
+                self.network.send(connection, from, packet, self.now + delay, &mut self.rngs.network)
             }
-            None => self.network.send(connection, from, packet, self.now, &mut self.chances.network),
+            None => self.network.send(connection, from, packet, self.now, &mut self.rngs.network),
         };
         self.arrive(arrivals);
     }
 
     /// What is done to a message of this name to this host, if it is singled out.
-    pub(crate) fn trick(&mut self, to: Host, message: &str) -> Option<Trick> {
+    pub(crate) fn message_fault(&mut self, to: Host, message: &str) -> Option<MessageFault> {
         let singled = |other: &Interference| other.to == to && other.message == message;
         let position = self.interferences.iter().position(singled)?;
-        let trick = self.interferences[position].trick;
+        let message_fault = self.interferences[position].message_fault;
         self.interferences[position].times -= 1;
         if self.interferences[position].times == 0 {
             self.interferences.remove(position);
         }
-        self.note(format_args!("FAULT {message} to {to}: {trick}"));
-        Some(trick)
+        self.note(format_args!("FAULT {message} to {to}: {message_fault}"));
+        Some(message_fault)
     }
 
     /// Ends a connection from one side, after everything sent before.
@@ -208,7 +208,7 @@ impl Kernel {
 
     /// A process is gone from the network.
     pub fn abandon(&mut self, host: Host, machine_lives: bool) {
-        let arrivals = self.network.abandon(host, machine_lives, self.now, &mut self.chances.network);
+        let arrivals = self.network.abandon(host, machine_lives, self.now, &mut self.rngs.network);
         self.arrive(arrivals);
     }
 }

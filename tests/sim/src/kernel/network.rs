@@ -7,7 +7,7 @@
 
 use super::{
     hosts::{Host, Life},
-    rng::Chance,
+    rng::SeededRng,
     time::Time,
 };
 use crate::zookeeper::{FromZooKeeper, ToZooKeeper};
@@ -186,12 +186,12 @@ impl Network {
     }
 
     /// How long one message takes.
-    pub fn delay(&self, chance: &mut Chance) -> Duration {
+    pub fn delay(&self, rng: &mut SeededRng) -> Duration {
         let quality = self.quality;
-        if chance.once_in(quality.slow_one_in) {
-            return chance.between(Duration::from_secs(1), Duration::from_secs(4));
+        if rng.once_in(quality.slow_one_in) {
+            return rng.between(Duration::from_secs(1), Duration::from_secs(4));
         }
-        chance.between(quality.delay_min, quality.delay_max)
+        rng.between(quality.delay_min, quality.delay_max)
     }
 
     pub fn open(&mut self, client: (Host, Life), server: (Host, Life)) -> NetId {
@@ -214,15 +214,15 @@ impl Network {
     }
 
     /// Sends something from one end; says what arrives where.
-    pub fn send(&mut self, id: NetId, from: Side, packet: Packet, now: Time, chance: &mut Chance) -> Vec<Arrival> {
-        let delay = self.delay(chance);
-        let breaks = chance.once_in(self.quality.break_one_in);
+    pub fn send(&mut self, id: NetId, from: Side, packet: Packet, now: Time, rng: &mut SeededRng) -> Vec<Arrival> {
+        let delay = self.delay(rng);
+        let breaks = rng.once_in(self.quality.break_one_in);
         let Some(connection) = self.connections.get_mut(&id) else { return Vec::new() };
         if connection.broken || !connection.end(from).open {
             return Vec::new();
         }
         if breaks {
-            return self.break_connection(id, now, chance);
+            return self.break_connection(id, now, rng);
         }
         let to = from.other();
         if is_cut(&self.cuts, connection.client.host, connection.server.host) {
@@ -235,15 +235,15 @@ impl Network {
     }
 
     /// Breaks a connection: each end learns it after what was under way to it, or, if that is lost too, at once.
-    pub fn break_connection(&mut self, id: NetId, now: Time, chance: &mut Chance) -> Vec<Arrival> {
-        let delay = self.delay(chance);
+    pub fn break_connection(&mut self, id: NetId, now: Time, rng: &mut SeededRng) -> Vec<Arrival> {
+        let delay = self.delay(rng);
         let Some(connection) = self.connections.get_mut(&id) else { return Vec::new() };
         connection.broken = true;
         [Side::Client, Side::Server]
             .into_iter()
             .map(|side| {
                 let end = connection.end(side);
-                let at = if chance.once_in(2) { end.last.max(now + delay) } else { now + delay };
+                let at = if rng.once_in(2) { end.last.max(now + delay) } else { now + delay };
                 Arrival { at, connection: id, side, packet: None }
             })
             .collect()
@@ -260,10 +260,10 @@ impl Network {
     }
 
     /// The process at this host is gone. If its machine lives, the other ends learn it soon; if not, only by silence.
-    pub fn abandon(&mut self, host: Host, machine_lives: bool, now: Time, chance: &mut Chance) -> Vec<Arrival> {
+    pub fn abandon(&mut self, host: Host, machine_lives: bool, now: Time, rng: &mut SeededRng) -> Vec<Arrival> {
         let mut arrivals = Vec::new();
         for id in self.of_host(host) {
-            let delay = if machine_lives { self.delay(chance) } else { silence(chance) };
+            let delay = if machine_lives { self.delay(rng) } else { silence(rng) };
             let Some(connection) = self.connections.get_mut(&id) else { continue };
             let side = if connection.client.host == host { Side::Client } else { Side::Server };
             connection.broken = true;
@@ -284,26 +284,26 @@ impl Network {
     }
 
     /// Cuts two hosts off from each other. Each end of their connections believes them broken after a while of silence.
-    pub fn cut(&mut self, one: Host, another: Host, now: Time, chance: &mut Chance) -> Vec<Arrival> {
+    pub fn cut(&mut self, one: Host, another: Host, now: Time, rng: &mut SeededRng) -> Vec<Arrival> {
         self.cuts.insert(ordered(one, another));
         let mut arrivals = Vec::new();
         for id in self.between(one, another) {
             for side in [Side::Client, Side::Server] {
-                arrivals.push(Arrival { at: now + silence(chance), connection: id, side, packet: None });
+                arrivals.push(Arrival { at: now + silence(rng), connection: id, side, packet: None });
             }
         }
         arrivals
     }
 
     /// Ends a cut: what waited arrives, where the connection still stands.
-    pub fn heal(&mut self, one: Host, another: Host, now: Time, chance: &mut Chance) -> Vec<Arrival> {
+    pub fn heal(&mut self, one: Host, another: Host, now: Time, rng: &mut SeededRng) -> Vec<Arrival> {
         if !self.cuts.remove(&ordered(one, another)) {
             return Vec::new();
         }
         let mut arrivals = Vec::new();
         for id in self.between(one, another) {
             for side in [Side::Client, Side::Server] {
-                let delay = self.delay(chance);
+                let delay = self.delay(rng);
                 let Some(connection) = self.connections.get_mut(&id) else { continue };
                 let end = connection.end(side);
                 end.last = end.last.max(now + delay);
@@ -356,8 +356,8 @@ fn is_cut(cuts: &BTreeSet<(Host, Host)>, one: Host, another: Host) -> bool {
 }
 
 /// How long an end waits before it takes silence for a broken connection.
-fn silence(chance: &mut Chance) -> Duration {
-    chance.between(Duration::from_secs(8), Duration::from_secs(20))
+fn silence(rng: &mut SeededRng) -> Duration {
+    rng.between(Duration::from_secs(8), Duration::from_secs(20))
 }
 
 #[cfg(test)]
@@ -368,18 +368,18 @@ mod tests {
     const MASTER: Host = Host::Master(MasterIndex(0));
     const AGENT: Host = Host::Agent(AgentIndex(0));
 
-    fn world(quality: Quality) -> (Network, Chance, NetId) {
+    fn world(quality: Quality) -> (Network, SeededRng, NetId) {
         let mut network = Network::new(quality);
         let id = network.open((AGENT, Life(1)), (MASTER, Life(1)));
-        (network, Chance::new(1, "network"), id)
+        (network, SeededRng::new(1, "network"), id)
     }
 
     #[test]
     fn nothing_overtakes_on_a_stream() {
-        let (mut network, mut chance, id) = world(Quality { break_one_in: 0, ..Quality::BAD });
+        let (mut network, mut rng, id) = world(Quality { break_one_in: 0, ..Quality::BAD });
         let mut last = Time(0);
         for at in 0..1000 {
-            for arrival in network.send(id, Side::Client, Packet::AgentLink, Time(at), &mut chance) {
+            for arrival in network.send(id, Side::Client, Packet::AgentLink, Time(at), &mut rng) {
                 assert!(arrival.at >= last);
                 last = arrival.at;
             }
@@ -388,19 +388,19 @@ mod tests {
 
     #[test]
     fn what_is_sent_into_a_cut_arrives_when_it_heals() {
-        let (mut network, mut chance, id) = world(Quality::PERFECT);
-        assert_eq!(network.cut(MASTER, AGENT, Time(0), &mut chance).len(), 2);
-        assert!(network.send(id, Side::Client, Packet::AgentLink, Time(1), &mut chance).is_empty());
+        let (mut network, mut rng, id) = world(Quality::PERFECT);
+        assert_eq!(network.cut(MASTER, AGENT, Time(0), &mut rng).len(), 2);
+        assert!(network.send(id, Side::Client, Packet::AgentLink, Time(1), &mut rng).is_empty());
         assert!(!network.survives(id));
-        assert_eq!(network.heal(AGENT, MASTER, Time(9), &mut chance).len(), 1);
+        assert_eq!(network.heal(AGENT, MASTER, Time(9), &mut rng).len(), 1);
         assert!(network.survives(id));
     }
 
     #[test]
     fn a_broken_connection_carries_nothing_more() {
-        let (mut network, mut chance, id) = world(Quality::PERFECT);
-        assert_eq!(network.break_connection(id, Time(0), &mut chance).len(), 2);
-        assert!(network.send(id, Side::Server, Packet::End, Time(1), &mut chance).is_empty());
+        let (mut network, mut rng, id) = world(Quality::PERFECT);
+        assert_eq!(network.break_connection(id, Time(0), &mut rng).len(), 2);
+        assert!(network.send(id, Side::Server, Packet::End, Time(1), &mut rng).is_empty());
         network.close_end(id, Side::Client);
         network.close_end(id, Side::Server);
         assert!(network.of_host(AGENT).is_empty());

@@ -6,9 +6,9 @@ use std::time::Duration;
 
 /// One sequence of draws. The algorithm is fixed, so that a seed means the same on every machine and in every version.
 #[derive(Debug, Clone)]
-pub struct Chance(Xoshiro256PlusPlus);
+pub struct SeededRng(Xoshiro256PlusPlus);
 
-impl Chance {
+impl SeededRng {
     /// The sequence of this purpose.
     #[must_use]
     pub fn new(seed: u64, purpose: &str) -> Self {
@@ -55,40 +55,40 @@ impl Chance {
 
 /// All sequences of a simulation.
 #[derive(Debug)]
-pub struct Chances {
+pub struct Rngs {
     /// Delays and losses of messages.
-    pub network: Chance,
+    pub network: SeededRng,
     /// Delays of writes, and what a crash leaves of them.
-    pub disk: Chance,
+    pub disk: SeededRng,
     /// When what breaks.
-    pub faults: Chance,
+    pub faults: SeededRng,
     /// How long tasks run and how they end.
-    pub tasks: Chance,
+    pub tasks: SeededRng,
     /// What schedulers do.
-    pub schedulers: Chance,
+    pub schedulers: SeededRng,
     /// Pauses before somebody tries again.
-    pub backoff: Chance,
+    pub backoff: SeededRng,
     /// When a planted fault shows.
-    pub sabotage: Chance,
+    pub sabotage: SeededRng,
     /// What users of apps and jobs ask for, and the ids of instances.
-    pub users: Chance,
+    pub users: SeededRng,
     /// The sessions in HAProxy.
-    pub traffic: Chance,
+    pub traffic: SeededRng,
 }
 
-impl Chances {
+impl Rngs {
     #[must_use]
     pub fn new(seed: u64) -> Self {
         Self {
-            network: Chance::new(seed, "network"),
-            disk: Chance::new(seed, "disk"),
-            faults: Chance::new(seed, "faults"),
-            tasks: Chance::new(seed, "tasks"),
-            schedulers: Chance::new(seed, "schedulers"),
-            backoff: Chance::new(seed, "backoff"),
-            sabotage: Chance::new(seed, "sabotage"),
-            users: Chance::new(seed, "users"),
-            traffic: Chance::new(seed, "traffic"),
+            network: SeededRng::new(seed, "network"),
+            disk: SeededRng::new(seed, "disk"),
+            faults: SeededRng::new(seed, "faults"),
+            tasks: SeededRng::new(seed, "tasks"),
+            schedulers: SeededRng::new(seed, "schedulers"),
+            backoff: SeededRng::new(seed, "backoff"),
+            sabotage: SeededRng::new(seed, "sabotage"),
+            users: SeededRng::new(seed, "users"),
+            traffic: SeededRng::new(seed, "traffic"),
         }
     }
 }
@@ -99,18 +99,18 @@ mod tests {
 
     #[test]
     fn a_seed_means_the_same_for_ever() {
-        let mut chance = Chance::new(7, "network");
-        let drawn: Vec<u64> = (0..4).map(|_| chance.below(1000)).collect();
-        let mut again = Chance::new(7, "network");
+        let mut rng = SeededRng::new(7, "network");
+        let drawn: Vec<u64> = (0..4).map(|_| rng.below(1000)).collect();
+        let mut again = SeededRng::new(7, "network");
         assert_eq!(drawn, (0..4).map(|_| again.below(1000)).collect::<Vec<_>>());
-        let mut other = Chance::new(7, "disk");
+        let mut other = SeededRng::new(7, "disk");
         assert_ne!(drawn, (0..4).map(|_| other.below(1000)).collect::<Vec<_>>());
     }
 
     #[test]
     fn waiting_has_its_mean() {
-        let mut chance = Chance::new(1, "x");
-        let total: Duration = (0..10_000).map(|_| chance.waiting(Duration::from_secs(1))).sum();
+        let mut rng = SeededRng::new(1, "x");
+        let total: Duration = (0..10_000).map(|_| rng.waiting(Duration::from_secs(1))).sum();
         assert!((9_500..10_500).contains(&total.as_secs()), "{total:?}");
     }
 }

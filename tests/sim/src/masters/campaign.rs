@@ -42,7 +42,7 @@ pub struct Campaign {
     pub number: u64,
     core: Candidacy,
     /// What is read until the epoch stands.
-    bid: Option<Takeover>,
+    takeover: Option<Takeover>,
     /// Whether its first entry is being written.
     began: bool,
     connection: Option<NetId>,
@@ -95,7 +95,7 @@ impl World {
         self.master_mut(index).campaign = Some(Box::new(Campaign {
             number,
             core: Candidacy::new(config, now),
-            bid: Some(Takeover::new(candidate)),
+            takeover: Some(Takeover::new(candidate)),
             began: false,
             connection: Some(connection),
             open: false,
@@ -108,7 +108,7 @@ impl World {
     }
 
     fn campaign_again(&mut self, index: MasterIndex) {
-        let pause = self.kernel.chances.backoff.between(CAMPAIGN_AGAIN.0, CAMPAIGN_AGAIN.1);
+        let pause = self.kernel.rngs.backoff.between(CAMPAIGN_AGAIN.0, CAMPAIGN_AGAIN.1);
         let life = self.master(index).life;
         self.kernel.after(pause, Event::CampaignBegins(index, life));
     }
@@ -171,7 +171,7 @@ impl World {
     }
 
     fn reconnect(&mut self, index: MasterIndex, number: u64) {
-        let pause = self.kernel.chances.backoff.between(RECONNECT.0, RECONNECT.1);
+        let pause = self.kernel.rngs.backoff.between(RECONNECT.0, RECONNECT.1);
         let life = self.master(index).life;
         self.kernel.after(pause, Event::CampaignConnects(index, life, number));
     }
@@ -234,13 +234,15 @@ impl World {
             Effect::Entry(entry, bytes) => {
                 let trusting = self.sabotages(Switch::LogTrustedTooSoon);
                 let Some(campaign) = self.master_mut(index).campaign.as_deref_mut() else { return };
-                let Some(bid) = campaign.bid.as_mut().filter(|_| !(campaign.began && trusting)) else { return };
-                if let Err(mistake) = bid.read(entry, &bytes) {
-                    self.give_up(index, &mistake);
+                let Some(takeover) = campaign.takeover.as_mut().filter(|_| !(campaign.began && trusting)) else {
+                    return;
+                };
+                if let Err(error) = takeover.read(entry, &bytes) {
+                    self.give_up(index, &error);
                 }
             }
             Effect::Read => self.begin_epoch(index),
-            Effect::Leading => self.take_office(index),
+            Effect::Leading => self.finish_takeover(index),
             Effect::Written(entry) => self.on_entry_written(index, entry),
             Effect::Unannounced { path, why } => {
                 self.kernel.note(format_args!("{index} cannot show itself at {path}: {why}"));
@@ -282,14 +284,14 @@ impl World {
         let (stamp, fresh) = (self.stamp(), self.coordination.fresh_cluster());
         let Some(campaign) = self.master_mut(index).campaign.as_deref_mut() else { return };
         let number = campaign.number;
-        let Some(bid) = &mut campaign.bid else { return };
-        match bid.begin(fresh, stamp) {
+        let Some(takeover) = &mut campaign.takeover else { return };
+        match takeover.begin(fresh, stamp) {
             Ok((entry, shown)) => {
                 campaign.began = true;
                 self.checker.log_sealed(number, &entry, Meaning::Begun);
                 self.give_campaign(index, Input::Begin(entry, shown));
             }
-            Err(mistake) => self.give_up(index, &mistake),
+            Err(error) => self.give_up(index, &error),
         }
     }
 
@@ -302,13 +304,13 @@ impl World {
     }
 
     /// The epoch stands.
-    fn take_office(&mut self, index: MasterIndex) {
+    fn finish_takeover(&mut self, index: MasterIndex) {
         let Some(campaign) = self.master_mut(index).campaign.as_deref_mut() else { return };
         let number = campaign.number;
-        let Some(bid) = campaign.bid.take() else { return };
-        match bid.finish() {
+        let Some(takeover) = campaign.takeover.take() else { return };
+        match takeover.finish() {
             Ok((author, read)) => self.lead(index, number, author, read),
-            Err(mistake) => self.give_up(index, &mistake),
+            Err(error) => self.give_up(index, &error),
         }
     }
 
@@ -327,9 +329,9 @@ impl World {
     }
 
     /// A candidate that must not lead here ends, as its process would.
-    fn give_up(&mut self, index: MasterIndex, mistake: &UnusableLog) {
-        self.kernel.note(format_args!("{index} gives up: {mistake}"));
-        if let UnusableLog::Damaged(damage) = mistake {
+    fn give_up(&mut self, index: MasterIndex, error: &UnusableLog) {
+        self.kernel.note(format_args!("{index} gives up: {error}"));
+        if let UnusableLog::Damaged(damage) = error {
             self.checker.violate(Invariant::TheLogCanBeRead, format!("{index}: {damage}"));
         }
         self.crash_master(index);

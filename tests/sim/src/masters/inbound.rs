@@ -69,7 +69,7 @@ impl World {
     /// Where a master that does not lead sends those who look for the leader.
     fn leader_known_to(&self, index: MasterIndex) -> Option<String> {
         let leader = match self.coordination.ensemble {
-            Some(_) => self.sighted(Host::Master(index)),
+            Some(_) => self.detected_leader(Host::Master(index)),
             None => self.coordination.leader,
         };
         leader.filter(|leader| *leader != index).map(|leader| leader.to_string())
@@ -154,7 +154,7 @@ impl World {
         self.checker.master_done(self.kernel.now, term.epoch, watch);
         self.check_master_soon(&term.core);
         for effect in leaving {
-            self.leave_master(index, &mut term, effect);
+            self.emit_master_effect(index, &mut term, effect);
         }
         self.master_mut(index).state = MasterState::Leading(term);
         self.flush_writer(index);

@@ -173,12 +173,12 @@ impl World {
         self.coordination.epoch = Epoch(self.coordination.epoch.0 + 1);
         let epoch = self.coordination.epoch;
         // What was being written when the last one ended is there or not.
-        self.coordination.log.crash(&mut self.kernel.chances.disk);
+        self.coordination.log.crash(&mut self.kernel.rngs.disk);
         self.checker.log_settled(epoch, self.coordination.log.entries());
         self.coordination.leader = Some(index);
         self.master_mut(index).state = MasterState::Reading(epoch);
         self.kernel.note(format_args!("{index} is elected, epoch {epoch}"));
-        let reading = self.settings.disk_delay(&mut self.kernel.chances.disk, self.slow_disk);
+        let reading = self.settings.disk_delay(&mut self.kernel.rngs.disk, self.slow_disk);
         self.kernel.after(reading * 2, Event::MasterLeads(index, life, epoch));
     }
 
@@ -190,7 +190,7 @@ impl World {
             return;
         }
         let mut registry = self.coordination.log.entries().to_vec();
-        if self.settings.compacts && self.kernel.chances.disk.once_in(2) {
+        if self.settings.compacts && self.kernel.rngs.disk.once_in(2) {
             registry = self.compact_directory(index, epoch, registry);
         }
         let (cluster, log) = (self.coordination.cluster.clone(), TermLog::Embedded(registry.len()));
@@ -297,7 +297,7 @@ impl World {
         self.listen_to_sessions();
         self.kernel.note(format_args!("{index} wakes up"));
         // Whether the clock or what waited is looked at first is a matter of luck.
-        if self.kernel.chances.network.once_in(2) && self.master(index).term().is_some() {
+        if self.kernel.rngs.network.once_in(2) && self.master(index).term().is_some() {
             self.give_master(index, MasterInput::Core(Input::Tick));
         }
         for input in inbox {
@@ -373,7 +373,7 @@ impl World {
         self.kernel.note(format_args!("{index} is deposed and does not know it"));
         self.end_sessions_of(index, false);
         self.cut_between(Host::Master(index), Host::ZooKeeper);
-        let drawn = self.kernel.chances.faults.between(Duration::from_secs(2), Duration::from_secs(15));
+        let drawn = self.kernel.rngs.faults.between(Duration::from_secs(2), Duration::from_secs(15));
         self.kernel.after(blind.unwrap_or(drawn), Event::FaultOver(Fault::ZooKeeperCut(index)));
     }
 }

@@ -1,7 +1,7 @@
 //! Random actions of operators on agents, such as drains and reservations.
 
 use crate::{
-    kernel::{hosts::AgentIndex, rng::Chance},
+    kernel::{hosts::AgentIndex, rng::SeededRng},
     world::World,
 };
 use master_core::OperatorCall;
@@ -18,33 +18,33 @@ impl World {
         let Some(agent) = self.agent(index).id.clone() else { return };
         let skew = self.coordination.leader.map_or(0, |leader| self.master(leader).skew_ms);
         let now = self.kernel.now.now(skew).wall.0;
-        let chance = &mut self.kernel.chances.faults;
+        let rng = &mut self.kernel.rngs.faults;
         let seconds = |count: u64| Duration::from_secs(count);
-        let call = match chance.below(18) {
+        let call = match rng.below(18) {
             0..=4 => {
-                let max_grace = chance.once_in(2).then(|| seconds(chance.below(5)));
-                let deadline = chance.once_in(2).then(|| seconds(chance.below(30)));
+                let max_grace = rng.once_in(2).then(|| seconds(rng.below(5)));
+                let deadline = rng.once_in(2).then(|| seconds(rng.below(30)));
                 OperatorCall::DrainAgent {
                     agent,
                     max_grace,
                     deadline,
-                    mark_gone: chance.once_in(8),
-                    let_jobs_finish: chance.once_in(2),
+                    mark_gone: rng.once_in(8),
+                    let_jobs_finish: rng.once_in(2),
                 }
             }
             5..=6 => OperatorCall::DeactivateAgent(agent),
             7 => OperatorCall::MarkAgentGone(agent),
             8..=10 => {
-                let start = now + chance.below(10_000);
-                let end = Some(Wall(start + 1_000 + chance.below(20_000)));
+                let start = now + rng.below(10_000);
+                let end = Some(Wall(start + 1_000 + rng.below(20_000)));
                 let unavailability = Unavailability { start: Wall(start), end };
                 OperatorCall::ScheduleMaintenance { agents: vec![agent], unavailability }
             }
             11..=14 => {
-                let reservation = reservation(&agent, chance);
+                let reservation = reservation(&agent, rng);
                 OperatorCall::Reserve { agent, reservation: Box::new(reservation) }
             }
-            15..=16 => OperatorCall::Unreserve { reservation: reservation(&agent, chance).id, agent },
+            15..=16 => OperatorCall::Unreserve { reservation: reservation(&agent, rng).id, agent },
             _ => OperatorCall::ReactivateAgent(agent),
         };
         self.operate(call);
@@ -76,10 +76,10 @@ impl World {
 }
 
 /// One of a few reservations of the agent, with some of the volumes that it may have.
-fn reservation(agent: &AgentId, chance: &mut Chance) -> ReservationInfo {
-    let number = chance.below(3);
+fn reservation(agent: &AgentId, rng: &mut SeededRng) -> ReservationInfo {
+    let number = rng.below(3);
     let volumes =
-        (0..2).filter(|_| chance.once_in(2)).filter_map(|index| format!("{agent}-{number}-{index}").parse().ok());
+        (0..2).filter(|_| rng.once_in(2)).filter_map(|index| format!("{agent}-{number}-{index}").parse().ok());
     ReservationInfo {
         id: ReservationId::new(format!("r{number}"))
             .unwrap_or_else(|_| unreachable!("a letter and a number make an id")),

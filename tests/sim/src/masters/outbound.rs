@@ -5,7 +5,7 @@ use crate::{
     kernel::{
         Caller, Event,
         hosts::{Host, MasterIndex},
-        interference::{self, Trick},
+        interference::{self, MessageFault},
         network::{CallResult, NetId, Packet, Side},
     },
     record::brief,
@@ -44,7 +44,7 @@ impl World {
 
     pub(super) fn flush_log(&mut self, index: MasterIndex, epoch: Epoch) {
         self.coordination.log.begin_flush();
-        let delay = self.settings.disk_delay(&mut self.kernel.chances.disk, self.slow_disk);
+        let delay = self.settings.disk_delay(&mut self.kernel.rngs.disk, self.slow_disk);
         self.kernel.after(delay, Event::LogFlushed(index, epoch));
     }
 
@@ -73,12 +73,12 @@ impl World {
         let MasterState::Leading(mut term) = std::mem::replace(&mut host.state, MasterState::Standby) else { return };
         let safe = self.safe_of(&term);
         for effect in term.outbox.release(|_| safe) {
-            self.leave_master(index, &mut term, effect);
+            self.emit_master_effect(index, &mut term, effect);
         }
         self.master_mut(index).state = MasterState::Leading(term);
     }
 
-    pub(super) fn leave_master(&mut self, index: MasterIndex, term: &mut Term, effect: Effect) {
+    pub(super) fn emit_master_effect(&mut self, index: MasterIndex, term: &mut Term, effect: Effect) {
         self.checker.master_sends(term.epoch, &effect);
         match effect.body {
             Body::Append(..) => {}
@@ -127,12 +127,12 @@ impl World {
     pub(super) fn end_call(&mut self, index: MasterIndex, caller: Caller, result: CallResult) {
         let (from, to) = (Host::Master(index), Host::Scheduler(caller.scheduler));
         let quality = self.kernel.network.quality();
-        let trick = self.kernel.trick(to, interference::result(&result));
+        let message_fault = self.kernel.message_fault(to, interference::result(&result));
         let lost = self.kernel.network.is_cut(from, to)
-            || self.kernel.chances.network.once_in(quality.lose_call_one_in)
-            || trick == Some(Trick::Lose);
-        let late = trick.map_or(Duration::ZERO, Trick::delay);
-        let delay = self.kernel.network.delay(&mut self.kernel.chances.network) + late;
+            || self.kernel.rngs.network.once_in(quality.lose_call_one_in)
+            || message_fault == Some(MessageFault::Lose);
+        let late = message_fault.map_or(Duration::ZERO, MessageFault::delay);
+        let delay = self.kernel.network.delay(&mut self.kernel.rngs.network) + late;
         let (delay, result) = if lost { (delay + Duration::from_secs(5), CallResult::Lost) } else { (delay, result) };
         self.kernel.after(delay, Event::CallEnds { caller, result: Box::new(result) });
     }

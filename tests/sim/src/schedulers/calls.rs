@@ -5,7 +5,7 @@ use crate::{
     kernel::{
         Caller, Event,
         hosts::{Host, Life, MasterIndex, SchedulerIndex},
-        interference::{self, Trick},
+        interference::{self, MessageFault},
         network::{CallPacket, CallResult},
     },
     masters::MasterState,
@@ -25,7 +25,7 @@ impl World {
         let life = host.life;
         // A real core has decided already.
         let (low, high) = if host.term.is_some() { Default::default() } else { self.settings.think_time };
-        let pause = self.kernel.chances.schedulers.between(low, high);
+        let pause = self.kernel.rngs.schedulers.between(low, high);
         self.kernel.after(pause, Event::SchedulerActs(index, life));
     }
 
@@ -45,7 +45,7 @@ impl World {
             let host = &mut self.schedulers[index.0 as usize];
             let framework = &mut self.frameworks[framework.0 as usize];
             let (calls, raw) =
-                Behaviour::decide(framework, host, now, self.behaving, &mut self.kernel.chances.schedulers);
+                Behaviour::decide(framework, host, now, self.faults_over, &mut self.kernel.rngs.schedulers);
             for call in calls {
                 self.ask(index, call);
             }
@@ -55,7 +55,7 @@ impl World {
                 }
             }
             if self.framework(self.scheduler(index).framework).behaviour.acts_by_itself() {
-                let pause = self.kernel.chances.schedulers.between(Duration::from_secs(1), Duration::from_secs(4));
+                let pause = self.kernel.rngs.schedulers.between(Duration::from_secs(1), Duration::from_secs(4));
                 self.kernel.after(pause, Event::SchedulerActs(index, life));
                 self.scheduler_mut(index).acts = true;
             }
@@ -121,36 +121,41 @@ impl World {
                 _ => {}
             }
         }
-        let trick = self.kernel.trick(Host::Master(master), interference::call(&body));
-        if self.loses_call(index, master, trick) {
+        let message_fault = self.kernel.message_fault(Host::Master(master), interference::call(&body));
+        if self.loses_call(index, master, message_fault) {
             let down = matches!(self.masters[master.0 as usize].state, MasterState::Down);
             let cut = self.kernel.network.is_cut(Host::Scheduler(index), Host::Master(master));
             let pause = if down && !cut {
                 Duration::from_millis(2)
             } else {
-                self.kernel.chances.network.between(Duration::from_secs(3), Duration::from_secs(10))
+                self.kernel.rngs.network.between(Duration::from_secs(3), Duration::from_secs(10))
             };
             return self.kernel.after(pause, Event::CallEnds { caller, result: Box::new(CallResult::Lost) });
         }
         let body = self.tamper_call(body);
         let quality = self.kernel.network.quality();
-        if self.kernel.chances.network.once_in(quality.double_call_one_in) || trick == Some(Trick::Double) {
-            let delay = self.kernel.network.delay(&mut self.kernel.chances.network) * 3;
+        if self.kernel.rngs.network.once_in(quality.double_call_one_in) || message_fault == Some(MessageFault::Double) {
+            let delay = self.kernel.network.delay(&mut self.kernel.rngs.network) * 3;
             let packet = Box::new(CallPacket { session: session.clone(), body: body.clone() });
             self.kernel.after(delay, Event::CallArrives { master, caller: Caller { call: None, ..caller }, packet });
         }
-        let late = trick.map_or(Duration::ZERO, Trick::delay);
-        let delay = self.kernel.network.delay(&mut self.kernel.chances.network) + late;
+        let late = message_fault.map_or(Duration::ZERO, MessageFault::delay);
+        let delay = self.kernel.network.delay(&mut self.kernel.rngs.network) + late;
         let packet = Box::new(CallPacket { session, body });
         self.kernel.after(delay, Event::CallArrives { master, caller, packet });
     }
 
-    pub(super) fn loses_call(&mut self, index: SchedulerIndex, master: MasterIndex, trick: Option<Trick>) -> bool {
+    pub(super) fn loses_call(
+        &mut self,
+        index: SchedulerIndex,
+        master: MasterIndex,
+        message_fault: Option<MessageFault>,
+    ) -> bool {
         let quality = self.kernel.network.quality();
         self.kernel.network.is_cut(Host::Scheduler(index), Host::Master(master))
             || matches!(self.masters[master.0 as usize].state, MasterState::Down)
-            || self.kernel.chances.network.once_in(quality.lose_call_one_in)
-            || trick == Some(Trick::Lose)
+            || self.kernel.rngs.network.once_in(quality.lose_call_one_in)
+            || message_fault == Some(MessageFault::Lose)
     }
 
     pub(crate) fn on_call_ends(&mut self, caller: Caller, result: CallResult) {

@@ -21,7 +21,7 @@ impl World {
                 }
             }
             Effect::Call { call, session, body } => self.send_call(index, Some(call), session, body),
-            Effect::Deliver(notice) => self.tell_scheduler(index, notice),
+            Effect::Deliver(notice) => self.notify_scheduler(index, notice),
             Effect::Answer { ticket, result } => {
                 self.answers.insert(ticket, result);
             }
@@ -98,8 +98,8 @@ impl World {
         self.give_scheduler(index, Input::StreamEnded { stream, end });
     }
 
-    pub(super) fn tell_scheduler(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
-        self.tell_term(index, &notice);
+    pub(super) fn notify_scheduler(&mut self, index: SchedulerIndex, notice: SchedulerEvent) {
+        self.notify_term(index, &notice);
         let now = self.kernel.now;
         let owner = self.scheduler(index).framework;
         let host = &mut self.schedulers[index.0 as usize];

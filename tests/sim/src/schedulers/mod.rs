@@ -299,17 +299,17 @@ impl World {
     pub(crate) fn give_scheduler(&mut self, index: SchedulerIndex, input: Input) {
         let moment = Moment {
             now: self.kernel.now.now(0).monotonic,
-            jitter_permille: self.kernel.chances.backoff.below(1001) as u16,
+            jitter_permille: self.kernel.rngs.backoff.below(1001) as u16,
         };
         let Some(session) = &mut self.schedulers[index.0 as usize].session else { return };
         let effects = session.handle(moment, input);
-        let mut told = false;
+        let mut delivered = false;
         for effect in effects {
-            told |= matches!(effect, Effect::Deliver(_));
+            delivered |= matches!(effect, Effect::Deliver(_));
             self.carry_out_scheduler(index, effect);
         }
         self.plan_tick(index);
-        if told {
+        if delivered {
             self.plan_act(index);
         }
     }
@@ -343,10 +343,10 @@ impl World {
             return;
         }
         match outcome {
-            Outcome::TornDown if !self.behaving => self.framework_mut(owner).over = true,
+            Outcome::TornDown if !self.faults_over => self.framework_mut(owner).over = true,
             Outcome::TornDown | Outcome::Removed { .. } => {
                 if self.settings.frameworks_return {
-                    let pause = self.kernel.chances.backoff.between(Duration::from_secs(1), Duration::from_secs(20));
+                    let pause = self.kernel.rngs.backoff.between(Duration::from_secs(1), Duration::from_secs(20));
                     self.kernel.after(pause, Event::SchedulerTakesOver(owner));
                 } else {
                     self.framework_mut(owner).over = true;

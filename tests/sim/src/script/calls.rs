@@ -1,7 +1,7 @@
 //! Script commands for the calls of schedulers, with or without the SDK's session.
 
 use super::{
-    Stage, Wrong,
+    CommandError, Runner,
     words::{Words, role},
 };
 use crate::{
@@ -26,11 +26,12 @@ struct Asker {
     raw: bool,
 }
 
-impl Stage {
+impl Runner {
     /// The scheduler of the framework of this name asks for something.
-    pub(super) fn ask(&mut self, name: &str, mut words: Words<'_>) -> Result<(), Wrong> {
+    pub(super) fn ask(&mut self, name: &str, mut words: Words<'_>) -> Result<(), CommandError> {
         let framework = self.framework(name)?;
-        let scheduler = self.world.framework(framework).scheduler.ok_or(Wrong::Impossible("it has no scheduler"))?;
+        let scheduler =
+            self.world.framework(framework).scheduler.ok_or(CommandError::Impossible("it has no scheduler"))?;
         let asker = Asker { framework, scheduler, raw: words.skip("raw") };
         let verb = words.word("what the scheduler does")?;
         match verb {
@@ -42,7 +43,7 @@ impl Stage {
                 if asker.raw {
                     return self.send(asker, Call::Decline { offers, filters });
                 }
-                self.tell(asker, UserCall::Decline { offers, filters })
+                self.call_in_session(asker, UserCall::Decline { offers, filters })
             }
             "kills" => {
                 let policy =
@@ -51,7 +52,7 @@ impl Stage {
                 if asker.raw {
                     return self.send(asker, Call::Kill { tasks, policy });
                 }
-                self.tell(asker, UserCall::Kill { tasks, policy })
+                self.call_in_session(asker, UserCall::Kill { tasks, policy })
             }
             "reconciles" => {
                 let tasks: Vec<TaskId> = read_all(words, "task")?;
@@ -59,15 +60,15 @@ impl Stage {
                 if asker.raw {
                     return self.send(asker, Call::Reconcile { queries, after: None });
                 }
-                self.tell(asker, UserCall::Reconcile(queries))
+                self.call_in_session(asker, UserCall::Reconcile(queries))
             }
             "explains" => self.explain(asker, words),
             _ => self.ask_for_offers_or_end(asker, verb, words),
         }
     }
 
-    fn ask_for_offers_or_end(&mut self, asker: Asker, verb: &str, mut words: Words<'_>) -> Result<(), Wrong> {
-        let mut roles = || words.rest().into_iter().map(role).collect::<Result<Vec<Role>, Wrong>>();
+    fn ask_for_offers_or_end(&mut self, asker: Asker, verb: &str, mut words: Words<'_>) -> Result<(), CommandError> {
+        let mut roles = || words.rest().into_iter().map(role).collect::<Result<Vec<Role>, CommandError>>();
         let (call, raw) = match verb {
             "revives" => {
                 let roles = roles()?;
@@ -78,29 +79,29 @@ impl Stage {
                 (UserCall::Suppress(roles.clone()), Call::Suppress(roles))
             }
             "quits" => (UserCall::Teardown, Call::Teardown),
-            "stops" if !asker.raw => return self.tell(asker, UserCall::Stop),
-            other => return Err(Wrong::Excess(other.to_owned())),
+            "stops" if !asker.raw => return self.call_in_session(asker, UserCall::Stop),
+            other => return Err(CommandError::Excess(other.to_owned())),
         };
-        if asker.raw { self.send(asker, raw) } else { self.tell(asker, call) }
+        if asker.raw { self.send(asker, raw) } else { self.call_in_session(asker, call) }
     }
 
-    fn explain(&mut self, asker: Asker, mut words: Words<'_>) -> Result<(), Wrong> {
+    fn explain(&mut self, asker: Asker, mut words: Words<'_>) -> Result<(), CommandError> {
         let subject = match words.word("what is to be explained")? {
             "itself" => Subject::Framework,
             "task" => Subject::Task(words.value("task")?),
             "shape" => Subject::Shape { resources: words.value("resources")?, role: None },
-            other => return Err(Wrong::Excess(other.to_owned())),
+            other => return Err(CommandError::Excess(other.to_owned())),
         };
         words.end()?;
-        self.tell(
+        self.call_in_session(
             asker,
             UserCall::Ask { ticket: Ticket(self.world.kernel.event), question: Question::Explain(subject) },
         )
     }
 
-    fn accept(&mut self, asker: Asker, mut words: Words<'_>) -> Result<(), Wrong> {
+    fn accept(&mut self, asker: Asker, mut words: Words<'_>) -> Result<(), CommandError> {
         let request = words.option("request").unwrap_or("raw");
-        let request = RequestId::new(request).map_err(|_| Wrong::Missing("a request id"))?;
+        let request = RequestId::new(request).map_err(|_| CommandError::Missing("a request id"))?;
         let refuse = words.option_duration("refuse")?.unwrap_or(REFUSE_DEFAULT);
         let length = words.option_duration("for")?;
         let code: i32 = words.option_value("exit")?.unwrap_or(0);
@@ -109,9 +110,9 @@ impl Stage {
         let rest = words.rest();
         let mut acceptances = Vec::new();
         for part in rest.split(|word| *word == "+") {
-            let (place, tasks) = part.split_first().ok_or(Wrong::Missing("an agent or offer"))?;
+            let (place, tasks) = part.split_first().ok_or(CommandError::Missing("an agent or offer"))?;
             let offers = self.offers(asker, place)?;
-            let tasks = tasks.iter().map(|task| read_task(task, &command)).collect::<Result<Vec<_>, Wrong>>()?;
+            let tasks = tasks.iter().map(|task| read_task(task, &command)).collect::<Result<Vec<_>, CommandError>>()?;
             let launches = vec![Launch { executor: own.then(custom_executor), tasks, group }];
             acceptances.push(Acceptance { offers, launches, filters: Filters { refuse } });
         }
@@ -124,7 +125,7 @@ impl Stage {
         for acceptance in &acceptances {
             self.enter(asker, acceptance);
         }
-        self.tell(asker, UserCall::Accept { acceptances, all_or_nothing })
+        self.call_in_session(asker, UserCall::Accept { acceptances, all_or_nothing })
     }
 
     /// The framework knows from now on of the tasks that it asks for.
@@ -138,9 +139,10 @@ impl Stage {
     }
 
     /// All offers of an agent that the scheduler holds, or the offer of this id.
-    fn offers(&self, asker: Asker, place: &str) -> Result<Vec<OfferId>, Wrong> {
+    fn offers(&self, asker: Asker, place: &str) -> Result<Vec<OfferId>, CommandError> {
         let Ok(agent) = self.agent(place) else {
-            let offer = OfferId::new(place).map_err(|_| Wrong::Value { what: "offer", text: place.to_owned() })?;
+            let offer =
+                OfferId::new(place).map_err(|_| CommandError::Value { what: "offer", text: place.to_owned() })?;
             return Ok(vec![offer]);
         };
         let id = self.world.agent(agent).id.as_ref();
@@ -148,20 +150,20 @@ impl Stage {
         let offers: Vec<OfferId> =
             held.filter(|(offer, _)| Some(&offer.agent) == id).map(|(offer, _)| offer.id.clone()).collect();
         if offers.is_empty() {
-            return Err(Wrong::Impossible("the scheduler holds no offer of that agent"));
+            return Err(CommandError::Impossible("the scheduler holds no offer of that agent"));
         }
         Ok(offers)
     }
 
-    fn tell(&mut self, asker: Asker, call: UserCall) -> Result<(), Wrong> {
+    fn call_in_session(&mut self, asker: Asker, call: UserCall) -> Result<(), CommandError> {
         self.world.ask(asker.scheduler, call);
         self.world.give_scheduler(asker.scheduler, Input::Handled);
         Ok(())
     }
 
-    fn send(&mut self, asker: Asker, call: Call) -> Result<(), Wrong> {
+    fn send(&mut self, asker: Asker, call: Call) -> Result<(), CommandError> {
         let session = self.world.scheduler(asker.scheduler).master_session.clone();
-        let session = session.ok_or(Wrong::Impossible("the scheduler never had a session"))?;
+        let session = session.ok_or(CommandError::Impossible("the scheduler never had a session"))?;
         // It has used what it names, whatever comes of it.
         let named: Vec<OfferId> = match &call {
             Call::Accept(accept) => accept.acceptances.iter().flat_map(|part| part.offers.clone()).collect(),
@@ -174,14 +176,14 @@ impl Stage {
     }
 }
 
-fn read_all<T: std::str::FromStr>(mut words: Words<'_>, what: &'static str) -> Result<Vec<T>, Wrong> {
-    let read = |word: &str| word.parse().map_err(|_| Wrong::Value { what, text: word.to_owned() });
+fn read_all<T: std::str::FromStr>(mut words: Words<'_>, what: &'static str) -> Result<Vec<T>, CommandError> {
+    let read = |word: &str| word.parse().map_err(|_| CommandError::Value { what, text: word.to_owned() });
     words.rest().into_iter().map(read).collect()
 }
 
 /// Reads `t1=cpus:1;mem:64`.
-fn read_task(word: &str, command: &str) -> Result<Arc<TaskInfo>, Wrong> {
-    let wrong = || Wrong::Value { what: "task", text: word.to_owned() };
+fn read_task(word: &str, command: &str) -> Result<Arc<TaskInfo>, CommandError> {
+    let wrong = || CommandError::Value { what: "task", text: word.to_owned() };
     let (id, resources) = word.split_once('=').ok_or_else(wrong)?;
     let resources: Resources =
         if resources.is_empty() { Resources::default() } else { resources.parse().map_err(|_| wrong())? };

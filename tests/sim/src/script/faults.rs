@@ -1,20 +1,20 @@
 //! Script commands that break and repair things.
 
-use super::{Stage, Wrong, words::Words};
+use super::{CommandError, Runner, words::Words};
 use crate::{
     faults::Fault,
     kernel::{
         hosts::Host,
-        interference::{Interference, NAMES, Trick},
+        interference::{Interference, MessageFault, NAMES},
     },
     masters::MasterState,
     zookeeper::Loss,
 };
 use proto_types::ClusterId;
 
-impl Stage {
+impl Runner {
     /// Carries out what something is done to. Says whether the verb is one of these.
-    pub(super) fn act(&mut self, verb: &str, words: &mut Words<'_>) -> Result<bool, Wrong> {
+    pub(super) fn act(&mut self, verb: &str, words: &mut Words<'_>) -> Result<bool, CommandError> {
         match verb {
             "crash" => self.crash(words)?,
             "start" => self.start(words)?,
@@ -42,9 +42,9 @@ impl Stage {
             }
             "stop" => {
                 if !words.skip("users") {
-                    return Err(Wrong::Missing("\"users\""));
+                    return Err(CommandError::Missing("\"users\""));
                 }
-                self.world.behaving = true;
+                self.world.faults_over = true;
             }
             "cut" | "heal" => self.cut_or_heal(verb == "cut", words)?,
             "stall" => {
@@ -58,15 +58,15 @@ impl Stage {
             }
             "fail" => {
                 if !words.skip("log") {
-                    return Err(Wrong::Missing("\"log\""));
+                    return Err(CommandError::Missing("\"log\""));
                 }
-                let leader = self.world.coordination.leader.ok_or(Wrong::Impossible("nobody leads"))?;
-                self.world.strike(Fault::LogFailure(leader));
+                let leader = self.world.coordination.leader.ok_or(CommandError::Impossible("nobody leads"))?;
+                self.world.inject_fault(Fault::LogFailure(leader));
             }
             "replace" => {
                 words.skip("session");
                 let master = self.master(words.word("a master")?)?;
-                self.world.strike(Fault::SessionReplaced(master));
+                self.world.inject_fault(Fault::SessionReplaced(master));
             }
             "wipe" => {
                 words.skip("zookeeper");
@@ -94,20 +94,20 @@ impl Stage {
         Ok(true)
     }
 
-    fn crash(&mut self, words: &mut Words<'_>) -> Result<(), Wrong> {
+    fn crash(&mut self, words: &mut Words<'_>) -> Result<(), CommandError> {
         if words.skip("zookeeper") {
             let loss = match words.word("minority, leader or whole")? {
                 "minority" => Loss::Minority,
                 "leader" => Loss::Leader,
                 "whole" => Loss::Whole,
-                other => return Err(Wrong::Value { what: "part of ZooKeeper", text: other.to_owned() }),
+                other => return Err(CommandError::Value { what: "part of ZooKeeper", text: other.to_owned() }),
             };
             self.world.lose_ensemble(loss);
             return Ok(());
         }
         if words.skip("executors") {
             let agent = self.agent(words.word("an agent")?)?;
-            self.world.strike(Fault::ExecutorCrash(agent));
+            self.world.inject_fault(Fault::ExecutorCrash(agent));
             return Ok(());
         }
         match self.host(words.word("a process")?)? {
@@ -119,7 +119,7 @@ impl Stage {
         Ok(())
     }
 
-    fn start(&mut self, words: &mut Words<'_>) -> Result<(), Wrong> {
+    fn start(&mut self, words: &mut Words<'_>) -> Result<(), CommandError> {
         match self.host(words.word("a process")?)? {
             Host::Master(index) => self.world.on_master_starts(index, self.world.master(index).life),
             Host::Agent(index) => self.world.on_agent_starts(index, self.world.agent(index).life),
@@ -129,7 +129,7 @@ impl Stage {
         Ok(())
     }
 
-    fn cut_or_heal(&mut self, cut: bool, words: &mut Words<'_>) -> Result<(), Wrong> {
+    fn cut_or_heal(&mut self, cut: bool, words: &mut Words<'_>) -> Result<(), CommandError> {
         if !cut && words.skip("all") {
             for (one, another) in self.world.kernel.network.cuts() {
                 self.world.heal_between(one, another);
@@ -147,32 +147,32 @@ impl Stage {
         Ok(())
     }
 
-    fn mount(&mut self, cluster: ClusterId) -> Result<(), Wrong> {
+    fn mount(&mut self, cluster: ClusterId) -> Result<(), CommandError> {
         if self.world.coordination.ensemble.is_some() {
-            return Err(Wrong::Impossible("only a single master keeps its log in a directory"));
+            return Err(CommandError::Impossible("only a single master keeps its log in a directory"));
         }
         if self.world.masters.iter().any(|master| !matches!(master.state, MasterState::Down)) {
-            return Err(Wrong::Impossible("masters find another storage only when they start"));
+            return Err(CommandError::Impossible("masters find another storage only when they start"));
         }
         self.world.coordination.mount(cluster);
         Ok(())
     }
 
-    fn single_out(&mut self, verb: &str, words: &mut Words<'_>) -> Result<(), Wrong> {
+    fn single_out(&mut self, verb: &str, words: &mut Words<'_>) -> Result<(), CommandError> {
         let message = words.word("a message")?.to_owned();
         if !NAMES.contains(&message.as_str()) {
-            return Err(Wrong::Value { what: "message", text: message });
+            return Err(CommandError::Value { what: "message", text: message });
         }
         words.skip("to");
         let to = self.host(words.word("a host")?)?;
         let times = words.option_value("times")?.unwrap_or(1);
-        let trick = match verb {
-            "lose" => Trick::Lose,
-            "double" => Trick::Double,
-            _ if words.skip("by") => Trick::Delay(words.duration()?),
-            _ => return Err(Wrong::Missing("\"by\" and a duration")),
+        let message_fault = match verb {
+            "lose" => MessageFault::Lose,
+            "double" => MessageFault::Double,
+            _ if words.skip("by") => MessageFault::Delay(words.duration()?),
+            _ => return Err(CommandError::Missing("\"by\" and a duration")),
         };
-        self.world.kernel.interferences.push(Interference { message, to, trick, times });
+        self.world.kernel.interferences.push(Interference { message, to, message_fault, times });
         Ok(())
     }
 }

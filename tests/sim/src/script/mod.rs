@@ -72,4 +72,4 @@ mod words;
 
 pub use file::{Block, Script};
 pub use report::{Failure, Mismatch, run};
-pub use runner::{Stage, Wrong};
+pub use runner::{CommandError, Runner};

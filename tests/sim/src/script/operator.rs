@@ -1,7 +1,7 @@
 //! Script commands for the calls of operators.
 
 use super::{
-    Stage, Wrong,
+    CommandError, Runner,
     words::{Words, role},
 };
 use master_core::{OperatorCall, RoleChange};
@@ -10,9 +10,9 @@ use proto_types::{
 };
 use std::time::Duration;
 
-impl Stage {
+impl Runner {
     /// An operator asks the leader for something.
-    pub(super) fn operate(&mut self, mut words: Words<'_>) -> Result<(), Wrong> {
+    pub(super) fn operate(&mut self, mut words: Words<'_>) -> Result<(), CommandError> {
         let call = match words.word("what the operator does")? {
             "limits" => {
                 let role = role(words.word("a role")?)?;
@@ -74,7 +74,7 @@ impl Stage {
                 OperatorCall::ScheduleMaintenance { agents, unavailability: Unavailability { start: at(start), end } }
             }
             "cancels" => OperatorCall::CancelMaintenance(vec![self.agent_id(words.word("an agent")?)?]),
-            other => return Err(Wrong::Excess(other.to_owned())),
+            other => return Err(CommandError::Excess(other.to_owned())),
         };
         words.end()?;
         self.world.operate(call);
@@ -82,8 +82,8 @@ impl Stage {
     }
 
     /// The id of an agent by its machine's name, or the id itself.
-    fn agent_id(&self, name: &str) -> Result<AgentId, Wrong> {
-        let unknown = || Wrong::Value { what: "agent", text: name.to_owned() };
+    fn agent_id(&self, name: &str) -> Result<AgentId, CommandError> {
+        let unknown = || CommandError::Value { what: "agent", text: name.to_owned() };
         match self.agent(name) {
             Ok(index) => self.world.agent(index).id.clone().ok_or_else(unknown),
             Err(_) => AgentId::new(name).map_err(|_| unknown()),
@@ -91,8 +91,8 @@ impl Stage {
     }
 
     /// The id of a framework by its name, or the id itself.
-    fn framework_id(&self, name: &str) -> Result<FrameworkId, Wrong> {
-        let unknown = || Wrong::Value { what: "framework", text: name.to_owned() };
+    fn framework_id(&self, name: &str) -> Result<FrameworkId, CommandError> {
+        let unknown = || CommandError::Value { what: "framework", text: name.to_owned() };
         match self.framework(name) {
             Ok(index) => self.world.framework(index).id.clone().ok_or_else(unknown),
             Err(_) => FrameworkId::new(name).map_err(|_| unknown()),

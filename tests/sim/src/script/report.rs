@@ -1,6 +1,6 @@
 //! A script is run, and what it prints is compared with what it says.
 
-use super::{Block, Script, Stage};
+use super::{Block, Runner, Script};
 use crate::{checker::invariants::Violation, sabotage::Switch};
 use std::fmt;
 
@@ -17,7 +17,7 @@ pub enum Mismatch {
     /// The commands print something else.
     Text { expected: String, actual: String },
     /// A command cannot be carried out.
-    Command(super::Wrong),
+    Command(super::CommandError),
     /// Something does not hold. No golden text excuses it.
     Violation(Violation),
 }
@@ -50,11 +50,11 @@ impl fmt::Display for Failure {
 /// would be right; a script that cannot go on stays as it is from there.
 #[must_use]
 pub fn run(script: &Script, sabotage: Option<Switch>) -> (Vec<Failure>, Script) {
-    let mut stage = Stage::new(sabotage);
+    let mut runner = Runner::new(sabotage);
     let mut failures = Vec::new();
     let mut right = script.clone();
     for (block, right) in script.blocks.iter().zip(&mut right.blocks) {
-        match run_block(&mut stage, block) {
+        match run_block(&mut runner, block) {
             Ok(actual) => {
                 if actual != block.expected {
                     let what = Mismatch::Text { expected: block.expected.clone(), actual: actual.clone() };
@@ -71,14 +71,14 @@ pub fn run(script: &Script, sabotage: Option<Switch>) -> (Vec<Failure>, Script) 
     (failures, right)
 }
 
-fn run_block(stage: &mut Stage, block: &Block) -> Result<String, Failure> {
+fn run_block(runner: &mut Runner, block: &Block) -> Result<String, Failure> {
     let mut actual = String::new();
     for (line, command) in block.commands() {
-        match stage.carry_out(command) {
+        match runner.carry_out(command) {
             Ok(text) => actual.push_str(&text),
             Err(wrong) => return Err(Failure { line, what: Mismatch::Command(wrong) }),
         }
-        if let Some(violation) = stage.world().checker.violations.first() {
+        if let Some(violation) = runner.world().checker.violations.first() {
             return Err(Failure { line, what: Mismatch::Violation(violation.clone()) });
         }
     }

@@ -5,7 +5,7 @@ use super::{
     words::{Words, role},
 };
 use crate::{
-    checker::first_unrest,
+    checker::first_unsettled,
     kernel::{
         Event,
         hosts::{AgentIndex, FrameworkIndex, Host, Life, MasterIndex, SchedulerIndex},
@@ -25,11 +25,11 @@ use std::{collections::BTreeMap, time::Duration};
 const SOON: Duration = Duration::from_millis(1);
 
 /// How long a world may take to come to rest.
-const PATIENCE_SECONDS: u64 = 900;
+const REST_TIMEOUT_SECONDS: u64 = 900;
 
 /// Why a command cannot be carried out.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Wrong {
+pub enum CommandError {
     #[error("{0} is missing")]
     Missing(&'static str),
     /// A word does not read.
@@ -49,13 +49,13 @@ pub enum Wrong {
 
 /// A world that a script drives.
 #[derive(Debug)]
-pub struct Stage {
+pub struct Runner {
     pub(super) world: World,
     trace: Trace,
     sabotage: Option<Switch>,
 }
 
-impl Stage {
+impl Runner {
     /// A world of one master, and a rule that is broken in it on purpose.
     #[must_use]
     pub fn new(sabotage: Option<Switch>) -> Self {
@@ -75,7 +75,7 @@ impl Stage {
     }
 
     /// Carries out one command; gives what it prints.
-    pub fn carry_out(&mut self, command: &str) -> Result<String, Wrong> {
+    pub fn carry_out(&mut self, command: &str) -> Result<String, CommandError> {
         let mut words = Words::of(command);
         let verb = words.word("a command")?;
         match verb {
@@ -90,7 +90,7 @@ impl Stage {
             "rest" => return self.rest(words),
             "show" => return self.show(words),
             "trace" => {
-                let topics = words.rest().into_iter().map(str::parse).collect::<Result<Vec<Topic>, Wrong>>()?;
+                let topics = words.rest().into_iter().map(str::parse).collect::<Result<Vec<Topic>, CommandError>>()?;
                 return Ok(self.trace.take(&topics));
             }
             "operator" => self.operate(words)?,
@@ -100,9 +100,9 @@ impl Stage {
         Ok(String::new())
     }
 
-    fn build(&mut self, mut words: Words<'_>) -> Result<(), Wrong> {
+    fn build(&mut self, mut words: Words<'_>) -> Result<(), CommandError> {
         if !self.world.agents.is_empty() || !self.world.frameworks.is_empty() || self.world.kernel.event > 0 {
-            return Err(Wrong::Impossible("the world stands already"));
+            return Err(CommandError::Impossible("the world stands already"));
         }
         let mut settings = Settings::scripted();
         settings.masters = words.option_value("masters")?.unwrap_or(settings.masters);
@@ -120,14 +120,14 @@ impl Stage {
         Ok(())
     }
 
-    fn add_agent(&mut self, mut words: Words<'_>) -> Result<(), Wrong> {
+    fn add_agent(&mut self, mut words: Words<'_>) -> Result<(), CommandError> {
         let name = words.word("a name")?;
         let resources: Resources = words.value("resources")?;
         let attributes = words.rest().join(";");
         let attributes =
-            parse_attributes(&attributes).map_err(|_| Wrong::Value { what: "attributes", text: attributes })?;
+            parse_attributes(&attributes).map_err(|_| CommandError::Value { what: "attributes", text: attributes })?;
         if name != AgentIndex(self.world.agents.len() as u32).to_string() {
-            return Err(Wrong::Impossible("agents are a1, a2 and so on, in this order"));
+            return Err(CommandError::Impossible("agents are a1, a2 and so on, in this order"));
         }
         let info = AgentInfo {
             hostname: name.to_owned(),
@@ -141,7 +141,7 @@ impl Stage {
         Ok(())
     }
 
-    fn add_framework(&mut self, mut words: Words<'_>) -> Result<(), Wrong> {
+    fn add_framework(&mut self, mut words: Words<'_>) -> Result<(), CommandError> {
         let name = words.word("a name")?.to_owned();
         let role = role(words.option("role").unwrap_or("*"))?;
         let failover_timeout = words.option_duration("failover")?.unwrap_or(Duration::from_secs(120));
@@ -159,24 +159,24 @@ impl Stage {
     }
 
     /// Time passes until everything has found its place. That it does not is a violation.
-    fn rest(&mut self, words: Words<'_>) -> Result<String, Wrong> {
+    fn rest(&mut self, words: Words<'_>) -> Result<String, CommandError> {
         words.end()?;
-        let mut unrest = None;
-        for _ in 0..PATIENCE_SECONDS {
+        let mut unsettled = None;
+        for _ in 0..REST_TIMEOUT_SECONDS {
             self.world.run_for(Duration::from_secs(1));
-            unrest = first_unrest(&self.world);
-            if unrest.is_none() {
+            unsettled = first_unsettled(&self.world);
+            if unsettled.is_none() {
                 break;
             }
         }
-        if let Some(unrest) = unrest {
-            self.world.checker.violate(unrest.invariant, format!("{} (no rest)", unrest.detail));
+        if let Some(unsettled) = unsettled {
+            self.world.checker.violate(unsettled.invariant, format!("{} (no rest)", unsettled.detail));
         }
         self.world.check_everything();
         Ok(String::new())
     }
 
-    fn show(&self, mut words: Words<'_>) -> Result<String, Wrong> {
+    fn show(&self, mut words: Words<'_>) -> Result<String, CommandError> {
         let what = words.word("what to show")?;
         words.end()?;
         Ok(match what {
@@ -189,13 +189,13 @@ impl Stage {
             "jobs" => show::jobs(&self.world),
             "log" => show::log(&self.world),
             "state" => show::state(&self.world),
-            other => return Err(Wrong::Excess(other.to_owned())),
+            other => return Err(CommandError::Excess(other.to_owned())),
         })
     }
 
     /// A host by its name: `m1`, `a1`, `s1`, or a framework, which stands for its newest scheduler.
-    pub(super) fn host(&self, name: &str) -> Result<Host, Wrong> {
-        let unknown = || Wrong::Value { what: "host in this world", text: name.to_owned() };
+    pub(super) fn host(&self, name: &str) -> Result<Host, CommandError> {
+        let unknown = || CommandError::Value { what: "host in this world", text: name.to_owned() };
         if let Ok(framework) = self.framework(name) {
             return self.world.framework(framework).scheduler.map(Host::Scheduler).ok_or_else(unknown);
         }
@@ -213,34 +213,35 @@ impl Stage {
         if (index as usize) < count { Ok(host) } else { Err(unknown()) }
     }
 
-    pub(super) fn agent(&self, name: &str) -> Result<AgentIndex, Wrong> {
+    pub(super) fn agent(&self, name: &str) -> Result<AgentIndex, CommandError> {
         match self.host(name)? {
             Host::Agent(index) => Ok(index),
             Host::Master(_) | Host::Scheduler(_) | Host::ZooKeeper => {
-                Err(Wrong::Value { what: "agent", text: name.to_owned() })
+                Err(CommandError::Value { what: "agent", text: name.to_owned() })
             }
         }
     }
 
-    pub(super) fn master(&self, name: &str) -> Result<MasterIndex, Wrong> {
+    pub(super) fn master(&self, name: &str) -> Result<MasterIndex, CommandError> {
         match self.host(name)? {
             Host::Master(index) => Ok(index),
             Host::Agent(_) | Host::Scheduler(_) | Host::ZooKeeper => {
-                Err(Wrong::Value { what: "master", text: name.to_owned() })
+                Err(CommandError::Value { what: "master", text: name.to_owned() })
             }
         }
     }
 
-    pub(super) fn framework(&self, name: &str) -> Result<FrameworkIndex, Wrong> {
+    pub(super) fn framework(&self, name: &str) -> Result<FrameworkIndex, CommandError> {
         let position = self.world.frameworks.iter().position(|framework| framework.name == name);
-        let index = position.ok_or_else(|| Wrong::Value { what: "command or framework", text: name.to_owned() })?;
+        let index =
+            position.ok_or_else(|| CommandError::Value { what: "command or framework", text: name.to_owned() })?;
         Ok(FrameworkIndex(index as u32))
     }
 }
 
 /// Reads `greedy:4`, `declining` and the like.
-fn behaviour(text: &str) -> Result<Behaviour, Wrong> {
-    let wrong = || Wrong::Value { what: "behaviour", text: text.to_owned() };
+fn behaviour(text: &str) -> Result<Behaviour, CommandError> {
+    let wrong = || CommandError::Value { what: "behaviour", text: text.to_owned() };
     let (name, number) = text.split_once(':').unwrap_or((text, "4"));
     let number: usize = number.parse().map_err(|_| wrong())?;
     Ok(match name {

@@ -1,6 +1,6 @@
 //! What happened, by topic: the lines of the record.
 
-use super::Wrong;
+use super::CommandError;
 use crate::record::Sink;
 use std::{cell::RefCell, io, rc::Rc, str::FromStr};
 
@@ -23,16 +23,16 @@ pub enum Topic {
     Agents,
     /// Executors and tasks that start and end on machines.
     Machines,
-    /// What masters and agents hear.
+    /// What masters and agents receive.
     Messages,
     /// What is broken.
     Faults,
 }
 
 impl FromStr for Topic {
-    type Err = Wrong;
+    type Err = CommandError;
 
-    fn from_str(text: &str) -> Result<Self, Wrong> {
+    fn from_str(text: &str) -> Result<Self, CommandError> {
         Ok(match text {
             "updates" => Self::Updates,
             "offers" => Self::Offers,
@@ -44,7 +44,7 @@ impl FromStr for Topic {
             "machines" => Self::Machines,
             "messages" => Self::Messages,
             "faults" => Self::Faults,
-            _ => return Err(Wrong::Value { what: "topic", text: text.to_owned() }),
+            _ => return Err(CommandError::Value { what: "topic", text: text.to_owned() }),
         })
     }
 }
@@ -54,20 +54,20 @@ impl Topic {
     #[must_use]
     pub fn of(line: &str) -> Self {
         let (who, what) = line.split_once(' ').unwrap_or((line, ""));
-        let heard = what.strip_prefix("<- ");
+        let received = what.strip_prefix("<- ");
         let first = what.split(' ').next().unwrap_or_default();
         match who.chars().next() {
             _ if who == "operator" => Self::Calls,
-            Some('s') => match heard {
-                Some(heard) => Self::heard_by_scheduler(heard),
+            Some('s') => match received {
+                Some(received) => Self::received_by_scheduler(received),
                 None if first == "sees" => Self::Updates,
                 None if matches!(first, "starts" | "stops:" | "crashes" | "is") => Self::Schedulers,
                 None => Self::Calls,
             },
-            Some('m') if heard.is_some() => Self::Messages,
+            Some('m') if received.is_some() => Self::Messages,
             Some('m') if first == "appends" => Self::Registry,
             Some('m') => Self::Masters,
-            Some('a') if heard.is_some() => Self::Messages,
+            Some('a') if received.is_some() => Self::Messages,
             Some('a') if matches!(first, "runs" | "ends" | "executor") || what.starts_with("starts executor") => {
                 Self::Machines
             }
@@ -76,8 +76,8 @@ impl Topic {
         }
     }
 
-    fn heard_by_scheduler(heard: &str) -> Self {
-        let Some((_, event)) = heard.split_once(": ").filter(|(number, _)| number.parse::<u64>().is_ok()) else {
+    fn received_by_scheduler(received: &str) -> Self {
+        let Some((_, event)) = received.split_once(": ").filter(|(number, _)| number.parse::<u64>().is_ok()) else {
             return Self::Calls;
         };
         match event.split(' ').next().unwrap_or_default() {

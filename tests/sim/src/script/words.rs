@@ -1,6 +1,6 @@
 //! The words of a command.
 
-use super::Wrong;
+use super::CommandError;
 use proto_types::Role;
 use std::{collections::VecDeque, str::FromStr, time::Duration};
 
@@ -14,8 +14,8 @@ impl<'a> Words<'a> {
     }
 
     /// The next word.
-    pub(super) fn word(&mut self, what: &'static str) -> Result<&'a str, Wrong> {
-        self.0.pop_front().ok_or(Wrong::Missing(what))
+    pub(super) fn word(&mut self, what: &'static str) -> Result<&'a str, CommandError> {
+        self.0.pop_front().ok_or(CommandError::Missing(what))
     }
 
     /// The next word, if it is this one.
@@ -24,13 +24,13 @@ impl<'a> Words<'a> {
     }
 
     /// The next word, read.
-    pub(super) fn value<T: FromStr>(&mut self, what: &'static str) -> Result<T, Wrong> {
+    pub(super) fn value<T: FromStr>(&mut self, what: &'static str) -> Result<T, CommandError> {
         let word = self.word(what)?;
-        word.parse().map_err(|_| Wrong::Value { what, text: word.to_owned() })
+        word.parse().map_err(|_| CommandError::Value { what, text: word.to_owned() })
     }
 
     /// The next word, a duration.
-    pub(super) fn duration(&mut self) -> Result<Duration, Wrong> {
+    pub(super) fn duration(&mut self) -> Result<Duration, CommandError> {
         duration(self.word("a duration")?)
     }
 
@@ -50,13 +50,13 @@ impl<'a> Words<'a> {
     }
 
     /// The same, read.
-    pub(super) fn option_value<T: FromStr>(&mut self, name: &'static str) -> Result<Option<T>, Wrong> {
+    pub(super) fn option_value<T: FromStr>(&mut self, name: &'static str) -> Result<Option<T>, CommandError> {
         let Some(text) = self.option(name) else { return Ok(None) };
-        text.parse().map(Some).map_err(|_| Wrong::Value { what: name, text: text.to_owned() })
+        text.parse().map(Some).map_err(|_| CommandError::Value { what: name, text: text.to_owned() })
     }
 
     /// The same, a duration.
-    pub(super) fn option_duration(&mut self, name: &str) -> Result<Option<Duration>, Wrong> {
+    pub(super) fn option_duration(&mut self, name: &str) -> Result<Option<Duration>, CommandError> {
         self.option(name).map(duration).transpose()
     }
 
@@ -66,14 +66,14 @@ impl<'a> Words<'a> {
     }
 
     /// Nothing must be left.
-    pub(super) fn end(mut self) -> Result<(), Wrong> {
-        self.0.pop_front().map_or(Ok(()), |word| Err(Wrong::Excess(word.to_owned())))
+    pub(super) fn end(mut self) -> Result<(), CommandError> {
+        self.0.pop_front().map_or(Ok(()), |word| Err(CommandError::Excess(word.to_owned())))
     }
 }
 
 /// Reads `250ms`, `5s`, `2m` or `1h`.
-pub(super) fn duration(text: &str) -> Result<Duration, Wrong> {
-    let wrong = || Wrong::Value { what: "duration", text: text.to_owned() };
+pub(super) fn duration(text: &str) -> Result<Duration, CommandError> {
+    let wrong = || CommandError::Value { what: "duration", text: text.to_owned() };
     let digits = text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len());
     let (number, unit) = text.split_at(digits);
     let number: u64 = number.parse().map_err(|_| wrong())?;
@@ -87,8 +87,8 @@ pub(super) fn duration(text: &str) -> Result<Duration, Wrong> {
 }
 
 /// Reads a role.
-pub(super) fn role(text: &str) -> Result<Role, Wrong> {
-    Role::new(text).map_err(|_| Wrong::Value { what: "role", text: text.to_owned() })
+pub(super) fn role(text: &str) -> Result<Role, CommandError> {
+    Role::new(text).map_err(|_| CommandError::Value { what: "role", text: text.to_owned() })
 }
 
 #[cfg(test)]

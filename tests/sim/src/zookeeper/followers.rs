@@ -53,7 +53,7 @@ impl World {
     }
 
     /// The master that leads, as this process knows from ZooKeeper.
-    pub(crate) fn sighted(&self, host: Host) -> Option<MasterIndex> {
+    pub(crate) fn detected_leader(&self, host: Host) -> Option<MasterIndex> {
         let leader = self.followers.get(&host)?.leader.as_ref()?;
         master_named(&leader.address).filter(|index| (index.0 as usize) < self.masters.len())
     }
@@ -88,7 +88,7 @@ impl World {
     }
 
     fn follow_again(&mut self, host: Host, life: Life) {
-        let pause = self.kernel.chances.backoff.between(RECONNECT.0, RECONNECT.1);
+        let pause = self.kernel.rngs.backoff.between(RECONNECT.0, RECONNECT.1);
         self.kernel.after(pause, Event::FollowerConnects(host, life));
     }
 
@@ -176,7 +176,7 @@ impl World {
             return;
         }
         follower.leader = leader;
-        if let (Host::Agent(index), Some(master)) = (host, self.sighted(host)) {
+        if let (Host::Agent(index), Some(master)) = (host, self.detected_leader(host)) {
             self.turn_to_leader(index, master);
         }
     }

@@ -43,7 +43,7 @@ impl World {
             Some(Packet::ToZooKeeper(ToZooKeeper::Ask(ticket, request))) => {
                 let write = matches!(request, Request::Create { .. } | Request::Delete { .. });
                 let delay = if write {
-                    self.settings.disk_delay(&mut self.kernel.chances.disk, self.slow_disk)
+                    self.settings.disk_delay(&mut self.kernel.rngs.disk, self.slow_disk)
                 } else {
                     Duration::ZERO
                 };
@@ -61,7 +61,7 @@ impl World {
     fn open_session(&mut self, connection: NetId, of: MasterIndex, wanted: Option<SessionNumber>) {
         let now = self.kernel.now;
         let Some(ensemble) = &mut self.coordination.ensemble else { return };
-        ensemble.tree.lay(&ensemble.paths.base_nodes());
+        ensemble.tree.create_missing(&ensemble.paths.base_nodes());
         let number = match wanted {
             Some(number) if ensemble.sessions.contains_key(&number) => number,
             // The client is not told that its session is over; it has another.
@@ -104,9 +104,9 @@ impl World {
     }
 
     fn serve(&mut self, connection: NetId, session: Option<SessionNumber>, ticket: Ticket, request: &Request) {
-        let troubled = self.settings.faults.contains(&crate::faults::FaultKind::Ensemble) && !self.behaving;
-        let lost = troubled && self.kernel.chances.network.once_in(400);
-        if lost && self.kernel.chances.network.once_in(2) {
+        let has_faults = self.settings.faults.contains(&crate::faults::FaultKind::Ensemble) && !self.faults_over;
+        let lost = has_faults && self.kernel.rngs.network.once_in(400);
+        if lost && self.kernel.rngs.network.once_in(2) {
             return self.answer_from_zookeeper(connection, FromZooKeeper::Answer(ticket, Answer::Lost));
         }
         let answer = self.apply_request(connection, session, request);
@@ -134,8 +134,7 @@ impl World {
     }
 
     fn break_connection(&mut self, connection: NetId) {
-        let arrivals =
-            self.kernel.network.break_connection(connection, self.kernel.now, &mut self.kernel.chances.network);
+        let arrivals = self.kernel.network.break_connection(connection, self.kernel.now, &mut self.kernel.rngs.network);
         self.kernel.arrive(arrivals);
     }
 
@@ -242,14 +241,14 @@ impl World {
     }
 
     /// How long a loss of the ensemble lasts: an election among its servers takes a moment, their repair longer.
-    pub(crate) fn strike_ensemble(&mut self, loss: Loss) {
+    pub(crate) fn inject_ensemble_fault(&mut self, loss: Loss) {
         self.lose_ensemble(loss);
         let (low, high) = match loss {
             Loss::Minority => return,
             Loss::Leader => (Duration::from_millis(300), Duration::from_secs(4)),
             Loss::Whole => (Duration::from_secs(5), Duration::from_secs(60)),
         };
-        let length = self.kernel.chances.faults.between(low, high);
+        let length = self.kernel.rngs.faults.between(low, high);
         self.kernel.after(length, Event::FaultOver(Fault::EnsembleLost(loss)));
     }
 }

@@ -78,7 +78,7 @@ impl Tree {
     }
 
     /// Makes the nodes that are not there, empty and for good.
-    pub fn lay(&mut self, paths: &[String]) {
+    pub fn create_missing(&mut self, paths: &[String]) {
         for path in paths {
             self.nodes.entry(path.clone()).or_insert_with(|| Node { data: Vec::new(), owner: None });
         }
@@ -146,7 +146,7 @@ mod tests {
 
     fn tree() -> Tree {
         let mut tree = Tree::default();
-        tree.lay(&["/p".to_owned()]);
+        tree.create_missing(&["/p".to_owned()]);
         tree
     }
 

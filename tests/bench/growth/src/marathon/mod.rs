@@ -19,7 +19,7 @@ pub(crate) fn operations() -> Vec<Operation> {
         operation("marathon-match-apps-with-fixed-ports", "apps and offers", 100, fixed_ports),
         operation("marathon-spread-over-racks", "instances and offers", 100, spread),
         operation("marathon-run-once-stored", "tasks", 300, run_once),
-        operation("marathon-check-reservations", "instances", 300, check_homes),
+        operation("marathon-check-reservations", "instances", 300, check_reservations),
     ]
 }
 
@@ -90,7 +90,7 @@ fn run_once(tasks: usize) -> Result<Cost> {
 }
 
 /// The check each minute for vacant reservations of an app with persistent volumes. One of them is vacant.
-fn check_homes(instances: usize) -> Result<Cost> {
+fn check_reservations(instances: usize) -> Result<Cost> {
     let container =
         json!({"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}]});
     let mut world = World::with([with(with(app(0), "container", container), "instances", json!(instances))])?;

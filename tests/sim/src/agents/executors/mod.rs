@@ -26,12 +26,12 @@ pub struct ProcessId(pub u64);
 pub enum ExecutorEvent {
     /// It looks for the agent's socket.
     Connects,
-    /// It hears from the agent.
-    Hears(ConnectionId, ToExecutor),
+    /// It receives a message from the agent.
+    Receives(ConnectionId, ToExecutor),
     /// Its connection is gone.
     Closed(ConnectionId, Option<ExecutorCloseReason>),
-    /// The agent hears from it.
-    Says(ConnectionId, FromExecutor),
+    /// The agent receives a message from it.
+    Sends(ConnectionId, FromExecutor),
     /// The agent sees that its connection is gone.
     Left(ConnectionId),
     /// The agent sees that it is dead.
@@ -133,7 +133,7 @@ impl World {
     }
 
     fn executor_delay(&mut self) -> Duration {
-        self.kernel.chances.tasks.between(self.settings.executor_delay.0, self.settings.executor_delay.1)
+        self.kernel.rngs.tasks.between(self.settings.executor_delay.0, self.settings.executor_delay.1)
     }
 
     pub(crate) fn start_executor(&mut self, index: AgentIndex, start: ExecutorStart) {
@@ -188,7 +188,7 @@ impl World {
     pub(crate) fn send_to_executor(&mut self, index: AgentIndex, connection: ConnectionId, message: ToExecutor) {
         let Some(id) = self.machine(index).connections.get(&connection).copied() else { return };
         let message = self.tamper_to_executor(message);
-        self.pipe(index, id, 0, ExecutorEvent::Hears(connection, message));
+        self.pipe(index, id, 0, ExecutorEvent::Receives(connection, message));
     }
 
     /// Puts something into the socket between an executor and its agent, one way (0: to the executor) or the other.
@@ -201,7 +201,7 @@ impl World {
         self.kernel.queue.plan(at, Event::Executor(index, id, event));
     }
 
-    pub(crate) fn dismiss_executor(&mut self, index: AgentIndex, connection: ConnectionId, why: &ExecutorCloseReason) {
+    pub(crate) fn close_executor(&mut self, index: AgentIndex, connection: ConnectionId, why: &ExecutorCloseReason) {
         let Some(id) = self.machine(index).connections.get(&connection).copied() else { return };
         self.pipe(index, id, 0, ExecutorEvent::Closed(connection, Some(why.clone())));
     }
@@ -209,14 +209,14 @@ impl World {
     pub(crate) fn on_executor(&mut self, index: AgentIndex, id: ProcessId, event: ExecutorEvent) {
         match event {
             ExecutorEvent::Connects => self.connect_executor(index, id),
-            ExecutorEvent::Hears(connection, message) => {
+            ExecutorEvent::Receives(connection, message) => {
                 if self.machine(index).processes.get(&id).is_some_and(|process| process.connection == Some(connection))
                 {
-                    self.executor_hears(index, id, message);
+                    self.executor_receives(index, id, message);
                 }
             }
             ExecutorEvent::Closed(connection, why) => self.executor_closed(index, id, connection, why),
-            ExecutorEvent::Says(connection, message) => {
+            ExecutorEvent::Sends(connection, message) => {
                 if self.machine(index).connections.contains_key(&connection) {
                     self.give_agent(index, Input::FromExecutor { connection, message });
                 }
@@ -239,7 +239,7 @@ impl World {
             return;
         }
         if !up {
-            let pause = self.kernel.chances.backoff.between(Duration::from_millis(100), Duration::from_millis(500));
+            let pause = self.kernel.rngs.backoff.between(Duration::from_millis(100), Duration::from_millis(500));
             self.kernel.after(pause, Event::Executor(index, id, ExecutorEvent::Connects));
             return;
         }
@@ -257,10 +257,10 @@ impl World {
             unacknowledged: process.unacknowledged.clone(),
             pid: u32::try_from(id.0).unwrap_or(u32::MAX),
         };
-        self.pipe(index, id, 1, ExecutorEvent::Says(connection, FromExecutor::Subscribe(subscription)));
+        self.pipe(index, id, 1, ExecutorEvent::Sends(connection, FromExecutor::Subscribe(subscription)));
     }
 
-    fn executor_hears(&mut self, index: AgentIndex, id: ProcessId, message: ToExecutor) {
+    fn executor_receives(&mut self, index: AgentIndex, id: ProcessId, message: ToExecutor) {
         match message {
             ToExecutor::Subscribed { .. } | ToExecutor::Message(_) => {}
             ToExecutor::Launch { tasks, group } => {
@@ -340,7 +340,7 @@ impl World {
                 self.end_process(index, id, "the agent does not know it");
             }
             Some(ExecutorCloseReason::Replaced) | None => {
-                let pause = self.kernel.chances.backoff.between(Duration::from_millis(50), Duration::from_millis(300));
+                let pause = self.kernel.rngs.backoff.between(Duration::from_millis(50), Duration::from_millis(300));
                 self.kernel.after(pause, Event::Executor(index, id, ExecutorEvent::Connects));
             }
         }

@@ -94,7 +94,7 @@ impl World {
         let policy = policy.or(held.map(|held| held.policy).unwrap_or_default());
         let drain = policy.drain.unwrap_or_default();
         let grace = policy.grace.unwrap_or(self.settings.agent.kill_grace);
-        let polite = self.kernel.chances.tasks.between(quick, grace);
+        let polite = self.kernel.rngs.tasks.between(quick, grace);
         let asked = self.kernel.now + drain;
         let Some(process) = self.machine(index).processes.get_mut(&id) else { return };
         let later = |held: &Held| held.asked.is_none_or(|before| asked < before);
@@ -163,7 +163,7 @@ impl World {
         let numbered = NumberedStatus { number: held.number, status };
         process.unacknowledged.push(numbered.clone());
         if let Some(connection) = process.connection {
-            self.pipe(index, id, 1, ExecutorEvent::Says(connection, FromExecutor::Updates(vec![numbered])));
+            self.pipe(index, id, 1, ExecutorEvent::Sends(connection, FromExecutor::Updates(vec![numbered])));
         }
     }
 

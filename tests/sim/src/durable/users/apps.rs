@@ -137,18 +137,18 @@ fn unreachable_strategy() -> Value {
 impl World {
     pub(crate) fn on_app_user_acts(&mut self) {
         self.plan_request(Event::AppUserActs);
-        let template = &TEMPLATES[self.kernel.chances.users.index(TEMPLATES.len())];
+        let template = &TEMPLATES[self.kernel.rngs.users.index(TEMPLATES.len())];
         let (Some((_, view)), Ok(id)) = (self.marathon(), PathId::parse(template.id)) else { return };
         let present = Definition::find(view, &id);
         let instance = view.instances.get(&id).and_then(|instances| instances.keys().next().cloned());
         let (request, exists) = (self.next_request(), present.is_some());
-        let chance = &mut self.kernel.chances.users;
-        let (count, force) = (1 + chance.below(INSTANCES_MAX) as u32, self.behaving || chance.once_in(2));
+        let rng = &mut self.kernel.rngs.users;
+        let (count, force) = (1 + rng.below(INSTANCES_MAX) as u32, self.faults_over || rng.once_in(2));
         let release = |word: &str, instances| Some(Definition { command: format!("{word} {request}"), instances });
-        let wanted = match (present, chance.below(16)) {
+        let wanted = match (present, rng.below(16)) {
             // After the faults, the user only replaces versions that never become healthy.
-            (Some(old), _) if self.behaving && !Definition::serves(&old.command) => release("serve", old.instances),
-            _ if self.behaving => return,
+            (Some(old), _) if self.faults_over && !Definition::serves(&old.command) => release("serve", old.instances),
+            _ if self.faults_over => return,
             (None, _) | (_, 0) => release("serve", count),
             (Some(_), 1) => None,
             (Some(old), 2..=3) if !template.is_pod => release("hang", old.instances),

@@ -2,7 +2,7 @@
 
 use crate::{
     agents::executors::PLAN_VARIABLE,
-    kernel::{Event, rng::Chance},
+    kernel::{Event, rng::SeededRng},
     world::World,
 };
 use batch_core::{ANONYMOUS, Command, JobId, RequestId, Spec};
@@ -16,13 +16,13 @@ impl World {
         let Some((_, view)) = self.batch() else { return };
         let (unended, is_held): (Vec<JobId>, _) = (view.unended().map(|job| job.id).collect(), view.restore.is_held());
         let request = self.next_request();
-        let chance = &mut self.kernel.chances.users;
-        let command = match (chance.pick(&unended).copied(), chance.below(8)) {
+        let rng = &mut self.kernel.rngs.users;
+        let command = match (rng.pick(&unended).copied(), rng.below(8)) {
             _ if is_held => {
                 self.kernel.note(format_args!("request {request}: release the queue"));
                 Command::ReleaseQueue
             }
-            _ if self.behaving => return,
+            _ if self.faults_over => return,
             (Some(job), 0) => {
                 self.kernel.note(format_args!("request {request}: cancel job {job}"));
                 Command::Cancel { job, elements: None }
@@ -33,7 +33,7 @@ impl World {
             }
             _ if unended.len() >= UNENDED_MAX => return,
             (other, _) => {
-                let spec = Box::new(random_job(request, other, chance));
+                let spec = Box::new(random_job(request, other, rng));
                 self.kernel.note(format_args!("request {request}: submit {}", spec.name));
                 Command::Submit { user: ANONYMOUS.to_owned(), spec }
             }
@@ -44,16 +44,16 @@ impl World {
 }
 
 /// An array, a gang or a single task. Some fail, and some wait for the job `other`.
-fn random_job(request: u64, other: Option<JobId>, chance: &mut Chance) -> Spec {
+fn random_job(request: u64, other: Option<JobId>, rng: &mut SeededRng) -> Spec {
     // Arrays of very short tasks get successors.
-    let (kind, elements, tasks, longest_ms) = match chance.below(6) {
-        0 => ("short", 10 + chance.below(30), 1, 50),
-        1..=2 => ("array", 2 + chance.below(4), 1, 20_000),
-        3 => ("gang", 1, 2 + chance.below(2) as u32, 20_000),
+    let (kind, elements, tasks, longest_ms) = match rng.below(6) {
+        0 => ("short", 10 + rng.below(30), 1, 50),
+        1..=2 => ("array", 2 + rng.below(4), 1, 20_000),
+        3 => ("gang", 1, 2 + rng.below(2) as u32, 20_000),
         _ => ("single", 1, 1, 60_000),
     };
-    let plan = format!("run {} {}", 1 + chance.below(longest_ms), u8::from(chance.once_in(8)));
-    let after = other.filter(|_| chance.once_in(5));
+    let plan = format!("run {} {}", 1 + rng.below(longest_ms), u8::from(rng.once_in(8)));
+    let after = other.filter(|_| rng.once_in(5));
     Spec {
         name: format!("{kind}-{request}"),
         command: vec!["work".to_owned()],
@@ -63,8 +63,8 @@ fn random_job(request: u64, other: Option<JobId>, chance: &mut Chance) -> Spec {
         tasks: Some(tasks),
         array: (elements > 1).then(|| format!("0-{}", elements - 1)).and_then(|text| text.parse().ok()),
         dependency: after.and_then(|job| format!("afterany:{job}").parse().ok()).unwrap_or_default(),
-        time_limit_seconds: chance.once_in(2).then_some(120),
-        retries: chance.below(2) as u32,
+        time_limit_seconds: rng.once_in(2).then_some(120),
+        retries: rng.below(2) as u32,
         retry_delay_seconds: 2,
         ..Spec::default()
     }

@@ -19,7 +19,7 @@ impl World {
     }
 
     fn plan_request(&mut self, event: Event) {
-        let pause = self.kernel.chances.users.waiting(self.settings.request_mean);
+        let pause = self.kernel.rngs.users.waiting(self.settings.request_mean);
         self.kernel.after(pause, event);
     }
 

@@ -5,7 +5,7 @@ mod tasks;
 pub use tasks::{custom_executor, task_info};
 
 use crate::{
-    kernel::{rng::Chance, time::Time},
+    kernel::{rng::SeededRng, time::Time},
     schedulers::{FrameworkHost, SchedulerHost},
 };
 use framework_core::UserCall;
@@ -112,56 +112,57 @@ impl Behaviour {
         !matches!(self, Self::Scripted(_) | Self::Declining)
     }
 
-    /// What a framework's scheduler asks for now, through its session and past it. Once the faults are over it `behaves`: it launches nothing new.
+    /// What a framework's scheduler asks for now, through its session and past it.
+    /// Once the faults are over, it launches nothing new.
     pub(crate) fn decide(
         framework: &mut FrameworkHost,
         scheduler: &mut SchedulerHost,
         now: Time,
-        behaving: bool,
-        chance: &mut Chance,
+        faults_over: bool,
+        rng: &mut SeededRng,
     ) -> (Vec<UserCall>, Vec<Call>) {
         let behaviour = framework.behaviour.clone();
-        let mut desk = Desk { framework, scheduler, now, chance, calls: Vec::new(), raw: Vec::new() };
+        let mut decision = Decision { framework, scheduler, now, rng, calls: Vec::new(), raw: Vec::new() };
         match behaviour {
             Self::Scripted(_) | Self::Marathon | Self::Jobs => {}
-            Self::Hoarding if behaving => {}
-            Self::Hoarding => desk.use_what_is_old(),
-            Self::Declining => desk.decline_all(Duration::ZERO, Duration::from_secs(8)),
-            _ if behaving => desk.decline_all(Duration::from_secs(1), Duration::from_secs(5)),
-            Self::Greedy { tasks } => desk.launch_single(tasks, MIXED, None),
-            Self::Careless { tasks } => desk.be_careless(tasks),
-            Self::Bringing { tasks } => desk.launch_single(tasks, MIXED, Some(custom_executor())),
-            Self::Grouping { tasks } => desk.launch_groups(tasks),
-            Self::Succeeding { tasks } => desk.launch_lines(tasks),
-            Self::Picky => desk.launch_single(6, Shape { milli_cpus: (2000, 3000), ..MIXED }, None),
-            Self::Batch { burst } => desk.run_bursts(burst),
-            Self::Gang { size } => desk.launch_gang(size),
+            Self::Hoarding if faults_over => {}
+            Self::Hoarding => decision.use_what_is_old(),
+            Self::Declining => decision.decline_all(Duration::ZERO, Duration::from_secs(8)),
+            _ if faults_over => decision.decline_all(Duration::from_secs(1), Duration::from_secs(5)),
+            Self::Greedy { tasks } => decision.launch_single(tasks, MIXED, None),
+            Self::Careless { tasks } => decision.be_careless(tasks),
+            Self::Bringing { tasks } => decision.launch_single(tasks, MIXED, Some(custom_executor())),
+            Self::Grouping { tasks } => decision.launch_groups(tasks),
+            Self::Succeeding { tasks } => decision.launch_chains(tasks),
+            Self::Picky => decision.launch_single(6, Shape { milli_cpus: (2000, 3000), ..MIXED }, None),
+            Self::Batch { burst } => decision.run_bursts(burst),
+            Self::Gang { size } => decision.launch_gang(size),
             Self::Killing { tasks } => {
-                desk.launch_single(tasks, ENDLESS, None);
-                desk.kill_some();
+                decision.launch_single(tasks, ENDLESS, None);
+                decision.kill_some();
             }
             Self::Quitting { after } => {
-                desk.launch_single(4, ENDLESS, None);
-                if now.elapsed() > after && desk.framework.active > 0 {
-                    desk.calls.push(UserCall::Teardown);
+                decision.launch_single(4, ENDLESS, None);
+                if now.elapsed() > after && decision.framework.active > 0 {
+                    decision.calls.push(UserCall::Teardown);
                 }
             }
         }
-        (desk.calls, desk.raw)
+        (decision.calls, decision.raw)
     }
 }
 
-/// Where a scheduler decides.
-struct Desk<'a> {
+/// One decision of a scheduler, with the calls that it makes.
+struct Decision<'a> {
     framework: &'a mut FrameworkHost,
     scheduler: &'a mut SchedulerHost,
     now: Time,
-    chance: &'a mut Chance,
+    rng: &'a mut SeededRng,
     calls: Vec<UserCall>,
     raw: Vec<Call>,
 }
 
-impl Desk<'_> {
+impl Decision<'_> {
     fn offers(&self) -> Vec<Offer> {
         self.scheduler.offers.values().take(OFFERS_AT_ONCE).map(|(offer, _)| offer.clone()).collect()
     }
@@ -173,14 +174,14 @@ impl Desk<'_> {
     }
 
     fn decline(&mut self, offers: Vec<OfferId>, low: Duration, high: Duration) {
-        let refuse = self.chance.between(low, high);
+        let refuse = self.rng.between(low, high);
         self.calls.push(UserCall::Decline { offers, filters: Filters { refuse } });
     }
 
     fn launch_single(&mut self, tasks: usize, shape: Shape, executor: Option<ExecutorInfo>) {
         for offer in self.offers() {
             let room = tasks.saturating_sub(self.framework.active);
-            let wanted = room.min(1 + self.chance.index(4));
+            let wanted = room.min(1 + self.rng.index(4));
             let mut left = offer.resources.clone();
             if let Some(executor) = &executor
                 && left.subtract(&executor.resources).is_err()
@@ -200,7 +201,7 @@ impl Desk<'_> {
     }
 
     fn accept(&mut self, parts: Vec<(OfferId, Vec<Launch>)>, all_or_nothing: bool) {
-        let refuse = self.chance.between(Duration::ZERO, Duration::from_secs(5));
+        let refuse = self.rng.between(Duration::ZERO, Duration::from_secs(5));
         let acceptances = parts
             .into_iter()
             .map(|(offer, launches)| Acceptance { offers: vec![offer], launches, filters: Filters { refuse } })
@@ -210,28 +211,28 @@ impl Desk<'_> {
 
     /// A new task that fits into `left`, which it takes from it.
     fn task(&mut self, shape: Shape, left: &mut Resources, agent: &AgentId) -> Option<Arc<TaskInfo>> {
-        let between = |chance: &mut Chance, (low, high): (u64, u64)| low + chance.below(high - low + 1);
-        let cpus = Scalar::from_milli(between(self.chance, shape.milli_cpus) / 50 * 50);
-        let mem = Scalar::from_units(between(self.chance, shape.mem));
+        let between = |rng: &mut SeededRng, (low, high): (u64, u64)| low + rng.below(high - low + 1);
+        let cpus = Scalar::from_milli(between(self.rng, shape.milli_cpus) / 50 * 50);
+        let mem = Scalar::from_units(between(self.rng, shape.mem));
         let mut resources = Resources::from_iter([
             Resource::scalar(ResourceName::Cpus, cpus),
             Resource::scalar(ResourceName::Mem, mem),
         ]);
         if shape.port
-            && self.chance.once_in(3)
+            && self.rng.once_in(3)
             && let Some((port, _)) = left.ports().iter().next()
         {
             resources.add(&port_resource(port));
         }
         let reserved = left.minus(&left.unreserved());
-        if !reserved.is_empty() && self.chance.once_in(3) {
+        if !reserved.is_empty() && self.rng.once_in(3) {
             resources.add(&reserved);
         }
         left.subtract(&resources).ok()?;
         let command = self.command(shape);
         // What runs for ever may have load balancers.
-        let drained = shape.length.is_none() && self.chance.once_in(3);
-        let drain = drained.then(|| Duration::from_secs(self.chance.below(10)));
+        let drained = shape.length.is_none() && self.rng.once_in(3);
+        let drain = drained.then(|| Duration::from_secs(self.rng.below(10)));
         let id = self.framework.new_task(self.now, agent);
         let kill_policy = KillPolicy { drain, grace: None };
         Some(Arc::new(TaskInfo { kill_policy, ..task_info(id, resources, command) }))
@@ -239,8 +240,8 @@ impl Desk<'_> {
 
     fn command(&mut self, shape: Shape) -> String {
         let Some((low, high)) = shape.length else { return "run for ever".to_owned() };
-        let length = self.chance.between(low, high).as_millis();
-        format!("run {length} {}", i32::from(self.chance.once_in(8)))
+        let length = self.rng.between(low, high).as_millis();
+        format!("run {length} {}", i32::from(self.rng.once_in(8)))
     }
 
     /// Uses what it has held for longer than any offer lasts.
@@ -259,7 +260,7 @@ impl Desk<'_> {
         for offer in self.offers() {
             let mut left = offer.resources.clone();
             let room = tasks.saturating_sub(self.framework.active);
-            let size = 2 + self.chance.index(2);
+            let size = 2 + self.rng.index(2);
             let shape = Shape { port: false, ..MIXED };
             let group: Vec<_> = if room < size {
                 Vec::new()
@@ -274,23 +275,23 @@ impl Desk<'_> {
         }
     }
 
-    fn launch_lines(&mut self, tasks: usize) {
+    fn launch_chains(&mut self, tasks: usize) {
         for offer in self.offers() {
             let (mut left, has_room) = (offer.resources.clone(), self.framework.active < tasks);
             let Some(first) = has_room.then(|| self.task(BRIEF, &mut left, &offer.agent)).flatten() else {
                 self.decline(vec![offer.id], Duration::from_secs(1), Duration::from_secs(10));
                 continue;
             };
-            let mut line = vec![Arc::clone(&first)];
-            for _ in 0..=self.chance.index(6) {
+            let mut chain = vec![Arc::clone(&first)];
+            for _ in 0..=self.rng.index(6) {
                 let id = self.framework.new_task(self.now, &offer.agent);
                 let mut successor = task_info(id, first.resources.clone(), self.command(BRIEF));
                 successor.follow(&first.id);
-                line.push(Arc::new(successor));
+                chain.push(Arc::new(successor));
             }
             let doomed: Vec<TaskId> =
-                line.iter().filter(|_| self.chance.once_in(8)).map(|task| task.id.clone()).collect();
-            self.accept(vec![(offer.id, vec![Launch { executor: None, tasks: line, group: false }])], false);
+                chain.iter().filter(|_| self.rng.once_in(8)).map(|task| task.id.clone()).collect();
+            self.accept(vec![(offer.id, vec![Launch { executor: None, tasks: chain, group: false }])], false);
             self.kill(doomed, None);
         }
     }
@@ -298,12 +299,12 @@ impl Desk<'_> {
     fn run_bursts(&mut self, burst: usize) {
         let idle = self.framework.active == 0;
         if self.scheduler.suppressed {
-            if self.chance.once_in(3) {
+            if self.rng.once_in(3) {
                 self.calls.push(UserCall::Revive(Vec::new()));
             }
             return self.decline_all(Duration::ZERO, Duration::from_secs(1));
         }
-        if idle && self.framework.next_task > 0 && self.chance.once_in(2) {
+        if idle && self.framework.next_task > 0 && self.rng.once_in(2) {
             self.calls.push(UserCall::Suppress(Vec::new()));
             return self.decline_all(Duration::ZERO, Duration::from_secs(1));
         }
@@ -334,7 +335,7 @@ impl Desk<'_> {
             }
         }
         // Now and then one member asks for too much: then none of them may run.
-        if self.chance.once_in(4)
+        if self.rng.once_in(4)
             && let Some((_, launches)) = parts.last_mut()
         {
             let id = self.framework.new_task(self.now, &last);
@@ -366,14 +367,14 @@ impl Desk<'_> {
         let running = |known: &crate::schedulers::Known| known.state == Some(TaskState::Running) && !known.killed;
         let tasks: Vec<TaskId> =
             self.framework.tasks.iter().filter(|(_, known)| running(known)).map(|(id, _)| id.clone()).collect();
-        let mut doomed: Vec<TaskId> = tasks.into_iter().filter(|_| self.chance.once_in(6)).collect();
-        if self.chance.once_in(10)
+        let mut doomed: Vec<TaskId> = tasks.into_iter().filter(|_| self.rng.once_in(6)).collect();
+        if self.rng.once_in(10)
             && let Ok(unknown) = TaskId::new("there-is-no-such-task")
         {
             doomed.push(unknown);
         }
         if !doomed.is_empty() {
-            let grace = self.chance.once_in(2).then(|| Duration::from_secs(1));
+            let grace = self.rng.once_in(2).then(|| Duration::from_secs(1));
             self.kill(doomed, grace);
         }
     }
@@ -398,13 +399,13 @@ impl Desk<'_> {
                 continue;
             };
             let mut launched = vec![task];
-            if self.chance.once_in(4) {
+            if self.rng.once_in(4) {
                 // Far more than was offered.
                 let id = self.framework.new_task(self.now, &offer.agent);
                 let resources = Resources::from_iter([Resource::scalar(ResourceName::Cpus, Scalar::from_units(500))]);
                 launched.push(Arc::new(task_info(id, resources, "run 1000 0".to_owned())));
             }
-            if self.chance.once_in(4) {
+            if self.rng.once_in(4) {
                 // A little more than was offered.
                 let id = self.framework.new_task(self.now, &offer.agent);
                 let mut resources = left.clone();
@@ -413,7 +414,7 @@ impl Desk<'_> {
             }
             let launch = Launch { executor: None, tasks: launched, group: false };
             self.accept(vec![(offer.id.clone(), vec![launch])], false);
-            if self.chance.once_in(3) {
+            if self.rng.once_in(3) {
                 self.use_again(offer.id);
             }
         }
