@@ -29,7 +29,7 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
     // Agents that were admitted go again; nobody is to look for them meanwhile.
     let masters = Masters::start(1, &["--ping-interval", "1h"]).await?;
     let detector = Detector::new(masters.address.parse().context("address of ZooKeeper")?);
-    let leader = detector.leader(WAIT_TIMEOUT).await.map_err(anyhow::Error::msg)?.address;
+    let leader = detector.leader(WAIT_TIMEOUT).await?.address;
     let mut channels = Vec::new();
     for _ in 0..AT_ONCE {
         channels.push(connect(&leader).await?);

@@ -60,7 +60,7 @@ fn agent(masters: &Masters, index: usize) -> Result<Process> {
 
 /// Ends the leader, and waits until all agents have been offered by the next.
 async fn end(masters: &mut Masters, detector: &Detector, watchers: &mut Watchers, signal: Signal) -> Result<Run> {
-    let leader = detector.leader(WAIT_TIMEOUT).await.map_err(anyhow::Error::msg)?;
+    let leader = detector.leader(WAIT_TIMEOUT).await?;
     let start = Instant::now();
     let (ended, elected) = tokio::join!(masters.end(&leader.address, signal), async {
         detector.other_than(&leader.address).await;

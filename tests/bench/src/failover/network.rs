@@ -48,7 +48,7 @@ pub(super) async fn run(mut masters: Masters, count: usize) -> Result<Run> {
     watchers.offered(AGENTS, free).await.context("the agents register")?;
     let (mut firsts, mut lasts) = (Vec::new(), Vec::new());
     for _ in 0..count {
-        let leader = detector.leader(WAIT_TIMEOUT).await.map_err(anyhow::Error::msg)?;
+        let leader = detector.leader(WAIT_TIMEOUT).await?;
         masters.end(&leader.address, Signal::SIGKILL).await?;
         detector.other_than(&leader.address).await;
         let elected = Instant::now();

@@ -85,7 +85,7 @@ fn image_archive(layer: &[u8]) -> Result<Vec<u8>> {
     let config = serde_json::json!({
         "architecture": "amd64", "os": "linux",
         "config": { "Env": ["PATH=/bin"], "Cmd": ["sh"] },
-        "rootfs": { "type": "layers", "diff_ids": [format!("sha256:{}", sha256(layer)?)] },
+        "rootfs": { "type": "layers", "diff_ids": [format!("sha256:{}", sha256(layer))] },
     });
     let config = serde_json::to_vec(&config).context("write the configuration")?;
     let manifest = serde_json::json!([{ "Config": "config.json", "RepoTags": [BUSYBOX], "Layers": ["layer.tar"] }]);
@@ -101,7 +101,7 @@ fn image_archive(layer: &[u8]) -> Result<Vec<u8>> {
     tar.into_inner().context("finish the image")
 }
 
-fn sha256(bytes: &[u8]) -> Result<String> {
+fn sha256(bytes: &[u8]) -> String {
     use sha2::Digest;
-    Ok(sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect())
+    sha2::Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }

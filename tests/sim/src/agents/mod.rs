@@ -21,8 +21,10 @@ use agent_core::{
     Agent, Body, Change, Config, Durability, Effect, Fact, Input, LinkId, LogIndex, Recipient, Recovered,
 };
 use executors::Machine;
-use proto_types::{AgentId, AgentInfo, TaskKey, link::ToAgent};
+use proto_types::{AgentId, AgentInfo, TaskKey, link::ToAgent, retry::Backoff};
 use std::{collections::BTreeMap, time::Duration};
+
+const RECONNECT: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_millis(3200));
 
 /// A machine with an agent.
 #[derive(Debug)]
@@ -248,7 +250,7 @@ impl World {
         let host = self.agent_mut(index);
         host.failures = (host.failures + 1).min(6);
         let (life, failures) = (host.life, host.failures);
-        let pause = Duration::from_millis(50) * (1 << failures);
+        let pause = RECONNECT.pause_after(failures);
         let mut pause = self.kernel.rngs.backoff.between(pause / 2, pause);
         if self.agent(index).hint.is_some() && failures as usize <= self.masters.len() + 1 {
             pause = Duration::from_millis(1);

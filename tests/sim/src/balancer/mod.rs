@@ -11,6 +11,7 @@ use crate::{
     sabotage::Switch,
     world::World,
 };
+use anyhow::{Result, anyhow};
 use haproxy_gen_core::{
     apply::{Applied, Command, Drains, Running, StoppingTasks, busy_servers, plan},
     model::{Model, Options, build, hosts_named},
@@ -105,7 +106,7 @@ impl World {
         if self.kernel.now >= balancer.down_until {
             match self.run_round(&mut balancer) {
                 Ok(unused) => released = unused,
-                Err(why) => self.checker.violate(Invariant::HaproxyGenUnderstandsItsPeers, why),
+                Err(why) => self.checker.violate(Invariant::HaproxyGenUnderstandsItsPeers, format!("{why:#}")),
             }
         }
         self.balancer = Some(balancer);
@@ -118,7 +119,7 @@ impl World {
     }
 
     /// Brings HAProxy up to date. Returns the tasks that are being killed and that nobody uses any more.
-    fn run_round(&mut self, balancer: &mut Balancer) -> Result<BTreeSet<TaskId>, String> {
+    fn run_round(&mut self, balancer: &mut Balancer) -> Result<BTreeSet<TaskId>> {
         let Balancer { haproxy, stored, process, .. } = balancer;
         process.source.follow(self.marathon())?;
         let Some(apps) = process.source.apps() else { return Ok(BTreeSet::new()) };
@@ -140,7 +141,7 @@ impl World {
         let keeps_servers = self.sabotages(Switch::ServerNotRemoved);
         for command in commands.filter(|command| !(keeps_servers && matches!(command, Command::DeleteServer(_)))) {
             self.kernel.note(format_args!("haproxy <- {command}"));
-            haproxy.run(command, &directory).map_err(|why| format!("HAProxy rejects \"{command}\": {why}"))?;
+            haproxy.run(command, &directory).map_err(|why| anyhow!("HAProxy rejects \"{command}\": {why}"))?;
         }
         let unused = self.unused(stopping_tasks, stopping, &running, haproxy);
         haproxy.write_configuration(model, rendered);
@@ -190,7 +191,7 @@ impl StoredState {
 }
 
 /// The configuration for these apps. Building and rendering are slow, so `last` is used again where it can be.
-fn compose(apps: Apps, options: &mut Options, last: Option<Composed>) -> Result<Composed, String> {
+fn compose(apps: Apps, options: &mut Options, last: Option<Composed>) -> Result<Composed> {
     let last = match last {
         Some(last) if last.apps == apps => return Ok(last),
         other => other,
@@ -201,5 +202,5 @@ fn compose(apps: Apps, options: &mut Options, last: Option<Composed>) -> Result<
     options.owners.clone_from(&model.owners);
     let render = || Renderer::new(BTreeMap::new())?.render(&model, &Params::default());
     let rendered = last.filter(|last| last.model == model).map_or_else(render, |last| Ok(last.rendered));
-    Ok(Composed { apps, model, rendered: rendered.map_err(|error| error.to_string())? })
+    Ok(Composed { apps, model, rendered: rendered? })
 }

@@ -4,6 +4,7 @@
 //! by the checker, and not hidden by polling.
 
 use crate::{kernel::hosts::SchedulerIndex, world::World};
+use anyhow::{Context, Result, anyhow};
 use haproxy_gen_core::source::{AppCache, Apps, EVENT_TYPES, Next, TaskId, read_app, read_apps, read_event};
 use marathon_lite_core::{
     app::{AppDefinition, PathId},
@@ -40,10 +41,10 @@ impl Source {
     }
 
     /// Reads the new events, and asks the leader what they leave open. Fails on JSON that the core cannot read.
-    pub(super) fn follow(&mut self, leader: Option<(SchedulerIndex, &View)>) -> Result<(), String> {
+    pub(super) fn follow(&mut self, leader: Option<(SchedulerIndex, &View)>) -> Result<()> {
         let mut wanted = BTreeSet::new();
         for event in std::mem::take(&mut self.unread) {
-            let read = read_event(event.json.as_bytes()).map_err(|error| format!("{}: {error}", event.json))?;
+            let read = read_event(event.json.as_bytes()).with_context(|| event.json.to_string())?;
             match self.known.apply(read).1 {
                 Next::Nothing => {}
                 Next::Apps(apps) => wanted.extend(apps),
@@ -56,21 +57,21 @@ impl Source {
         if self.wants_all {
             let apps: Vec<Value> = view.root.apps().map(|app| app_info(view, app)).collect();
             let reading = read_apps(json!({"apps": apps}).to_string().as_bytes());
-            merges.push(self.known.merge(reading.map_err(|error| error.to_string())?));
+            merges.push(self.known.merge(reading?));
             wanted.clear();
         }
         for id in wanted {
             merges.push(match PathId::parse(id.as_str()).ok().and_then(|path| view.root.app(&path)) {
                 Some(app) => {
                     let reading = read_app(json!({"app": app_info(view, app)}).to_string().as_bytes());
-                    self.known.merge_app(reading.map_err(|error| error.to_string())?)
+                    self.known.merge_app(reading?)
                 }
                 None => self.known.remove(&id),
             });
         }
         self.wants_all = merges.iter().any(|merge| merge.doubted);
         let refused = merges.iter().flat_map(|merge| &merge.refused).next();
-        refused.map_or(Ok(()), |refused| Err(refused.malformed.to_string()))
+        refused.map_or(Ok(()), |refused| Err(anyhow!("{}", refused.malformed)))
     }
 }
 

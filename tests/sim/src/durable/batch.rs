@@ -24,9 +24,9 @@ impl World {
         }
     }
 
-    pub(super) fn recover_batch(&mut self, objects: &Objects) -> Result<Core, String> {
+    pub(super) fn recover_batch(&mut self, objects: &Objects) -> anyhow::Result<Core> {
         let config = Config { lost_after: LOST_AFTER, ..Config::default() };
-        let core = Batch::recover(config, objects, self.kernel.now.now(0)).map_err(|error| error.to_string())?;
+        let core = Batch::recover(config, objects, self.kernel.now.now(0))?;
         self.checker.batch_recovered(&core.view());
         Ok(Core::Batch(Box::new(core)))
     }

@@ -29,7 +29,7 @@ impl World {
         }
     }
 
-    pub(super) fn recover_marathon(&mut self, index: SchedulerIndex, objects: &Objects) -> Result<Core, String> {
+    pub(super) fn recover_marathon(&mut self, index: SchedulerIndex, objects: &Objects) -> anyhow::Result<Core> {
         let role = self.framework(self.scheduler(index).framework).role.to_string();
         let config = Config {
             capabilities: Capabilities { role: role.clone(), ..Capabilities::default() },
@@ -37,8 +37,7 @@ impl World {
             ..Config::default()
         };
         let seed = self.kernel.rngs.users.below(u64::MAX);
-        let core = Marathon::recover(config, objects, self.tamper_seed(seed).into(), self.kernel.now.now(0));
-        let core = core.map_err(|error| error.to_string())?;
+        let core = Marathon::recover(config, objects, self.tamper_seed(seed).into(), self.kernel.now.now(0))?;
         self.checker.marathon_recovered(&core.view());
         Ok(Core::Marathon(Box::new(core)))
     }

@@ -81,7 +81,7 @@ impl World {
         };
         match recovered {
             Ok(core) => self.scheduler_mut(index).term = Some(Box::new(Term::new(core))),
-            Err(why) => return self.checker.violate(Invariant::StoredStateCanBeRead, format!("{index}: {why}")),
+            Err(why) => return self.checker.violate(Invariant::StoredStateCanBeRead, format!("{index}: {why:#}")),
         }
         self.give_batch(index, batch_core::Input::RestoreCheck(batch_core::RestoreCheck::Begin));
         self.kernel.after(TICK, Event::Term(index, self.scheduler(index).life, TermEvent::Tick));
