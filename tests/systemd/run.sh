@@ -85,7 +85,7 @@ END
 # boot SECONDS KERNEL-OPTIONS QEMU-OPTION...
 boot() {
     timeout --foreground "$1" qemu-system-x86_64 -m 2048 -smp 2 -display none -serial stdio -nic none -no-reboot \
-        -kernel "$work"/boot/vmlinuz-* -append "console=ttyS0 quiet no_timer_check panic=-1 $2" "${@:3}" </dev/null
+        -kernel "$work"/boot/vmlinuz-* -append "console=ttyS0 quiet apparmor=0 no_timer_check panic=-1 $2" "${@:3}" </dev/null
 }
 
 # Boots the current directory. The machine has two empty disks, /dev/nvme0n1 and /dev/nvme0n2.

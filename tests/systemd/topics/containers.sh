@@ -12,11 +12,11 @@ check "the master runs" proffer agents
 fill='dd if=/dev/zero of=/dev/null count=1'
 
 once "a kill is reported although the container exits with 0" prints 'FINISHED.*more than its 32 MiB' \
-    proffer run --docker busybox --mem 32 --shell "$fill bs=200M; sleep 5"
+    proffer run --docker busybox --mem 32 --shell "$fill bs=200M; true"
 if [ -e /sys/fs/cgroup/cgroup.controllers ]; then
     swapoff /dev/nvme0n1
     once "a full machine is told from a container's limit" prints 'the machine ran out of memory' \
-        proffer run --docker busybox --mem 3000 --shell "$fill bs=2000M; sleep 5"
+        proffer run --docker busybox --mem 3000 --shell "$fill bs=2000M; true"
 fi
 
 service large run --cpus 0.9 --docker busybox --shell "$(busy large)"
