@@ -25,7 +25,7 @@ mod options;
 mod probes;
 mod secrets;
 
-pub use api::routes;
+pub use api::{openapi, routes};
 pub use options::{EventSubscriber, Options};
 
 use crate::leader::{factory::MarathonLeaderFactory, term::Term};

@@ -10,6 +10,7 @@ mod dry_run;
 mod events;
 mod explain;
 mod groups;
+mod openapi;
 mod permissions;
 mod pods;
 mod queue;
@@ -22,6 +23,7 @@ mod tests;
 
 pub(crate) use deployments::progress::InstanceProgress;
 pub(crate) use dry_run::DryRunContext;
+pub use openapi::openapi;
 pub use permissions::routes::routes;
 pub(crate) use permissions::visibility::VisibleView;
 pub(crate) use request::call::Call;

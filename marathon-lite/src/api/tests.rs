@@ -1,6 +1,7 @@
 //! Each resource against a hand-made view, and a driver that answers what it is told to.
 
 mod clients;
+mod openapi;
 mod permissions;
 mod resources;
 mod rules;

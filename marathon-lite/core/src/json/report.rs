@@ -27,6 +27,8 @@ pub struct Report {
     rules: RefCell<Findings>,
     /// Of each object, by its place: the fields that nobody has asked for. None: they may be there.
     unread: Option<RefCell<BTreeMap<String, BTreeSet<String>>>>,
+    /// The place and the name of each field that was asked for. None: they are not recorded.
+    asked: Option<RefCell<Vec<(String, String)>>>,
 }
 
 impl Report {
@@ -34,6 +36,18 @@ impl Report {
     #[must_use]
     pub fn strict() -> Self {
         Self { unread: Some(RefCell::default()), ..Self::default() }
+    }
+
+    /// One that records which fields a reader knows, so that tests can compare them with the API's description.
+    #[must_use]
+    pub fn recording() -> Self {
+        Self { asked: Some(RefCell::default()), ..Self::default() }
+    }
+
+    /// Takes the record, and returns the fields that were asked of the object at `path`.
+    #[must_use]
+    pub fn asked_at(&self, path: &str) -> Vec<String> {
+        self.asked.iter().flat_map(RefCell::take).filter(|(at, _)| at == path).map(|(_, key)| key).collect()
     }
 
     /// An object is read, which may be done in several places.
@@ -45,6 +59,9 @@ impl Report {
 
     /// Somebody asks for a field.
     pub(super) fn on_field(&self, path: &str, key: &str) {
+        if let Some(asked) = &self.asked {
+            asked.borrow_mut().push((path.to_owned(), key.to_owned()));
+        }
         if let Some(unread) = &self.unread
             && let Some(keys) = unread.borrow_mut().get_mut(path)
         {

@@ -10,5 +10,5 @@ mod validate;
 
 pub use container::{Endpoint, Image, PodCommand, PodContainer, PodHealthCheck, PodProbe, VolumeMount};
 pub use definition::{PodDefinition, PodVolume, PodVolumeSource};
-pub use read::{define, define_strictly, restore};
+pub use read::{define, define_strictly, read, restore};
 pub(crate) use validate::check_change;

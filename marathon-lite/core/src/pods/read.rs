@@ -62,7 +62,9 @@ fn finish(pod: Option<PodDefinition>, report: &Report) -> Result<PodDefinition, 
     pod.ok_or_else(|| Refusal::invalid("/id", "not defined"))
 }
 
-fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities) -> Option<PodDefinition> {
+/// Reads a pod without validating it. `known` is its id where the body may leave it out.
+#[must_use]
+pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities) -> Option<PodDefinition> {
     let fields = item.object()?;
     let id = if known.is_some() { fields.get("id") } else { fields.required("id") };
     let id = match id {

@@ -73,6 +73,7 @@ const ROUTES: &[Route] = &[
     Route::new("GET", "/v2/tasks", Caller),
     Route::new("POST", "/v2/tasks/delete", Caller).changes("kill tasks"),
     Route::new("POST", "/v2/tasks/{task}/drained", Caller).changes("report task drained"),
+    proffer_server::openapi::ROUTE,
 ];
 
 /// All routes of marathon-lite.

@@ -1,4 +1,4 @@
-//! `/v2/info`, `/v2/leader`, `/v2/plugins`, `/ping` and `/metrics`.
+//! `/v2/info`, `/v2/leader`, `/v2/plugins`, `/ping`, `/openapi.json` and `/metrics`.
 
 pub(crate) mod metrics;
 
@@ -93,6 +93,7 @@ pub(crate) fn of_any_instance(api: &Api, call: &Call) -> Option<Answered> {
         [] | ["ui"] => || Ok((StatusCode::FOUND, [(header::LOCATION, "/v2/info")]).into_response()),
         ["ping"] => return Some(only_get(call, || Ok(ping(call)))),
         ["health"] => || ok(&json!({"healthy": true})),
+        ["openapi.json"] => || ok(&super::openapi().into_json()),
         ["metrics"] if call.preferred(&METRICS_KINDS) == Some(JSON) => {
             return Some(only_get(call, || ok(&metrics::metrics(api, &encoded(&api.metrics)?))));
         }

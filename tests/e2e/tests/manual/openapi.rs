@@ -114,3 +114,9 @@ fn the_reference_of_the_batch_api_is_up_to_date() -> Result<()> {
 fn the_reference_of_the_master_api_is_up_to_date() -> Result<()> {
     check_generated("docs/reference/master-api.md", &markdown(&master::openapi().into_json(), &[]))
 }
+
+#[test]
+fn the_reference_of_the_services_api_is_up_to_date() -> Result<()> {
+    let page = markdown(&marathon_lite::openapi().into_json(), &["App", "Pod", "Group"]);
+    check_generated("docs/reference/services-api.md", &page)
+}
