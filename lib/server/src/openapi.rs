@@ -79,7 +79,7 @@ impl Description {
             let mut paths = self.0["paths"].as_object().into_iter().flatten();
             paths.any(|(path, item)| shape(path) == shape(route.path) && item[route.method.to_lowercase()].is_object())
         };
-        let is_page = |path: &str| ["/", "/ui", "/favicon.ico"].contains(&path) || path.starts_with("/ui/");
+        let is_page = |path: &str| ["/", "/ui", "/login", "/favicon.ico"].contains(&path) || path.starts_with("/ui/");
         let routes = table.routes.iter().filter(|route| ![GRPC, "OPTIONS"].contains(&route.method));
         let missing = routes.filter(|route| !is_page(route.path) && !is_described(route));
         missing.map(|route| format!("{} {}", route.method, route.path)).collect()
