@@ -38,7 +38,6 @@ use proffer_server::shutdown::CancellationToken;
 use std::{net::SocketAddr, sync::Arc};
 use web_console::Cluster;
 
-/// Why marathon-lite cannot run.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// There are no secrets where they should be.

@@ -19,7 +19,6 @@ use std::sync::Arc;
 /// A reservation that one instance of an app uses at a time. Its host ports are those of its placeholder.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Reservation {
-    /// The id of its reservation.
     pub id: ReservationId,
     /// The instance for which it was made, which never ran under this name: it says whose it is, and where.
     pub placeholder: Arc<Instance>,
@@ -130,7 +129,6 @@ impl Reservation {
 }
 
 impl Reservations {
-    /// The reservations of an app.
     pub fn of_app(&self, app: &PathId) -> impl Iterator<Item = &Reservation> {
         self.by_app.get(app).into_iter().flat_map(OrdMap::values)
     }
@@ -139,13 +137,11 @@ impl Reservations {
         self.by_app.values().flat_map(OrdMap::values)
     }
 
-    /// The reservation of this id.
     #[must_use]
     pub fn get(&self, id: &ReservationId) -> Option<&Reservation> {
         self.by_app.get(self.owners.get(id)?)?.get(id)
     }
 
-    /// Takes one in, or changes it.
     pub fn put(&mut self, reservation: Reservation) {
         self.owners.insert(reservation.id.clone(), reservation.placeholder.app.clone());
         self.by_app.entry(reservation.placeholder.app.clone()).or_default().insert(reservation.id.clone(), reservation);
@@ -161,7 +157,6 @@ impl Reservations {
         self.held.remove(id).unwrap_or_default()
     }
 
-    /// It is no more.
     pub fn remove(&mut self, reservation: &Reservation) {
         self.owners.remove(&reservation.id);
         if let Some(reservations) = self.by_app.get_mut(&reservation.placeholder.app) {

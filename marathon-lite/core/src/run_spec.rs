@@ -70,7 +70,6 @@ impl RunSpec {
         }
     }
 
-    /// The app, if it is one.
     #[must_use]
     pub const fn app(&self) -> Option<&Arc<AppDefinition>> {
         match self {
@@ -79,7 +78,6 @@ impl RunSpec {
         }
     }
 
-    /// The pod, if it is one.
     #[must_use]
     pub const fn pod(&self) -> Option<&Arc<PodDefinition>> {
         match self {
@@ -115,7 +113,6 @@ impl RunSpec {
         }
     }
 
-    /// Where instances may run.
     #[must_use]
     pub fn constraints(&self) -> &[Constraint] {
         match self {
@@ -124,7 +121,6 @@ impl RunSpec {
         }
     }
 
-    /// How long to wait after failures.
     #[must_use]
     pub fn backoff(&self) -> &Backoff {
         match self {
@@ -197,13 +193,11 @@ impl RunSpec {
         }
     }
 
-    /// Whether it is a pod.
     #[must_use]
     pub const fn is_pod(&self) -> bool {
         matches!(self, Self::Pod(_))
     }
 
-    /// How many instances are wanted.
     #[must_use]
     pub fn instances(&self) -> u32 {
         match self {
@@ -218,7 +212,6 @@ impl RunSpec {
         self.app().and_then(|app| app.run_once)
     }
 
-    /// How new versions come in.
     #[must_use]
     pub fn upgrade_strategy(&self) -> &UpgradeStrategy {
         match self {
@@ -227,7 +220,6 @@ impl RunSpec {
         }
     }
 
-    /// Who goes first when there are too many.
     #[must_use]
     pub fn kill_selection(&self) -> KillSelection {
         match self {

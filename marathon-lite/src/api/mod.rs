@@ -79,11 +79,9 @@ pub(crate) struct Api {
     pub(crate) leadership: Arc<Leadership<Term>>,
     pub(crate) shown: Arc<ServerSettings>,
     pub(crate) metrics: Arc<Registry>,
-    /// What is counted here.
     pub(crate) counts: Arc<Metrics>,
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
-    /// What dry runs need.
     pub(crate) dry_runs: DryRunContext,
 }
 

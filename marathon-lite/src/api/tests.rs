@@ -46,7 +46,6 @@ struct World {
     api: Api,
     term: Arc<Term>,
     asked: Asked,
-    /// Who sends the requests.
     caller: Caller,
 }
 

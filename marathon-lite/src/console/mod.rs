@@ -54,7 +54,6 @@ pub(crate) struct Console {
     pub(crate) leadership: Arc<Leadership<Term>>,
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
-    /// The way to the master.
     pub(crate) cluster: Cluster,
 }
 

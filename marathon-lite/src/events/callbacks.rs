@@ -26,7 +26,6 @@ const PAUSE: Duration = Duration::from_secs(1);
 pub(crate) enum Refusal {
     /// It cannot be one.
     Wrong(String),
-    /// It could not be stored.
     NotStored,
 }
 

@@ -30,13 +30,11 @@ pub(crate) const CALLBACKS_KEY: &str = "shell/callbacks";
 /// Something for the driver.
 #[derive(Debug)]
 pub(crate) enum Message {
-    /// A client wants something.
     Command {
         caller: Arc<Identity>,
         command: Box<Command>,
         /// What is told if it is done.
         notice: Option<Notice>,
-        /// Where the answer goes.
         answer: oneshot::Sender<Result<Answer, Refused>>,
     },
     /// An operator has seen the report about a restore. The sender is told once that is stored.
@@ -46,7 +44,6 @@ pub(crate) enum Message {
     /// This is to be kept. The core never sees it.
     Keep {
         key: &'static str,
-        /// As JSON.
         value: Value,
         /// Told once they are.
         done: oneshot::Sender<()>,

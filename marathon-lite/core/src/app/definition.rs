@@ -19,13 +19,10 @@ pub struct AppDefinition {
     pub cmd: Option<String>,
     /// The program and its arguments, or the arguments of the image's entrypoint.
     pub args: Vec<String>,
-    /// What each instance gets.
     pub resources: AppResources,
-    /// How many instances are wanted.
     pub instances: u32,
     /// `executor`: empty or `//cmd`, both of which name the built-in one.
     pub executor: String,
-    /// Environment of the instances.
     pub env: BTreeMap<String, EnvironmentValue>,
     /// Free-form; read by load balancers.
     pub labels: Labels,
@@ -41,23 +38,16 @@ pub struct AppDefinition {
     pub port_definitions: Vec<PortDefinition>,
     /// Whether ports on the agent must be those of `port_definitions`.
     pub require_ports: bool,
-    /// Where instances may run.
     pub constraints: Vec<Constraint>,
     /// Whose resources may be used; empty: the framework's default.
     pub accepted_resource_roles: BTreeSet<String>,
-    /// What is fetched into the sandbox.
     pub fetch: Vec<Artifact>,
-    /// How health is found out.
     pub health_checks: Vec<HealthCheck>,
     /// How readiness is found out; at most one.
     pub readiness_checks: Vec<ReadinessCheck>,
-    /// How new versions come in.
     pub upgrade_strategy: UpgradeStrategy,
-    /// How long to wait after failures.
     pub backoff: Backoff,
-    /// Who goes first when there are too many.
     pub kill_selection: KillSelection,
-    /// What happens when agents are cut off.
     pub unreachable_strategy: UnreachableStrategy,
     /// `taskKillGracePeriodSeconds`; none: the agent's.
     pub kill_grace: Option<Duration>,
@@ -75,7 +65,6 @@ pub struct AppDefinition {
     pub balanced_drain: Option<Duration>,
     /// When it last changed in any way.
     pub version: Timestamp,
-    /// When what changed.
     pub version_info: VersionInfo,
 }
 
@@ -90,10 +79,8 @@ pub struct VersionInfo {
 /// Who goes first when there are too many instances.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum KillSelection {
-    /// Those that started last.
     #[default]
     YoungestFirst,
-    /// Those that started first.
     OldestFirst,
 }
 
@@ -163,7 +150,6 @@ impl AppDefinition {
         self.residency.is_some() || self.volumes().iter().any(|volume| matches!(volume, Volume::Persistent(_)))
     }
 
-    /// What is mounted.
     #[must_use]
     pub fn volumes(&self) -> &[Volume] {
         self.container.as_ref().map_or(&[], |container| &container.volumes)

@@ -20,7 +20,6 @@ enum Test {
     NotAmong(BTreeSet<String>),
 }
 
-/// Why a text is no selector.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Can not parse label selector '{selector}': {reason}. Write for example: env==prod, tier in (web,db), canary")]
 pub struct InvalidSelector {
@@ -53,7 +52,6 @@ impl LabelSelector {
         parser.selector().map(Self).map_err(|reason| InvalidSelector { selector: text.to_owned(), reason })
     }
 
-    /// Whether labels are as they must be.
     #[must_use]
     pub fn matches(&self, labels: &Labels) -> bool {
         self.0.iter().all(|requirement| {

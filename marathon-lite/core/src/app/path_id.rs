@@ -11,10 +11,8 @@ pub const ID_BYTES_MAX: usize = 218;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PathId(Arc<str>);
 
-/// Why a text is no path.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidPathId {
-    /// Nothing was written.
     #[error("must not be empty; write an id such as '/shop/web'")]
     Empty,
     /// A part between slashes has letters that are not allowed.
@@ -68,7 +66,6 @@ impl PathId {
         &self.0
     }
 
-    /// Whether this is `/`.
     #[must_use]
     pub fn is_root(&self) -> bool {
         &*self.0 == "/"

@@ -15,7 +15,6 @@ const MILLIS_MAX: u64 = 253_402_300_799_999;
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Timestamp(u64);
 
-/// A text that is not a timestamp.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("Invalid timestamp provided '{0}'. Expecting ISO-8601 datetime string.")]
 pub struct InvalidTimestamp(pub String);

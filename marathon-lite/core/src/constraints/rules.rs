@@ -62,7 +62,6 @@ pub struct Penalty {
 }
 
 impl Rules {
-    /// The constraints, compiled.
     #[must_use]
     pub fn new(constraints: &[Constraint]) -> Self {
         Self(

@@ -41,7 +41,6 @@ pub struct Overdue {
 }
 
 impl Progress {
-    /// A step of which nothing is finished.
     #[must_use]
     pub fn begin(step: &Step, now: Timestamp) -> Self {
         let open = |action: &Action| {
@@ -57,7 +56,6 @@ impl Progress {
         Self { open: step.actions.iter().map(open).collect() }
     }
 
-    /// Whether all actions are finished.
     #[must_use]
     pub fn is_done(&self) -> bool {
         self.open.is_empty()
@@ -69,7 +67,6 @@ impl Progress {
         self.open.get(id)
     }
 
-    /// All actions that are not finished.
     pub fn all_open(&self) -> impl Iterator<Item = (&PathId, &OpenAction)> {
         self.open.iter()
     }

@@ -17,13 +17,11 @@ pub fn deployment_info(now: Timestamp, deployment: &Deployment) -> Event {
     of_step("deployment_info", now, deployment, deployment.current_step)
 }
 
-/// A deployment finished a step.
 #[must_use]
 pub fn deployment_step_success(now: Timestamp, deployment: &Deployment, finished: usize) -> Event {
     of_step("deployment_step_success", now, deployment, finished)
 }
 
-/// A deployment could not finish a step.
 #[must_use]
 pub fn deployment_step_failure(now: Timestamp, deployment: &Deployment, failed: usize) -> Event {
     of_step("deployment_step_failure", now, deployment, failed)

@@ -6,14 +6,12 @@ use crate::{
     instances::Instance,
 };
 
-/// A health check of an app begins.
 #[must_use]
 pub fn add_health_check(now: Timestamp, app: &PathId, version: Timestamp, check: &HealthCheck) -> Event {
     let fields = [("appId", text(app)), ("healthCheck", check.render()), ("version", text(&version))];
     Event::new("add_health_check_event", now, fields)
 }
 
-/// The health checks of an app end.
 #[must_use]
 pub fn remove_health_check(now: Timestamp, app: &PathId) -> Event {
     Event::new("remove_health_check_event", now, [("appId", text(app))])

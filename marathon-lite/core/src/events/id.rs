@@ -11,7 +11,6 @@ pub struct EventId {
     pub number: u64,
 }
 
-/// Why a text is no id of an event.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("{0:?} is not an event id; send back the last `id:` that was received, such as 3-17")]
 pub struct InvalidEventId(pub String);

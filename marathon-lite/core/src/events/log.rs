@@ -14,9 +14,7 @@ pub struct LoggedEvent {
 /// How much is kept: the only bound that subscribers have, for each keeps but a place in the log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct LogLimits {
-    /// At most so many events.
     pub events: u32,
-    /// At most so many bytes.
     pub bytes: usize,
 }
 
@@ -40,7 +38,6 @@ pub struct EventLog {
 }
 
 impl EventLog {
-    /// An empty log of this term.
     #[must_use]
     pub const fn new(term: u64, limits: LogLimits) -> Self {
         Self { term, limits, last: 0, bytes: 0, kept: VecDeque::new() }

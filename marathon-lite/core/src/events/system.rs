@@ -23,13 +23,11 @@ pub fn events_lost(now: Timestamp, missed: Option<u64>) -> Event {
     Event::new("events_lost", now, missed.map(|missed| ("missed", missed.into())))
 }
 
-/// A callback was registered.
 #[must_use]
 pub fn subscribe(now: Timestamp, client_ip: &str, callback_url: &str) -> Event {
     Event::new("subscribe_event", now, [("clientIp", client_ip.into()), ("callbackUrl", callback_url.into())])
 }
 
-/// A callback was removed.
 #[must_use]
 pub fn unsubscribe(now: Timestamp, client_ip: &str, callback_url: &str) -> Event {
     Event::new("unsubscribe_event", now, [("clientIp", client_ip.into()), ("callbackUrl", callback_url.into())])
@@ -49,7 +47,6 @@ pub fn scheduler_registered(now: Timestamp, framework: &FrameworkId, master: &st
     Event::new("scheduler_registered_event", now, fields)
 }
 
-/// The framework is subscribed again.
 #[must_use]
 pub fn scheduler_reregistered(now: Timestamp, master: &str) -> Event {
     Event::new("scheduler_reregistered_event", now, [("master", master.into())])

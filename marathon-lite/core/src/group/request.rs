@@ -8,22 +8,16 @@ use crate::{
 };
 use serde_json::Value;
 
-/// What a client wants of a group.
 #[derive(Debug, Clone, PartialEq)]
 pub enum GroupChange {
     /// That the tree is this.
     To {
-        /// The group that was named.
         id: PathId,
         /// The tree, with ports and versions, checked.
         root: Root,
     },
     /// That the group is as it was in a version of the tree.
-    Back {
-        /// The group that was named.
-        id: PathId,
-        version: Timestamp,
-    },
+    Back { id: PathId, version: Timestamp },
 }
 
 /// Reads what is wanted of a group: of the one that the body names, seen from `base`, or of `base` itself.

@@ -26,7 +26,6 @@ pub struct Root {
 }
 
 impl Root {
-    /// A root with nothing below it.
     #[must_use]
     pub fn new(version: Timestamp) -> Self {
         let root = Group::new(PathId::root(), version);
@@ -58,19 +57,16 @@ impl Root {
         self.groups.get(&PathId::root()).map_or_else(Timestamp::default, |root| root.version)
     }
 
-    /// The app with this id.
     #[must_use]
     pub fn app(&self, id: &PathId) -> Option<&Arc<AppDefinition>> {
         self.apps.get(id)
     }
 
-    /// The pod with this id.
     #[must_use]
     pub fn pod(&self, id: &PathId) -> Option<&Arc<PodDefinition>> {
         self.pods.get(id)
     }
 
-    /// The group with this id.
     #[must_use]
     pub fn group(&self, id: &PathId) -> Option<&Arc<Group>> {
         self.groups.get(id)
@@ -97,7 +93,6 @@ impl Root {
         self.groups.values()
     }
 
-    /// How many apps there are.
     #[must_use]
     pub fn apps_len(&self) -> usize {
         self.apps.len()

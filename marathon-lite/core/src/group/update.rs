@@ -27,7 +27,6 @@ pub struct GroupUpdate {
     pub scale_by: Option<f64>,
     /// The version that the group is to go back to; nothing else is looked at then.
     pub version: Option<Timestamp>,
-    /// Where it stands in the body.
     pub at: String,
 }
 
@@ -156,7 +155,6 @@ impl GroupUpdate {
 
 /// Where an app of a group stands.
 struct AppPosition<'a> {
-    /// Where in the body.
     at: &'a str,
     group: &'a PathId,
     /// The role that it has already.

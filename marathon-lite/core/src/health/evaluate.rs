@@ -11,11 +11,9 @@ use proto_types::TaskState;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Subject {
     pub condition: Condition,
-    /// When it first ran.
     pub started_at: Option<Timestamp>,
 }
 
-/// What follows from an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// It is healthy, which was not so or not known before.

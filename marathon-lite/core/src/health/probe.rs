@@ -36,17 +36,14 @@ pub struct Probe {
     pub timeout: Duration,
 }
 
-/// Whom a probe asks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ProbeTarget {
     /// A GET; certificates are not checked.
     Http {
-        /// The whole URL.
         url: String,
         /// Whether 1xx says nothing.
         ignore_1xx: bool,
     },
-    /// A connection.
     Tcp {
         /// Name or address.
         host: String,

@@ -29,7 +29,6 @@ pub struct Instance {
     pub condition: Condition,
     /// When it was launched.
     pub staged_at: Timestamp,
-    /// When it first ran.
     pub started_at: Option<Timestamp>,
     /// Since when it is unreachable.
     pub unreachable_since: Option<Timestamp>,
@@ -58,7 +57,6 @@ pub struct ContainerTask {
     /// Its task: see [`super::container_task_id`].
     pub task: TaskId,
     pub condition: Condition,
-    /// When it first ran.
     pub started_at: Option<Timestamp>,
     /// What its health check says; none: there is none, or nothing yet.
     pub healthy: Option<bool>,
@@ -73,11 +71,8 @@ pub struct CheckHealth {
     pub alive: Option<bool>,
     /// Failures in a row.
     pub consecutive_failures: u32,
-    /// When it was first healthy.
     pub first_success: Option<Timestamp>,
-    /// When it was last healthy.
     pub last_success: Option<Timestamp>,
-    /// When it last failed.
     pub last_failure: Option<Timestamp>,
     pub last_failure_cause: Option<String>,
 }
@@ -85,7 +80,6 @@ pub struct CheckHealth {
 /// Whether an instance is ready for traffic.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Readiness {
-    /// Whether it was found ready.
     pub ready: bool,
     /// The last answer, if the app wants it kept: status, content type, body.
     pub last_response: Option<(u16, String, String)>,
@@ -175,7 +169,6 @@ impl Instance {
         self.goal_stopped || self.condition == Condition::Task(TaskState::Killing)
     }
 
-    /// Whether its agent is cut off.
     #[must_use]
     pub const fn is_unreachable(&self) -> bool {
         matches!(self.condition, Condition::UnreachableInactive | Condition::Task(TaskState::Unreachable))
@@ -193,7 +186,6 @@ impl Instance {
         self.health.iter().any(|health| health.alive == Some(false))
     }
 
-    /// Whether its task runs.
     #[must_use]
     pub fn runs(&self) -> bool {
         self.condition == Condition::Task(TaskState::Running)

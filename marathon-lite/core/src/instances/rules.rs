@@ -10,15 +10,12 @@ use proto_types::{KillPolicy, TaskId};
 /// What an app or pod says about its instances: that of the version that an instance was launched from.
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub struct Rules<'a> {
-    /// What happens when an agent is cut off.
     pub unreachable: UnreachableStrategy,
-    /// The app's health checks.
     pub health_checks: &'a [HealthCheck],
     /// The pod, whose containers may have health checks: their executor makes them.
     pub pod: Option<&'a PodDefinition>,
     /// Whether a new instance has to be found ready first.
     pub readiness: bool,
-    /// How long an instance gets to end.
     pub kill_policy: KillPolicy,
     /// Whether an end with success is no reason to wait before the next launch.
     pub run_once: bool,

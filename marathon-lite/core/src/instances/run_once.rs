@@ -32,7 +32,6 @@ pub struct RunProgress {
 }
 
 impl RunProgress {
-    /// Nothing was started yet.
     #[must_use]
     pub fn new(config_version: Timestamp) -> Self {
         Self { config_version, ..Self::default() }

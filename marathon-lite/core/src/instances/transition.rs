@@ -12,7 +12,6 @@ use std::sync::Arc;
 pub struct Transition {
     /// Of which instance; or which task, if nobody knows it.
     pub instance: TaskId,
-    /// What kind of change it is.
     pub kind: TransitionKind,
     /// As it was; none: it is new, or unknown.
     pub before: Option<Arc<Instance>>,
@@ -32,7 +31,6 @@ pub struct Transition {
     pub events: Vec<Event>,
 }
 
-/// The kinds of change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TransitionKind {
     /// Nothing is different: it was said before, or comes too late.
@@ -52,7 +50,6 @@ pub enum TransitionKind {
 pub enum Write {
     /// It is right as it is.
     Keep,
-    /// It is written anew.
     Put,
     Remove,
 }
@@ -85,7 +82,6 @@ impl Transition {
         }
     }
 
-    /// Whether it is in the table no more.
     #[must_use]
     pub const fn is_gone(&self) -> bool {
         matches!(self.kind, TransitionKind::Ended | TransitionKind::Expunged)

@@ -20,13 +20,11 @@ impl<'a> Fields<'a> {
         Self { map, path, report }
     }
 
-    /// Where the object is.
     #[must_use]
     pub fn path(&self) -> &str {
         &self.path
     }
 
-    /// Where a field of it is.
     #[must_use]
     pub fn path_of(&self, key: &str) -> String {
         format!("{}/{key}", self.path)
@@ -37,7 +35,6 @@ impl<'a> Fields<'a> {
         self.report
     }
 
-    /// A field, if it is there.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<Item<'a>> {
         self.report.on_field(&self.path, key);
@@ -45,7 +42,6 @@ impl<'a> Fields<'a> {
         Some(Item { value, path: self.path_of(key), report: self.report })
     }
 
-    /// A field that must be there.
     #[must_use]
     pub fn required(&self, key: &str) -> Option<Item<'a>> {
         let item = self.get(key);

@@ -47,7 +47,6 @@ impl<'a> Item<'a> {
         Some(text.to_owned())
     }
 
-    /// `true` or `false`.
     #[must_use]
     pub fn flag(&self) -> Option<bool> {
         self.value.as_bool().or_else(|| self.misshapen("error.expected.jsboolean"))

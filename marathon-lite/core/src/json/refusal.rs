@@ -3,7 +3,6 @@
 use super::ErrorBody;
 use serde::Serialize;
 
-/// Why a body is refused.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Refusal {
     /// It is no JSON at all: 400.
@@ -34,7 +33,6 @@ impl Refusal {
         Self::Invalid(vec![Detail { path: path.into(), errors: vec![error.into()], allowed: Vec::new() }])
     }
 
-    /// The status of the answer.
     #[must_use]
     pub const fn status(&self) -> u16 {
         match self {
@@ -43,7 +41,6 @@ impl Refusal {
         }
     }
 
-    /// The body of the answer.
     #[must_use]
     pub fn body(&self) -> ErrorBody {
         match self {

@@ -4,7 +4,6 @@ use crate::{app::Timestamp, run_spec::RunSpec};
 use proto_types::{Role, agent::Unavailability};
 use std::{collections::BTreeSet, time::Duration};
 
-/// How launches are made.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     pub role: String,

@@ -4,7 +4,6 @@ use crate::app::{AppResources, Artifact, EnvironmentValue, LinuxInfo, Protocol, 
 use proto_types::Labels;
 use std::{collections::BTreeMap, time::Duration};
 
-/// A container of a pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodContainer {
     /// Its name in the pod.
@@ -21,11 +20,8 @@ pub struct PodContainer {
     pub environment: BTreeMap<String, EnvironmentValue>,
     /// As whom it runs; none: the pod's.
     pub user: Option<String>,
-    /// How its health is found out.
     pub health_check: Option<PodHealthCheck>,
-    /// What is mounted.
     pub volume_mounts: Vec<VolumeMount>,
-    /// What is fetched into the sandbox.
     pub artifacts: Vec<Artifact>,
     pub labels: Labels,
     /// `lifecycle.killGracePeriodSeconds`; none: the agent's.
@@ -35,12 +31,9 @@ pub struct PodContainer {
     pub linux_info: Option<LinuxInfo>,
 }
 
-/// What is run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PodCommand {
-    /// A line for the shell.
     Shell(String),
-    /// A program and its arguments.
     Argv(Vec<String>),
 }
 
@@ -55,7 +48,6 @@ pub struct Image {
     pub pull_secret: Option<String>,
 }
 
-/// A port of a container.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
     /// Its name in the pod.
@@ -71,11 +63,9 @@ pub struct Endpoint {
     pub network_names: Vec<String>,
 }
 
-/// A mount of a volume of the pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeMount {
     pub name: String,
-    /// Where in the container.
     pub mount_path: String,
     /// Whether the container may only read; none: not said, it may write.
     pub read_only: Option<bool>,
@@ -85,19 +75,14 @@ pub struct VolumeMount {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodHealthCheck {
     pub probe: PodProbe,
-    /// `gracePeriodSeconds`.
     pub grace_period: Duration,
-    /// `intervalSeconds`.
     pub interval: Duration,
-    /// `timeoutSeconds`.
     pub timeout: Duration,
-    /// `delaySeconds`.
     pub delay: Duration,
     /// After so many failures in a row the instance is killed; 0: never.
     pub max_consecutive_failures: u32,
 }
 
-/// What a pod's health check asks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PodProbe {
     Http {
@@ -105,10 +90,8 @@ pub enum PodProbe {
         endpoint: String,
         /// From its slash on; none: `/`.
         path: Option<String>,
-        /// `HTTP` or `HTTPS`.
         scheme: Scheme,
     },
-    /// A TCP connection.
     Tcp {
         /// The name of an endpoint of the container.
         endpoint: String,

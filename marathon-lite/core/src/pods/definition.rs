@@ -18,13 +18,11 @@ pub struct PodDefinition {
     pub labels: Labels,
     /// As whom its containers run, where they say nothing else.
     pub user: Option<String>,
-    /// Environment of all its containers.
     pub environment: BTreeMap<String, EnvironmentValue>,
     /// At least one.
     pub containers: Vec<PodContainer>,
     /// Secrets by name: where each is found.
     pub secrets: BTreeMap<String, String>,
-    /// What its containers may mount.
     pub volumes: Vec<PodVolume>,
     /// Never empty.
     pub networks: Vec<Network>,
@@ -52,16 +50,13 @@ pub struct PodDefinition {
     pub version_info: VersionInfo,
 }
 
-/// An element of a pod's `volumes`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PodVolume {
     /// What mounts call it.
     pub name: String,
-    /// Where its files are.
     pub source: PodVolumeSource,
 }
 
-/// Where the files of a pod's volume are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum PodVolumeSource {
     /// In a directory that is removed with the instance.

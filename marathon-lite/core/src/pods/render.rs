@@ -17,7 +17,6 @@ use crate::{
 use serde_json::{Map, Value, json};
 
 impl PodDefinition {
-    /// The pod as JSON.
     #[must_use]
     pub fn render(&self) -> Map<String, Value> {
         let mut out = Map::new();

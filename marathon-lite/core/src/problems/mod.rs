@@ -54,7 +54,6 @@ impl View {
         self.root.apps().cloned().map(RunSpec::App).chain(self.root.pods().cloned().map(RunSpec::Pod))
     }
 
-    /// The instances of an app or pod.
     pub fn instances_of(&self, id: &PathId) -> impl Iterator<Item = &Instance> + use<'_> {
         self.instances.get(id).into_iter().flat_map(|all| all.values()).map(|one| &**one)
     }

@@ -9,12 +9,9 @@ use std::{fmt, sync::Arc, time::Duration};
 /// So many versions are kept, as Marathon does (`--zk_max_versions`).
 pub const VERSIONS_KEPT: usize = 50;
 
-/// How this marathon-lite is set up.
 #[derive(Debug, Clone)]
 pub struct Config {
-    /// What it can do for apps.
     pub capabilities: Capabilities,
-    /// How launches are made.
     pub launch: Settings,
     /// So many deployments at once (`--max_running_deployments`).
     pub deployments_max: usize,

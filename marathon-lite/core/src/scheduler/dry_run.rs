@@ -30,11 +30,9 @@ pub struct DryRun<'a> {
 /// Where the new instances of an app or pod would run.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Placement {
-    /// The app or pod.
     pub id: PathId,
     /// The agents, each with its hostname and its number of new instances.
     pub agents: BTreeMap<AgentId, (String, u32)>,
-    /// The number of instances without a place.
     pub unplaced: u32,
     /// Why they have none, with numbers. Empty if all have one.
     pub reason: String,

@@ -17,7 +17,6 @@ use proto_types::{
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-/// What is to be done.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Body {
     Accept(Acceptance),
@@ -58,7 +57,6 @@ pub enum Body {
     Record(Box<Record>),
 }
 
-/// What a request came to.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Answer {
     /// A deployment was begun; or there was nothing to do, and it is over already.
@@ -76,7 +74,6 @@ pub enum Answer {
     Done,
 }
 
-/// Why nothing was done.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Refused {
     /// What was sent is wrong.
@@ -89,9 +86,7 @@ pub enum Refused {
     Argument(String),
     /// These deployments are in the way.
     Locked(Vec<DeploymentId>),
-    /// Too many deployments are under way.
     TooManyDeployments,
-    /// The caller lacks a permission.
     Forbidden(Forbidden),
 }
 

@@ -15,7 +15,6 @@ use proto_types::{
 /// So many instances are named one by one.
 const NAMED_MAX: usize = 3;
 
-/// How an app or pod does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Explanation {
     /// In one line, with the weightiest reason.

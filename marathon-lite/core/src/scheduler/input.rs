@@ -19,25 +19,37 @@ pub struct RequestId(pub u64);
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
     /// A client that needs no credential wants something; it is answered with [`super::Body::Reply`].
-    Command { request: RequestId, command: Command },
+    Command {
+        request: RequestId,
+        command: Command,
+    },
     /// The same from a client whose permissions count.
-    CommandOf { caller: Arc<Identity>, request: RequestId, command: Command },
-    /// An event from the master.
+    CommandOf {
+        caller: Arc<Identity>,
+        request: RequestId,
+        command: Command,
+    },
     Scheduler(SchedulerEvent),
     /// An operator has seen the report about a restore.
     ConfirmRestore,
     /// The master answered about the reservation of instances with data.
-    Reservation { agent: AgentId, reservation: ReservationId, outcome: ReservationOutcome },
+    Reservation {
+        agent: AgentId,
+        reservation: ReservationId,
+        outcome: ReservationOutcome,
+    },
     /// A health check of an instance was answered.
     Health {
         instance: TaskId,
         /// Which of the app's health checks.
         check: usize,
-        /// What it came to.
         result: ProbeResult,
     },
     /// A readiness check of an instance was answered: HTTP status, content type and body; or why there is no answer.
-    Readiness { instance: TaskId, response: ReadinessResponse },
+    Readiness {
+        instance: TaskId,
+        response: ReadinessResponse,
+    },
     /// The master has answered [`super::Body::ListFreeResources`].
     FreeResources {
         /// When it was asked.
@@ -49,7 +61,6 @@ pub enum Input {
     Tick,
 }
 
-/// What a client wants.
 #[derive(Debug, Clone, PartialEq)]
 pub enum Command {
     /// Change what is wanted.

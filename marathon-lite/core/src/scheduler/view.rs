@@ -21,7 +21,6 @@ use std::sync::Arc;
 pub struct View {
     /// What is wanted.
     pub root: Root,
-    /// The framework's id, once it is subscribed.
     pub framework: Option<FrameworkId>,
     /// The instances of each app and pod that has any.
     pub instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,

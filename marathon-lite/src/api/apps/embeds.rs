@@ -10,11 +10,8 @@ pub(crate) struct AppEmbed {
     pub(crate) tasks: bool,
     /// How many of them do how.
     pub(crate) counts: bool,
-    /// The deployments that change it.
     pub(crate) deployments: bool,
-    /// What its readiness checks say.
     pub(crate) readiness: bool,
-    /// How an instance last failed.
     pub(crate) last_task_failure: bool,
     /// How many instances of which version there are, and how old they are.
     pub(crate) task_stats: bool,

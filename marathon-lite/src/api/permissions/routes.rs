@@ -76,7 +76,6 @@ const ROUTES: &[Route] = &[
     proffer_server::openapi::ROUTE,
 ];
 
-/// All routes of marathon-lite.
 #[must_use]
 pub fn routes() -> Table {
     Table { split, ..Table::new(&[ROUTES, &framework_durable::backup::ROUTES, &web_console::ROUTES].concat()) }

@@ -28,7 +28,6 @@ pub(crate) struct Visibility {
 #[derive(Debug)]
 pub(crate) struct VisibleView {
     view: Arc<View>,
-    /// What the caller sees.
     pub(crate) visibility: Visibility,
 }
 

@@ -38,9 +38,7 @@ pub(crate) type Answered = Result<Response, Failure>;
 pub(crate) struct Call {
     /// What is to be done; a HEAD is a GET, for the server leaves the body out.
     pub(crate) method: Method,
-    /// The parts of the path.
     pub(crate) segments: Vec<String>,
-    /// What stands behind the question mark.
     pub(crate) query: Query,
     /// Path and query as they were sent.
     pub(crate) uri: String,

@@ -18,9 +18,7 @@ pub struct HealthCheck {
     pub port: Option<CheckedPort>,
     /// `gracePeriodSeconds`: so long failures do not count unless the instance was healthy before.
     pub grace_period: Duration,
-    /// `intervalSeconds`.
     pub interval: Duration,
-    /// `timeoutSeconds`.
     pub timeout: Duration,
     /// `delaySeconds`: before the first check, for those that the executor runs.
     pub delay: Duration,
@@ -59,7 +57,6 @@ pub enum HealthProtocol {
 }
 
 impl HealthProtocol {
-    /// Every protocol.
     pub const ALL: [Self; 7] =
         [Self::Http, Self::Https, Self::Tcp, Self::Command, Self::MesosTcp, Self::MesosHttp, Self::MesosHttps];
 

@@ -5,7 +5,6 @@ use std::{collections::BTreeSet, time::Duration};
 /// An element of `readinessChecks`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ReadinessCheck {
-    /// For people and clients.
     pub name: String,
     /// `protocol`.
     pub scheme: Scheme,
@@ -13,16 +12,13 @@ pub struct ReadinessCheck {
     pub path: String,
     /// Among the names of the app's ports.
     pub port_name: String,
-    /// `intervalSeconds`.
     pub interval: Duration,
     /// `timeoutSeconds`; shorter than the interval.
     pub timeout: Duration,
     pub http_status_codes_for_ready: BTreeSet<u16>,
-    /// Whether the last answer is kept and shown.
     pub preserve_last_response: bool,
 }
 
-/// `HTTP` or `HTTPS`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum Scheme {
     #[default]

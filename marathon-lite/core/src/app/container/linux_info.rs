@@ -16,7 +16,6 @@ const DEFAULT_PROFILES: [&str; 2] = ["default.json", "default"];
 /// The default size of a process's private `/dev/shm` in MiB. Docker uses the same for containers.
 const SHM_SIZE_DEFAULT: u32 = 64;
 
-/// `linuxInfo`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct LinuxInfo {
     /// Which system calls are allowed. None: those that the engine allows by default.
@@ -25,7 +24,6 @@ pub struct LinuxInfo {
     pub ipc: Option<IpcInfo>,
 }
 
-/// `linuxInfo.seccomp`.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Seccomp {
     pub profile_name: Option<String>,
@@ -33,10 +31,8 @@ pub struct Seccomp {
     pub unconfined: bool,
 }
 
-/// `linuxInfo.ipcInfo`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct IpcInfo {
-    /// With whom it shares.
     pub mode: IpcMode,
     /// The size of `/dev/shm` in MiB. None: the engine's default.
     pub shm_size: Option<u32>,

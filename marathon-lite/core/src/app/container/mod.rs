@@ -8,7 +8,6 @@ pub(crate) mod volume;
 use super::{HostVolume, LinuxInfo, PortMapping, ReadMode, Volume};
 use proto_types::container::EngineOption;
 
-/// `container`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Container {
     /// `type`.
@@ -16,7 +15,6 @@ pub struct Container {
     /// The image; none: a process of the agent.
     pub docker: Option<Docker>,
     pub linux_info: Option<LinuxInfo>,
-    /// What is mounted.
     pub volumes: Vec<Volume>,
     /// The container's ports; empty with host networking.
     pub port_mappings: Vec<PortMapping>,
@@ -40,7 +38,6 @@ pub struct Docker {
     pub force_pull_image: bool,
     /// Whether the container has the rights of the machine.
     pub privileged: bool,
-    /// Options for the engine.
     pub parameters: Vec<Parameter>,
     /// `pullConfig`: the secret with credentials of registries, as Docker's `config.json` has them.
     pub pull_secret: Option<String>,

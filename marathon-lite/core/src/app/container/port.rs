@@ -8,7 +8,6 @@ pub struct PortDefinition {
     /// The service port, and with `requirePorts` the port on the agent; 0: any.
     pub port: u16,
     pub protocol: Protocol,
-    /// What it is called in the app.
     pub name: Option<String>,
     pub labels: Labels,
 }
@@ -23,7 +22,6 @@ pub struct PortMapping {
     /// The port under which a load balancer serves the app; 0: any.
     pub service_port: u16,
     pub protocol: Protocol,
-    /// What it is called in the app.
     pub name: Option<String>,
     pub labels: Labels,
     /// The networks that it is for; empty: all.
@@ -40,7 +38,6 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    /// Every protocol.
     pub const ALL: [Self; 3] = [Self::Tcp, Self::Udp, Self::UdpTcp];
 
     /// Its name in JSON.

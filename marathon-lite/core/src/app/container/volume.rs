@@ -2,7 +2,6 @@
 
 use crate::app::AppDefinition;
 
-/// An element of `container.volumes`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Volume {
     /// A directory or file of the agent.
@@ -16,11 +15,8 @@ pub enum Volume {
 /// A directory or file of the agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HostVolume {
-    /// Where in the container.
     pub container_path: String,
-    /// Where on the agent.
     pub host_path: String,
-    /// What the container may do with it.
     pub mode: ReadMode,
 }
 
@@ -29,7 +25,6 @@ pub struct HostVolume {
 pub struct PersistentVolume {
     /// Where in the container; relative to the sandbox.
     pub container_path: String,
-    /// What the container may do with it.
     pub mode: ReadMode,
     /// `persistent`.
     pub disk: PersistentDisk,
@@ -38,7 +33,6 @@ pub struct PersistentVolume {
 /// The disk that a persistent volume of an app or pod asks for.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PersistentDisk {
-    /// What kind of disk.
     pub kind: PersistentKind,
     /// MiB.
     pub size: u64,
@@ -52,13 +46,11 @@ pub struct PersistentDisk {
 /// A secret as a file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SecretVolume {
-    /// Where in the container.
     pub container_path: String,
     /// Its name in `secrets`.
     pub secret: String,
 }
 
-/// What a container may do with a volume.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum ReadMode {
     /// `RO`.
@@ -89,7 +81,6 @@ impl AppDefinition {
 }
 
 impl Volume {
-    /// Where it is in the container.
     #[must_use]
     pub fn container_path(&self) -> &str {
         match self {

@@ -9,7 +9,6 @@ pub const PREFERRED_PREFIX: &str = "prefer:";
 pub struct Constraint {
     /// `hostname`, `@hostname`, `@region`, `@zone` or an attribute of agents; without [`PREFERRED_PREFIX`].
     pub field: String,
-    /// How it is compared.
     pub operator: Operator,
     /// With what; numbers are written as text.
     pub value: Option<String>,
@@ -17,7 +16,6 @@ pub struct Constraint {
     pub preferred: bool,
 }
 
-/// What a constraint asks of its field.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Operator {
     /// No two instances have the same value.
@@ -36,7 +34,6 @@ pub enum Operator {
 }
 
 impl Operator {
-    /// Every operator.
     pub const ALL: [Self; 7] =
         [Self::Unique, Self::Cluster, Self::GroupBy, Self::Like, Self::Unlike, Self::MaxPer, Self::Is];
 

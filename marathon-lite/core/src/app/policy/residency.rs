@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-/// `residency`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Residency {
-    /// `relaunchEscalationTimeoutSeconds`.
     pub relaunch_escalation_timeout: Duration,
     /// What happens when an instance with data is lost.
     pub task_lost_behavior: TaskLostBehavior,
@@ -14,7 +12,6 @@ pub struct Residency {
 /// What happens when an instance with data is lost.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum TaskLostBehavior {
-    /// It is waited for.
     #[default]
     WaitForever,
     /// Another one is started, without the data.

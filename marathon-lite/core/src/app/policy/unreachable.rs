@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-/// `unreachableStrategy`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum UnreachableStrategy {
     /// `"disabled"`: they are waited for and never replaced.

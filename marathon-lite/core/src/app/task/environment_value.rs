@@ -1,6 +1,5 @@
 //! Values of environment variables.
 
-/// What a variable holds.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum EnvironmentValue {
     Plain(String),

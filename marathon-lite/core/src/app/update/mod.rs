@@ -79,7 +79,6 @@ pub(crate) struct UpgradeExtensions {
 }
 
 impl AppUpdate {
-    /// The id in the body.
     #[must_use]
     pub fn id(&self) -> Option<&PathId> {
         self.id.as_ref()

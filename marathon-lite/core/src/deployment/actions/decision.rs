@@ -11,7 +11,6 @@ pub struct Decision {
     /// How many instances of the wanted version are to be launched beyond those that there are: what the launch queue
     /// shows as `count`. It is not added to what it said before.
     pub launch: u32,
-    /// Whether that was all.
     pub outcome: Outcome,
     /// How much work is left: instances that are not as they shall be. Less than ever before means progress.
     pub remaining: u32,
@@ -29,7 +28,6 @@ pub enum Kill {
     Any(u32),
 }
 
-/// Whether an action is finished.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     /// It is. What the decision says beside that is still to be done.
@@ -67,7 +65,6 @@ impl Decision {
         Self { kill: Kill::These(Vec::new()), outcome, room: Room::Enough, ..self }
     }
 
-    /// Whether the action is finished.
     #[must_use]
     pub fn is_finished(&self) -> bool {
         self.outcome == Outcome::Finished

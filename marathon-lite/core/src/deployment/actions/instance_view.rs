@@ -27,7 +27,6 @@ pub struct InstanceView {
     /// Whether it has to move off a draining agent.
     pub leaving: bool,
     pub condition: Condition,
-    /// When it first ran.
     pub started_at: Option<Timestamp>,
 }
 

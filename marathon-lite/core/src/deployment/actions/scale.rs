@@ -3,16 +3,13 @@
 use crate::deployment::{Canary, Decision, InstanceView, Kill, Outcome, Room};
 use proto_types::wording;
 
-/// What scaling is decided from.
 #[derive(Debug, Clone, Copy)]
 pub struct Scale<'a> {
-    /// How many instances are wanted.
     pub instances: u32,
     /// How many have ended for good and are not replaced: those of an app that runs to its end.
     pub ended: u32,
     /// Whether those that are being killed are replaced at once; see [`crate::run_spec::RunSpec::replaces_drained`].
     pub replaces_drained: bool,
-    /// The instances that there are.
     pub views: &'a [InstanceView],
 }
 

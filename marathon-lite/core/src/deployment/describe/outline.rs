@@ -32,7 +32,6 @@ pub struct Outline {
 pub struct Described {
     /// Its step, from 0.
     pub step: usize,
-    /// The app or pod.
     pub id: PathId,
     /// What it does, such as `scale /web from 1 to 3 instances`.
     pub text: String,

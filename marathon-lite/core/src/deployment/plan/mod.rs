@@ -43,7 +43,6 @@ pub struct Deployment {
     pub steps: Arc<[Step]>,
     /// The step that is under way, from 0; as many as there are steps: it is over.
     pub current_step: usize,
-    /// How far the current step is.
     pub progress: Progress,
     /// Whether it sets back what another one changed. Such a one is never set back itself by a deadline: two versions that
     /// both fail would take turns for ever.
@@ -141,7 +140,6 @@ impl Deployment {
         self.actions().filter(|action| !action.pod).map(|action| &action.id).collect()
     }
 
-    /// The pods that something is done to.
     #[must_use]
     pub fn affected_pods(&self) -> BTreeSet<&PathId> {
         self.actions().filter(|action| action.pod).map(|action| &action.id).collect()

@@ -11,11 +11,9 @@ use std::time::Duration;
 pub struct Restarts {
     /// The `lastConfigChangeAt` that this counts for. Another configuration begins with none.
     pub config_version: Timestamp,
-    /// How many there were.
     pub count: u32,
     /// The latest early failures in a row, if any.
     pub streak: Option<Streak>,
-    /// The last one.
     pub last: TaskFailure,
 }
 

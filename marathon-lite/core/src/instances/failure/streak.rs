@@ -22,9 +22,7 @@ pub struct Streak {
     pub count: u32,
     /// Whether an instance failed that was launched after the first failure. Only then is it a loop.
     pub repeats: bool,
-    /// The time of the first one.
     pub since: Timestamp,
-    /// The time of the last one.
     pub until: Timestamp,
     /// The shortest time that one of the instances ran.
     pub shortest: Duration,

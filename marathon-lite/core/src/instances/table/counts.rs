@@ -35,7 +35,6 @@ impl Counts {
         self.active - self.stopping
     }
 
-    /// What one instance counts for.
     #[must_use]
     pub fn of(instance: &Instance) -> Self {
         let verdict = instance.verdict();
@@ -55,7 +54,6 @@ impl Counts {
         }
     }
 
-    /// What all of these count for.
     pub fn sum<'a>(instances: impl IntoIterator<Item = &'a Instance>) -> Self {
         let mut sum = Self::default();
         instances.into_iter().for_each(|instance| sum.count(Self::of(instance), true));

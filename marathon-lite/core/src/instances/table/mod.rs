@@ -60,7 +60,6 @@ impl Instances {
         self.by_app.get(app).into_iter().flat_map(OrdMap::values)
     }
 
-    /// The instances on an agent, by id.
     pub fn on_agent(&self, agent: &AgentId) -> impl Iterator<Item = &Arc<Instance>> {
         self.by_agent.get(agent).into_iter().flatten().filter_map(|id| self.get(id))
     }
@@ -75,7 +74,6 @@ impl Instances {
         self.of_task(id).filter(|instance| instance.id == *id)
     }
 
-    /// The instance that a task belongs to.
     #[must_use]
     pub fn of_task(&self, task: &TaskId) -> Option<&Arc<Instance>> {
         let (app, instance) = self.tasks.get(task)?;
@@ -94,7 +92,6 @@ impl Instances {
         self.occupants.contains_key(reservation)
     }
 
-    /// How many there are.
     #[must_use]
     pub fn len(&self) -> usize {
         self.counts.values().map(|counts| counts.total as usize).sum()

@@ -27,20 +27,9 @@ pub enum Shortage {
     /// Its agent goes into maintenance.
     Maintenance { from: Timestamp },
     /// There is too little of something.
-    Amount {
-        name: ResourceName,
-        /// How much an instance needs.
-        needed: Scalar,
-        /// How much there is.
-        free: Scalar,
-    },
+    Amount { name: ResourceName, needed: Scalar, free: Scalar },
     /// There are too few ports.
-    Ports {
-        /// How many an instance needs.
-        needed: u64,
-        /// How many there are.
-        free: u64,
-    },
+    Ports { needed: u64, free: u64 },
     /// A port that has to be this one is taken.
     PortTaken(u16),
     /// A port that has to be this one was never seen among the agent's ports.

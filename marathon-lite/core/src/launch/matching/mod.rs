@@ -38,9 +38,7 @@ use std::{
 #[derive(Clone, Copy)]
 pub struct MatchInput<'a> {
     pub now: Timestamp,
-    /// The instances that there are.
     pub instances: &'a OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
-    /// The reservations of resident instances.
     pub reservations: &'a Reservations,
     pub secrets: Secrets<'a>,
 }

@@ -15,7 +15,6 @@ pub(crate) struct Needs {
     /// Ports, in the order of the spec's ports.
     pub(crate) ports: Vec<PortRequest>,
     pub(crate) fixed_ports: BTreeSet<u16>,
-    /// How many ports in all.
     pub(crate) port_count: u64,
     pub(crate) accepted: Accepted,
     /// Whether it has data: then offers are for making it a reservation.

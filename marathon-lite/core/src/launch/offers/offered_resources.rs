@@ -61,7 +61,6 @@ pub(crate) enum Measure {
     Untouched,
     /// The free amount, in thousandths.
     Free(ResourceName, Accepted),
-    /// The number of free ports.
     Ports(Accepted),
 }
 

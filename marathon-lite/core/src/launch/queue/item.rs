@@ -23,9 +23,7 @@ pub struct QueueItem {
     pub processed: u64,
     /// Those of them that were of no use.
     pub unused: u64,
-    /// When last one was of no use.
     pub last_unused_at: Option<Timestamp>,
-    /// When last one was used.
     pub last_used_at: Option<Timestamp>,
     /// The last offers that were of no use, one for each agent, at most [`UNUSED_OFFERS_MAX`].
     pub last_unused_offers: OrdMap<AgentId, Arc<UnusedOffer>>,

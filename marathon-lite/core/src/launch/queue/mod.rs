@@ -95,7 +95,6 @@ impl LaunchQueue {
         &self.items
     }
 
-    /// How launches are made.
     #[must_use]
     pub const fn settings(&self) -> &Settings {
         &self.settings
@@ -137,7 +136,6 @@ impl LaunchQueue {
         self.remove(id);
     }
 
-    /// The app or pod is no more.
     pub fn forget(&mut self, id: &PathId) {
         self.remove(id);
         self.tallies.remove(id);
@@ -180,7 +178,6 @@ impl LaunchQueue {
         self.ports.see(&instance.agent, &port_ranges(&instance.host_ports));
     }
 
-    /// An agent is gone.
     pub fn agent_gone(&mut self, agent: &AgentId) {
         self.agents.forget(agent);
         self.ports.forget(agent);

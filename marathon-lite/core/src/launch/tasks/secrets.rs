@@ -13,7 +13,6 @@ use std::{collections::BTreeMap, sync::Arc};
 /// Why a source gives no secret.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Unavailable {
-    /// There is no such source.
     NotFound,
     /// There is one, but it cannot be used for this reason.
     Unusable(String),

@@ -28,19 +28,15 @@ use std::cmp::Ordering;
 /// What a rolling replacement is decided from.
 #[derive(Debug, Clone, Copy)]
 pub struct Replace<'a> {
-    /// How new instances come in.
     pub strategy: &'a UpgradeStrategy,
-    /// How many instances are wanted.
     pub instances: u32,
     /// How many were wanted before: so many are kept up during careful steps.
     pub instances_before: u32,
     /// Whether instances stay with their data.
     pub resident: bool,
-    /// Who goes first among equals.
     pub kill_selection: KillSelection,
     /// How many new ones have ended for good and are not replaced: those of an app that runs to its end.
     pub ended: u32,
-    /// The instances that there are.
     pub views: &'a [InstanceView],
     /// How far the careful steps were.
     pub canary: Canary,
@@ -49,7 +45,6 @@ pub struct Replace<'a> {
     pub now: Timestamp,
 }
 
-/// What is to be done now.
 #[must_use]
 pub fn replace(input: &Replace<'_>) -> Decision {
     let counts = Counts::of(input);
