@@ -56,7 +56,7 @@ impl<'a> Stored<'a> {
     /// What `read` makes of the value, which must be there.
     pub(crate) fn need<T>(self, key: &str, read: impl FnOnce(&'a Value) -> Option<T>) -> Read<T> {
         let value = self.get(key).ok_or_else(|| Malformed::Missing(key.to_owned()))?;
-        sound(value, read).map_err(|wrong| wrong.under(key))
+        or_malformed(value, read).map_err(|wrong| wrong.under(key))
     }
 
     /// What `read` makes of the value, if it is there.
@@ -83,7 +83,7 @@ impl Malformed {
 }
 
 /// What `read` makes of a value, which must be right.
-pub(crate) fn sound<'a, T>(value: &'a Value, read: impl FnOnce(&'a Value) -> Option<T>) -> Read<T> {
+pub(crate) fn or_malformed<'a, T>(value: &'a Value, read: impl FnOnce(&'a Value) -> Option<T>) -> Read<T> {
     read(value).ok_or_else(|| Malformed::Value(value.clone()))
 }
 

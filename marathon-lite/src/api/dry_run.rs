@@ -46,8 +46,9 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     let scenario = scenario.map_err(|why| Failure::new(why.status(), why.to_string()))?;
     let (view, config) = (term.view(), Arc::clone(&api.dry_runs.config));
     api.write(move || {
-        let fates = permit.run(|| DryRun { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));
-        ok(&dry_run::answer(&fates))
+        let task_outcomes =
+            permit.run(|| DryRun { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));
+        ok(&dry_run::answer(&task_outcomes))
     })
     .await
 }

@@ -42,7 +42,7 @@ impl AgentIndex {
     /// The agents that always get the same penalty as `place`, wherever instances are put.
     pub(crate) fn alike(&mut self, rules: &Rules, place: &AgentView<'_>) -> FixedBitSet {
         let mut alike = self.all();
-        for rule in rules.0.iter().filter(|rule| rule.has_degrees()) {
+        for rule in rules.0.iter().filter(|rule| rule.ranks_agents()) {
             let field = self.field(&rule.constraint.field);
             alike &= match place.text(&rule.constraint.field) {
                 Some(text) => field.having([&*text]),

@@ -88,8 +88,8 @@ impl Rules {
 
     /// Whether one agent can be better than another, so that waiting for a better one makes sense.
     #[must_use]
-    pub fn have_degrees(&self) -> bool {
-        self.0.iter().any(Rule::has_degrees)
+    pub fn rank_agents(&self) -> bool {
+        self.0.iter().any(Rule::ranks_agents)
     }
 
     /// What these say of an agent, with the instances that are placed.
@@ -123,7 +123,7 @@ impl Rules {
 
 impl Rule {
     /// Whether this rule can make one allowed agent better than another.
-    pub(super) fn has_degrees(&self) -> bool {
+    pub(super) fn ranks_agents(&self) -> bool {
         self.constraint.preferred || matches!(self.test, Test::Spread(_))
     }
 }

@@ -8,7 +8,7 @@ use crate::{
     app::{AppDefinition, PathId, Timestamp},
     group::{Changed, Group, Root},
     pods::PodDefinition,
-    stored::{Malformed, Read, Stored, bytes, moment, number, parse, path, sound, text},
+    stored::{Malformed, Read, Stored, bytes, moment, number, or_malformed, parse, path, text},
 };
 use serde_json::{Map, Value, json};
 use std::{collections::BTreeMap, sync::Arc};
@@ -84,7 +84,7 @@ pub(crate) fn recover(
         version: plan.need("version", moment)?,
         original: current.clone(),
         target: current.clone(),
-        steps: plan.each("steps", |value| sound(value, step_of))?.into(),
+        steps: plan.each("steps", |value| or_malformed(value, step_of))?.into(),
         current_step: 0,
         progress: Progress::default(),
         is_rollback: plan.may("rollback", Value::as_bool)?.unwrap_or(false),
@@ -94,22 +94,30 @@ pub(crate) fn recover(
         let current = current.app(id).filter(|app| app.version == version).cloned();
         current.or_else(|| versions.app(id, version))
     };
-    recovered.put_back(plan.each("apps", |value| sound(value, versions_in))?, app, |root, id, app, version| {
-        match app {
-            Some(app) => root.put_app(app, version),
-            None => root.remove_app(id, version),
-        };
-    })?;
+    recovered.put_back(
+        plan.each("apps", |value| or_malformed(value, versions_in))?,
+        app,
+        |root, id, app, version| {
+            match app {
+                Some(app) => root.put_app(app, version),
+                None => root.remove_app(id, version),
+            };
+        },
+    )?;
     let pod = |id: &PathId, version| {
         let current = current.pod(id).filter(|pod| pod.version == version).cloned();
         current.or_else(|| versions.pod(id, version))
     };
-    recovered.put_back(plan.each("pods", |value| sound(value, versions_in))?, pod, |root, id, pod, version| {
-        match pod {
-            Some(pod) => root.put_pod(pod, version),
-            None => root.remove_pod(id, version),
-        };
-    })?;
+    recovered.put_back(
+        plan.each("pods", |value| or_malformed(value, versions_in))?,
+        pod,
+        |root, id, pod, version| {
+            match pod {
+                Some(pod) => root.put_pod(pod, version),
+                None => root.remove_pod(id, version),
+            };
+        },
+    )?;
     recovered.put_groups_back(plan.each("groups", groups_in)?);
     recovered.read_progress(progress)?;
     Ok(recovered)
@@ -220,7 +228,7 @@ fn groups_in(value: &Value) -> Read<(PathId, Sides<Group>)> {
     let id = stored.need("id", path)?;
     let group = |value| {
         let stored = Stored::of(value)?;
-        let dependencies = stored.each("dependencies", |value| sound(value, path))?.into_iter().collect();
+        let dependencies = stored.each("dependencies", |value| or_malformed(value, path))?.into_iter().collect();
         let enforces_role = stored.may("enforcesRole", Value::as_bool)?.unwrap_or(false);
         Ok(Group { id: id.clone(), dependencies, version: stored.need("version", moment)?, enforces_role })
     };

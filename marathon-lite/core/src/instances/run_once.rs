@@ -2,7 +2,7 @@
 
 use crate::{
     app::{RunOnce, Timestamp},
-    stored::{Read, Stored, bytes, moment, number, parse, sound},
+    stored::{Read, Stored, bytes, moment, number, or_malformed, parse},
 };
 use imbl::OrdMap;
 use proto_types::{TaskId, TaskState};
@@ -136,7 +136,7 @@ fn read_retries(stored: Stored<'_>) -> Read<BTreeMap<u32, usize>> {
         return Ok(counts);
     }
     let mut counts = BTreeMap::new();
-    for attempts in stored.each("retries", |value| sound(value, number))? {
+    for attempts in stored.each("retries", |value| or_malformed(value, number))? {
         *counts.entry(attempts).or_default() += 1;
     }
     Ok(counts)

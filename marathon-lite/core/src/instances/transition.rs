@@ -89,14 +89,14 @@ impl Transition {
 
     /// Whether it runs now and did not before: its probes begin.
     #[must_use]
-    pub fn began_to_run(&self) -> bool {
+    pub fn started_running(&self) -> bool {
         let runs = |one: &Option<Arc<Instance>>| one.as_ref().is_some_and(|one| one.runs());
         !self.is_gone() && runs(&self.after) && !runs(&self.before)
     }
 
     /// Whether it runs no more: its probes end.
     #[must_use]
-    pub fn ceased_to_run(&self) -> bool {
+    pub fn stopped_running(&self) -> bool {
         let runs = |one: &Option<Arc<Instance>>| one.as_ref().is_some_and(|one| one.runs());
         runs(&self.before) && (self.is_gone() || !runs(&self.after))
     }

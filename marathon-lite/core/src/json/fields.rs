@@ -47,7 +47,7 @@ impl<'a> Fields<'a> {
         let item = self.get(key);
         if item.is_none() {
             let object = excerpt(self.map);
-            self.report.misshapen(&self.path_of(key), format!("'{key}' is undefined on object: {object}"));
+            self.report.wrong_shape(&self.path_of(key), format!("'{key}' is undefined on object: {object}"));
         }
         item
     }

@@ -22,8 +22,8 @@ impl<'a> Item<'a> {
     }
 
     /// Reports that this has the wrong type.
-    pub fn misshapen<T>(&self, error: &str) -> Option<T> {
-        self.report.misshapen(&self.path, error);
+    pub fn wrong_shape<T>(&self, error: &str) -> Option<T> {
+        self.report.wrong_shape(&self.path, error);
         None
     }
 
@@ -34,12 +34,12 @@ impl<'a> Item<'a> {
 
     #[must_use]
     pub fn text(&self) -> Option<&'a str> {
-        self.value.as_str().or_else(|| self.misshapen("error.expected.jsstring"))
+        self.value.as_str().or_else(|| self.wrong_shape("error.expected.jsstring"))
     }
 
     /// A text that is not empty.
     #[must_use]
-    pub fn filled(&self) -> Option<String> {
+    pub fn non_empty_text(&self) -> Option<String> {
         let text = self.text()?;
         if text.is_empty() {
             self.refuse("must not be empty");
@@ -49,22 +49,22 @@ impl<'a> Item<'a> {
 
     #[must_use]
     pub fn flag(&self) -> Option<bool> {
-        self.value.as_bool().or_else(|| self.misshapen("error.expected.jsboolean"))
+        self.value.as_bool().or_else(|| self.wrong_shape("error.expected.jsboolean"))
     }
 
     /// A number, kept within `range`.
     #[must_use]
     pub fn number(&self, range: RangeInclusive<f64>) -> Option<f64> {
-        let number = self.value.as_f64().or_else(|| self.misshapen("error.expected.jsnumber"))?;
+        let number = self.value.as_f64().or_else(|| self.wrong_shape("error.expected.jsnumber"))?;
         self.within(number, &range)
     }
 
     /// A whole number, kept within `range`.
     #[must_use]
     pub fn whole(&self, range: RangeInclusive<u64>) -> Option<u64> {
-        let number = self.value.as_f64().or_else(|| self.misshapen("error.expected.jsnumber"))?;
+        let number = self.value.as_f64().or_else(|| self.wrong_shape("error.expected.jsnumber"))?;
         if number.fract() != 0.0 {
-            return self.misshapen(if *range.end() > u64::from(u32::MAX) {
+            return self.wrong_shape(if *range.end() > u64::from(u32::MAX) {
                 "error.expected.long"
             } else {
                 "error.expected.int"
@@ -117,7 +117,7 @@ impl<'a> Item<'a> {
     #[must_use]
     pub fn timestamp(&self) -> Option<Timestamp> {
         let text = self.text()?;
-        text.parse().ok().or_else(|| self.misshapen("error.expected.date.isoformat"))
+        text.parse().ok().or_else(|| self.wrong_shape("error.expected.date.isoformat"))
     }
 
     /// A path, seen from `base`.
@@ -131,14 +131,14 @@ impl<'a> Item<'a> {
     pub fn object(&self) -> Option<Fields<'a>> {
         match self.value {
             Value::Object(map) => Some(Fields::new(map, self.path.clone(), self.report)),
-            _ => self.misshapen("error.expected.jsobject"),
+            _ => self.wrong_shape("error.expected.jsobject"),
         }
     }
 
     /// The elements of an array. Nulls in it are of no type.
     #[must_use]
     pub fn list(&self) -> Option<Vec<Self>> {
-        let Value::Array(elements) = self.value else { return self.misshapen("error.expected.jsarray") };
+        let Value::Array(elements) = self.value else { return self.wrong_shape("error.expected.jsarray") };
         let item = |(index, value)| Self { value, path: format!("{}({index})", self.path), report: self.report };
         Some(elements.iter().enumerate().map(item).collect())
     }

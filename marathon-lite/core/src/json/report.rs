@@ -70,7 +70,7 @@ impl Report {
     }
 
     /// Something is missing or of the wrong type.
-    pub fn misshapen(&self, path: &str, error: impl Into<String>) {
+    pub fn wrong_shape(&self, path: &str, error: impl Into<String>) {
         push(&mut self.shape.borrow_mut(), path, error.into());
     }
 

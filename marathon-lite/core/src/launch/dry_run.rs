@@ -2,7 +2,7 @@
 
 use super::{
     LaunchQueue, MatchInput, NewInstance, QueueItem, Secrets, Settings, UNUSED_OFFERS_MAX,
-    explain::{self, shortage::in_words},
+    explain::{self, shortage::describe_amounts},
     matching::needs::{Accepted, amounts_of},
     offers::take,
 };
@@ -182,7 +182,7 @@ impl Simulation<'_> {
         if let Some(headroom) = self.scenario.headrooms.get_mut(role) {
             let needed = resources.unreserved().quantities();
             if !headroom.admit(&needed) {
-                let (needed, left) = (in_words(needed.iter()), in_words(headroom.iter()));
+                let (needed, left) = (describe_amounts(needed.iter()), describe_amounts(headroom.iter()));
                 return Err(OverQuota { role: role.clone(), needed, left });
             }
             *headroom =

@@ -59,13 +59,13 @@ impl LaunchQueue {
     #[must_use]
     pub fn is_stuck(&self, id: &PathId, now: Timestamp) -> bool {
         let Some(item) = self.items.get(id) else { return false };
-        item.delayed_until.is_none() && item.blocked.is_none() && self.searched_for(id, now) >= SURE_AFTER
+        item.delayed_until.is_none() && item.blocked.is_none() && self.search_time(id, now) >= SURE_AFTER
     }
 
     /// Whether the search for a place has lasted long enough to suspect that no agent has room.
     #[must_use]
     pub fn finds_no_room(&self, id: &PathId, now: Timestamp) -> bool {
-        self.is_stuck(id, now) && self.searched_for(id, now) >= NO_ROOM_AFTER
+        self.is_stuck(id, now) && self.search_time(id, now) >= NO_ROOM_AFTER
     }
 
     /// Whether the master's accounts have no room for another instance. None: the master has to be asked.
@@ -96,14 +96,14 @@ impl LaunchQueue {
 
     /// Notes the master's answer. An agent that is missing may only be restarting, so it is waited for.
     pub fn note_room(&mut self, id: &PathId, has_room: bool, misses_agent: bool, now: Timestamp) {
-        let waits = misses_agent && self.searched_for(id, now) < WAIT_MAX;
+        let waits = misses_agent && self.search_time(id, now) < WAIT_MAX;
         if let Some(demand) = self.demands.get_mut(id) {
             demand.query = QueryState::Answered { at: now, is_full: !has_room && !waits };
         }
     }
 
     /// How long all agents with room could have been offered to this app, and none was good enough.
-    fn searched_for(&self, id: &PathId, now: Timestamp) -> Duration {
+    fn search_time(&self, id: &PathId, now: Timestamp) -> Duration {
         let Some(demand) = self.demands.get(id) else { return Duration::ZERO };
         // Until then it refuses what it could have.
         let accepts_worse_at = demand.accepts_worse_at(self.settings.preference_timeout).unwrap_or_default();
@@ -122,7 +122,7 @@ impl LaunchQueue {
         if !self.is_stuck(id, now) {
             return Vec::new();
         }
-        let is_long = self.searched_for(id, now) >= LIKELY_AFTER;
+        let is_long = self.search_time(id, now) >= LIKELY_AFTER;
         let (Some(item), Some(demand)) = (self.items.get(id), self.demands.get_mut(id)) else { return Vec::new() };
         // Where all agents are full, no offer has shown this yet.
         if tasks::blocked(&item.spec, secrets).is_some() {

@@ -85,7 +85,7 @@ pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities
     };
     let pod = PodDefinition {
         labels: fields.read("labels", Item::labels).unwrap_or_default(),
-        user: fields.read("user", Item::filled),
+        user: fields.read("user", Item::non_empty_text),
         environment: fields.read("environment", read_container::environment).unwrap_or_default(),
         containers: containers.unwrap_or_default(),
         secrets: fields.read("secrets", parts::secrets).unwrap_or_default(),
@@ -99,7 +99,7 @@ pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities
         kill_selection: scheduling.kill_selection,
         unreachable_strategy: scheduling.unreachable_strategy.unwrap_or(unreachable),
         linux_info: LinuxInfo::read(&fields),
-        role: fields.read("role", Item::filled),
+        role: fields.read("role", Item::non_empty_text),
         version: Timestamp::default(),
         version_info: VersionInfo::default(),
         id: id?,
@@ -114,8 +114,8 @@ fn networks(fields: &Fields<'_>, capabilities: &Capabilities) -> Vec<Network> {
 
 fn volume(item: &Item<'_>) -> Option<PodVolume> {
     let fields = item.object()?;
-    let name = fields.required("name").as_ref().and_then(Item::filled);
-    let source = match (fields.read("host", Item::filled), fields.read("persistent", parts::persistent_disk)) {
+    let name = fields.required("name").as_ref().and_then(Item::non_empty_text);
+    let source = match (fields.read("host", Item::non_empty_text), fields.read("persistent", parts::persistent_disk)) {
         (None, None) => PodVolumeSource::Ephemeral,
         (Some(path), None) => PodVolumeSource::Host(path),
         (host, Some(disk)) => {
@@ -125,7 +125,7 @@ fn volume(item: &Item<'_>) -> Option<PodVolume> {
             PodVolumeSource::Persistent(disk)
         }
     };
-    let secret = fields.read("secret", Item::filled).map(PodVolumeSource::Secret);
+    let secret = fields.read("secret", Item::non_empty_text).map(PodVolumeSource::Secret);
     if secret.is_some() && source != PodVolumeSource::Ephemeral {
         item.refuse("must not have 'secret' together with 'host' or 'persistent'");
     }
@@ -153,7 +153,8 @@ fn scheduling(item: &Item<'_>) -> Option<Scheduling> {
     let placement = fields.read("placement", Item::object);
     let placement = placement.as_ref();
     let constraints = placement.and_then(|fields| fields.read("constraints", |item| item.each(constraint)));
-    let roles = placement.and_then(|fields| fields.read("acceptedResourceRoles", |item| item.each(Item::filled)));
+    let roles =
+        placement.and_then(|fields| fields.read("acceptedResourceRoles", |item| item.each(Item::non_empty_text)));
     Some(Scheduling {
         backoff: fields.read("backoff", backoff).unwrap_or_default(),
         upgrade_strategy: fields.read("upgrade", upgrade_strategy),
@@ -183,7 +184,7 @@ fn upgrade_strategy(item: &Item<'_>) -> Option<UpgradeStrategy> {
 
 fn constraint(item: &Item<'_>) -> Option<Constraint> {
     let fields = item.object()?;
-    let field = fields.required("fieldName").as_ref().and_then(Item::filled);
+    let field = fields.required("fieldName").as_ref().and_then(Item::non_empty_text);
     let operator = fields.required("operator").and_then(|item| item.text().map(str::to_owned));
     let value = fields.get("value").and_then(|item| match item.value {
         Value::Number(number) => Some(number.to_string()),

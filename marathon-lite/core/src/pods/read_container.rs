@@ -22,7 +22,7 @@ pub(super) fn container(item: &Item<'_>) -> Option<PodContainer> {
         endpoints: fields.read("endpoints", |item| item.each(endpoint)).unwrap_or_default(),
         image: fields.read("image", image),
         environment: fields.read("environment", environment).unwrap_or_default(),
-        user: fields.read("user", Item::filled),
+        user: fields.read("user", Item::non_empty_text),
         health_check: fields.read("healthCheck", health_check),
         volume_mounts: fields.read("volumeMounts", |item| item.each(volume_mount)).unwrap_or_default(),
         artifacts: fields.read("artifacts", |item| item.each(parts::artifact)).unwrap_or_default(),
@@ -71,7 +71,7 @@ fn exec(item: &Item<'_>) -> Option<(Option<PodCommand>, Option<bool>)> {
 /// `{"shell": line}` or `{"argv": [...]}`.
 fn command(item: &Item<'_>) -> Option<PodCommand> {
     let fields = item.object()?;
-    let shell = fields.read("shell", Item::filled);
+    let shell = fields.read("shell", Item::non_empty_text);
     let argv = fields.read("argv", |item| item.each(|one| one.text().map(str::to_owned)));
     match (fields.get("shell").is_some(), fields.get("argv").is_some()) {
         (true, false) => shell.map(PodCommand::Shell),
@@ -92,7 +92,7 @@ fn endpoint(item: &Item<'_>) -> Option<Endpoint> {
     let fields = item.object()?;
     let name = fields.required("name").as_ref().and_then(name);
     let protocol = fields.read("protocol", |item| item.each(|one| one.text().map(str::to_ascii_lowercase)));
-    let networks = fields.read("networkNames", |item| item.each(Item::filled));
+    let networks = fields.read("networkNames", |item| item.each(Item::non_empty_text));
     let container_port = fields.read("containerPort", |item| item.whole(1..=65_535));
     Some(Endpoint {
         container_port: container_port.and_then(|port| u16::try_from(port).ok()),
@@ -107,7 +107,7 @@ fn endpoint(item: &Item<'_>) -> Option<Endpoint> {
 fn image(item: &Item<'_>) -> Option<Image> {
     let fields = item.object()?;
     let kind = fields.required("kind").and_then(|kind| kind.choice(&[("DOCKER", ())]));
-    let id = fields.required("id").as_ref().and_then(Item::filled);
+    let id = fields.required("id").as_ref().and_then(Item::non_empty_text);
     let pull_secret = parts::pull_secret(&fields);
     kind?;
     Some(Image {
@@ -149,7 +149,7 @@ fn probe(item: &Item<'_>, fields: &Fields<'_>) -> Option<PodProbe> {
     let http = fields.read("http", |item| {
         let fields = item.object()?;
         let scheme = fields.read("scheme", |item| item.choice(&parts::SCHEMES)).unwrap_or_default();
-        let path = fields.read("path", Item::filled);
+        let path = fields.read("path", Item::non_empty_text);
         Some(PodProbe::Http { endpoint: endpoint(&fields)?, path, scheme })
     });
     let tcp = fields.read("tcp", |item| Some(PodProbe::Tcp { endpoint: endpoint(&item.object()?)? }));
@@ -164,8 +164,8 @@ fn probe(item: &Item<'_>, fields: &Fields<'_>) -> Option<PodProbe> {
 
 fn volume_mount(item: &Item<'_>) -> Option<VolumeMount> {
     let fields = item.object()?;
-    let name = fields.required("name").as_ref().and_then(Item::filled);
-    let mount_path = fields.required("mountPath").as_ref().and_then(Item::filled);
+    let name = fields.required("name").as_ref().and_then(Item::non_empty_text);
+    let mount_path = fields.required("mountPath").as_ref().and_then(Item::non_empty_text);
     let read_only = fields.read("readOnly", Item::flag);
     Some(VolumeMount { name: name?, mount_path: mount_path?, read_only })
 }

@@ -1,6 +1,6 @@
 //! Deployments that make no progress.
 
-use super::{excerpt, sentence, waiting::obstacle, wall};
+use super::{excerpt, sentence, waiting::wait_reason, wall};
 use crate::{
     app::{PathId, Timestamp},
     deployment::{Deployment, OpenAction},
@@ -75,7 +75,7 @@ impl View {
             return sentence(&format!(
                 "there is no room for {}: {}",
                 count(item.count.into(), "instance"),
-                obstacle(item, now)
+                wait_reason(item, now)
             ));
         }
         match self.explain(id, now).and_then(|explanation| explanation.reasons.into_iter().next()) {

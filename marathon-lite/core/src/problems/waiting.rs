@@ -42,7 +42,7 @@ impl View {
     pub(super) fn unplaced(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
         let (item, since) = self.without_place(spec.id(), now)?;
         let title = format!("{} cannot start {}", spec.id(), count(item.count.into(), "instance"));
-        Some(self.lacking(spec, since, title, &sentence(&obstacle(item, now))))
+        Some(self.lacking(spec, since, title, &sentence(&wait_reason(item, now))))
     }
 
     pub(super) fn unhealthy(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
@@ -77,7 +77,7 @@ impl View {
 
 /// The weightiest reason why instances find no place. It has no running times, so that the problem does not change
 /// every second.
-pub(super) fn obstacle(item: &QueueItem, now: Timestamp) -> String {
+pub(super) fn wait_reason(item: &QueueItem, now: Timestamp) -> String {
     let has_reason = item.processed > 0 || item.blocked.is_some();
     let reason = has_reason.then(|| launch::explain(item, now).into_iter().next()).flatten();
     reason.unwrap_or_else(|| "the master offers nothing: the agents are full, or a quota is used up".to_owned())

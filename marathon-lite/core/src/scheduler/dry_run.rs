@@ -47,7 +47,7 @@ impl DryRun<'_> {
         let leaving: Vec<&Arc<Instance>> = all.filter(|one| scenario.without.contains(&one.agent)).collect();
         let secrets = |source: &str| self.config.secrets.get(source);
         let mut simulation = self.simulation(scenario, &secrets);
-        let mut fates = TaskOutcomes::new();
+        let mut task_outcomes = TaskOutcomes::new();
         let mut replaced: BTreeMap<&PathId, (RunSpec, Vec<&Instance>)> = BTreeMap::new();
         for instance in leaving {
             // One that a drain is ending already still needs a place.
@@ -60,7 +60,7 @@ impl DryRun<'_> {
                 }
                 None => {
                     simulation.remove(instance);
-                    fates.extend(instance.tasks().map(|task| (task.clone(), TaskOutcome::Unneeded)));
+                    task_outcomes.extend(instance.tasks().map(|task| (task.clone(), TaskOutcome::Unneeded)));
                 }
             }
         }
@@ -74,12 +74,14 @@ impl DryRun<'_> {
                 let outcome = outcomes.remove(*id).unwrap_or_default();
                 let decided = if is_stopped { instances.len() } else { outcome.placed.len().min(instances.len()) };
                 for (index, instance) in instances.drain(..decided).enumerate() {
-                    let fate = |container| fate(instance, &outcome, (index, container), is_stopped);
-                    fates.extend(instance.tasks().enumerate().map(|(container, task)| (task.clone(), fate(container))));
+                    let task_outcome = |container| task_outcome(instance, &outcome, (index, container), is_stopped);
+                    task_outcomes.extend(
+                        instance.tasks().enumerate().map(|(container, task)| (task.clone(), task_outcome(container))),
+                    );
                 }
             }
         }
-        fates
+        task_outcomes
     }
 
     /// The roles whose headroom matters for [`Self::deploy`].
@@ -157,8 +159,13 @@ fn launch(simulation: &mut Simulation<'_>, wanted: &[(RunSpec, u32)]) -> BTreeMa
     simulation.launch(wanted, &mut |app| ids.instance(app))
 }
 
-/// The fate of one task of the instance that takes the place with this index.
-fn fate(instance: &Instance, outcome: &Outcome, (index, container): (usize, usize), is_stopped: bool) -> TaskOutcome {
+/// The outcome for one task of the instance that takes the place with this index.
+fn task_outcome(
+    instance: &Instance,
+    outcome: &Outcome,
+    (index, container): (usize, usize),
+    is_stopped: bool,
+) -> TaskOutcome {
     let moves = if is_stopped { TaskOutcome::Restarts } else { TaskOutcome::Moves };
     match outcome.placed.get(index) {
         Some((agent, tasks)) => moves(agent.clone(), tasks.get(container).cloned().unwrap_or_default()),

@@ -30,8 +30,8 @@ impl Ids {
     pub(super) fn uuid(&mut self) -> String {
         self.count += 1;
         let (high, low) = ((self.seed >> 64) as u64, self.seed as u64);
-        let high = scramble(high ^ scramble(self.count));
-        let low = scramble(low.wrapping_add(high).wrapping_add(self.count));
+        let high = mix_bits(high ^ mix_bits(self.count));
+        let low = mix_bits(low.wrapping_add(high).wrapping_add(self.count));
         let (a, b, c) = (high >> 32, (high >> 16) & 0xffff, high & 0x0fff);
         let (d, e) = ((low >> 48) & 0x3fff | 0x8000, low & 0xffff_ffff_ffff);
         format!("{a:08x}-{b:04x}-4{c:03x}-{d:04x}-{e:012x}")
@@ -39,7 +39,7 @@ impl Ids {
 }
 
 /// A bijection of 64 bits in which every bit of the input turns half of the output.
-const fn scramble(value: u64) -> u64 {
+const fn mix_bits(value: u64) -> u64 {
     let mut mixed = value.wrapping_add(0x9e37_79b9_7f4a_7c15);
     mixed = (mixed ^ (mixed >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
     mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);

@@ -17,7 +17,8 @@ pub fn root(before: &Root, after: &Root, report: &Report) {
     let groups = after.changed_groups(before);
     let apps = apps.iter().filter(|change| change.after.is_some()).map(|change| &change.id);
     let pods = pods.iter().filter(|change| change.after.is_some()).map(|change| &change.id);
-    let groups = groups.iter().filter(|change| change.after.is_some() && is_rewired(change)).map(|change| &change.id);
+    let groups =
+        groups.iter().filter(|change| change.after.is_some() && has_new_dependencies(change)).map(|change| &change.id);
     let put: BTreeSet<PathId> = apps.chain(pods).chain(groups).cloned().collect();
     for id in &put {
         one_thing_at(id, after, report);
@@ -29,7 +30,7 @@ pub fn root(before: &Root, after: &Root, report: &Report) {
 }
 
 /// Groups change whenever something in them does; most of the time only their versions do.
-fn is_rewired(change: &Changed<Group>) -> bool {
+fn has_new_dependencies(change: &Changed<Group>) -> bool {
     let dependencies = |group: &Option<Arc<Group>>| group.as_ref().map(|group| group.dependencies.clone());
     dependencies(&change.before) != dependencies(&change.after)
 }

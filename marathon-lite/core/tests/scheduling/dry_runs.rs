@@ -20,12 +20,12 @@ fn with(mut app: Value, field: &str, value: Value) -> Value {
     app
 }
 
-/// The sorted fates of the tasks on an agent.
+/// The sorted outcomes for the tasks on an agent.
 pub(crate) fn drain(world: &World, agent: &str) -> Vec<String> {
     let rehearsal = DryRun { view: &world.view(), config: &world.config, now: Timestamp::default() };
-    let line = |(task, fate): (proto_types::TaskId, TaskOutcome)| {
+    let line = |(task, task_outcome): (proto_types::TaskId, TaskOutcome)| {
         let app = task.as_str().split('.').next().unwrap();
-        match fate {
+        match task_outcome {
             TaskOutcome::Moves(agent, resources) => format!("{app} -> {agent} with {}", resources.quantities()),
             TaskOutcome::Restarts(agent, _) => format!("{app} stops, then -> {agent}"),
             TaskOutcome::Unplaceable(reason) => format!("{app}: {reason}"),
@@ -71,10 +71,13 @@ fn a_drain_respects_constraints_and_fixed_ports_and_moves_pods_whole() {
     assert_eq!(drain(&world, "a1")[0], "fixed: no other agent is active");
     world.cluster.add_agent("a2", SIZE);
     world.pass(1);
-    let fates = drain(&world, "a1");
-    assert_eq!(fates[0], "fixed: each instance needs port 1000, which is in use on 1 of 1 agent");
-    assert!(fates[1].starts_with("pod -> a2 with cpus:") && fates[2].starts_with("pod -> a2"), "{fates:?}");
-    assert_eq!(fates[3..], ["unique: constraint [hostname, UNIQUE] is not met on 1 of 1 agent (a2)"]);
+    let task_outcomes = drain(&world, "a1");
+    assert_eq!(task_outcomes[0], "fixed: each instance needs port 1000, which is in use on 1 of 1 agent");
+    assert!(
+        task_outcomes[1].starts_with("pod -> a2 with cpus:") && task_outcomes[2].starts_with("pod -> a2"),
+        "{task_outcomes:?}"
+    );
+    assert_eq!(task_outcomes[3..], ["unique: constraint [hostname, UNIQUE] is not met on 1 of 1 agent (a2)"]);
 }
 
 #[test]

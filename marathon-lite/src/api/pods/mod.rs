@@ -42,7 +42,7 @@ enum Asked<'a> {
 /// Answers a request below `/v2/pods`.
 pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     let path = call.parts()[2..].join("/");
-    let (id, asked) = take_apart(&path)?;
+    let (id, asked) = parse_pod_path(&path)?;
     let method = call.method.as_str();
     if id.is_root() {
         return match (method, asked) {
@@ -80,7 +80,7 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
 }
 
 /// The id of a pod and what is asked of it.
-fn take_apart(path: &str) -> Result<(PathId, Asked<'_>), Failure> {
+fn parse_pod_path(path: &str) -> Result<(PathId, Asked<'_>), Failure> {
     let (id, asked) = path.split_once("::").unwrap_or((path, ""));
     let asked = match asked.split_once('/') {
         None if asked.is_empty() && !path.contains("::") => Asked::Itself,
@@ -197,7 +197,7 @@ mod tests {
 
     #[test]
     fn colons_stand_between_the_id_and_what_is_asked() {
-        let taken = |path: &str| take_apart(path).map(|(id, asked)| (id.to_string(), format!("{asked:?}"))).ok();
+        let taken = |path: &str| parse_pod_path(path).map(|(id, asked)| (id.to_string(), format!("{asked:?}"))).ok();
         for (path, id, asked) in [
             ("", "/", "Itself"),
             ("shop/web", "/shop/web", "Itself"),

@@ -25,7 +25,7 @@ impl<'a> Range<'a> {
     }
 
     /// How exactly it names a type.
-    fn exactness(&self) -> u8 {
+    fn specificity(&self) -> u8 {
         u8::from(self.kind != "*") + u8::from(self.subkind != "*")
     }
 }
@@ -38,9 +38,9 @@ pub(crate) fn preferred<'a>(headers: &[&str], offered: &[&'a str]) -> Option<&'a
     if ranges.is_empty() {
         return offered.first().copied();
     }
-    ranges.sort_by_key(|range| std::cmp::Reverse((range.quality, range.exactness())));
+    ranges.sort_by_key(|range| std::cmp::Reverse((range.quality, range.specificity())));
     let refused = |one: &str| {
-        let nearest = ranges.iter().filter(|range| range.matches(one)).max_by_key(|range| range.exactness());
+        let nearest = ranges.iter().filter(|range| range.matches(one)).max_by_key(|range| range.specificity());
         nearest.is_none_or(|range| range.quality == 0)
     };
     let taken = |range: &Range<'_>| offered.iter().copied().find(|one| range.matches(one) && !refused(one));

@@ -132,7 +132,7 @@ impl LinuxInfo {
 
 fn seccomp(item: &Item<'_>) -> Option<Seccomp> {
     let fields = item.object()?;
-    let profile_name = fields.read("profileName", Item::filled);
+    let profile_name = fields.read("profileName", Item::non_empty_text);
     Some(Seccomp { profile_name, unconfined: fields.read("unconfined", Item::flag).unwrap_or(false) })
 }
 

@@ -31,7 +31,7 @@ fn health_check(item: &Item<'_>) -> Option<HealthCheck> {
     // As in Marathon, fields of other protocols mean nothing: clients send all of them with every check.
     let (path, ignore_http_1xx) =
         (fields.read("path", |item| item.text().map(str::to_owned)), fields.read("ignoreHttp1xx", Item::flag));
-    let command = fields.read("command", |item| item.object()?.required("value")?.filled());
+    let command = fields.read("command", |item| item.object()?.required("value")?.non_empty_text());
     let asks_command = protocol == HealthProtocol::Command;
     Some(HealthCheck {
         path: path.filter(|_| protocol.is_http()),
@@ -61,10 +61,10 @@ fn readiness_check(item: &Item<'_>) -> Option<ReadinessCheck> {
         Some(codes.into_iter().collect())
     });
     Some(ReadinessCheck {
-        name: fields.read("name", Item::filled).unwrap_or(defaults.name),
+        name: fields.read("name", Item::non_empty_text).unwrap_or(defaults.name),
         scheme: fields.read("protocol", |item| item.choice(&SCHEMES)).unwrap_or_default(),
-        path: fields.read("path", Item::filled).unwrap_or(defaults.path),
-        port_name: fields.read("portName", Item::filled).unwrap_or(defaults.port_name),
+        path: fields.read("path", Item::non_empty_text).unwrap_or(defaults.path),
+        port_name: fields.read("portName", Item::non_empty_text).unwrap_or(defaults.port_name),
         interval: fields.read("intervalSeconds", Item::seconds).unwrap_or(defaults.interval),
         timeout: timeout.map_or(defaults.timeout, Duration::from_secs),
         http_status_codes_for_ready: codes.unwrap_or(defaults.http_status_codes_for_ready),

@@ -26,7 +26,7 @@ pub(super) fn read(item: &Item<'_>) -> Option<Container> {
 
 fn docker(item: &Item<'_>) -> Option<Docker> {
     let fields = item.object()?;
-    let image = fields.required("image").as_ref().and_then(Item::filled);
+    let image = fields.required("image").as_ref().and_then(Item::non_empty_text);
     let why = "is not supported; set registry credentials either with 'pullConfig', or on the agents, or in a \
                fetched '.docker/config.json'";
     fields.refuse_if_present("credential", |item| item.object()?.required("principal")?.text(), why);
@@ -42,12 +42,12 @@ fn docker(item: &Item<'_>) -> Option<Docker> {
 
 /// `pullConfig`.
 pub(crate) fn pull_secret(fields: &Fields<'_>) -> Option<String> {
-    fields.read("pullConfig", |item| item.object()?.required("secret").as_ref().and_then(Item::filled))
+    fields.read("pullConfig", |item| item.object()?.required("secret").as_ref().and_then(Item::non_empty_text))
 }
 
 fn parameter(item: &Item<'_>) -> Option<Parameter> {
     let fields = item.object()?;
-    let key = fields.required("key").as_ref().and_then(Item::filled);
+    let key = fields.required("key").as_ref().and_then(Item::non_empty_text);
     let value = fields.required("value").and_then(|value| value.text().map(str::to_owned));
     let parameter = Parameter { key: key?, value: value? };
     if let Some(wrong) = fault(&parameter) {

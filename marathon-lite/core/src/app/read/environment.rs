@@ -52,7 +52,7 @@ pub(crate) fn environment(item: &Item<'_>) -> Option<BTreeMap<String, Environmen
         }
         let value = if item.value.is_object() {
             let secret = item.object().and_then(|fields| fields.required("secret"));
-            secret.as_ref().and_then(Item::filled).map(EnvironmentValue::Secret)
+            secret.as_ref().and_then(Item::non_empty_text).map(EnvironmentValue::Secret)
         } else {
             item.text().map(|text| {
                 if text.contains('\0') {
@@ -70,7 +70,7 @@ pub(crate) fn environment(item: &Item<'_>) -> Option<BTreeMap<String, Environmen
 pub(crate) fn secrets(item: &Item<'_>) -> Option<BTreeMap<String, String>> {
     let fields = item.object()?;
     let read = |(name, item): (&str, Item<'_>)| {
-        let source = item.object()?.required("source")?.filled()?;
+        let source = item.object()?.required("source")?.non_empty_text()?;
         Some((name.to_owned(), source))
     };
     Some(fields.entries().filter_map(read).collect())
@@ -80,7 +80,7 @@ pub(crate) fn secrets(item: &Item<'_>) -> Option<BTreeMap<String, String>> {
 pub(crate) fn artifact(item: &Item<'_>) -> Option<Artifact> {
     let fields = item.object()?;
     let dest_path = fields.read("destPath", |item| {
-        let path = item.filled()?;
+        let path = item.non_empty_text()?;
         if path.starts_with('/') || path.split('/').any(|part| part == "..") {
             item.refuse("must be a path below the sandbox: relative, without '..'");
         }
@@ -92,7 +92,7 @@ pub(crate) fn artifact(item: &Item<'_>) -> Option<Artifact> {
 }
 
 fn address(item: &Item<'_>) -> Option<String> {
-    let uri = item.filled()?;
+    let uri = item.non_empty_text()?;
     if uri.len() > URI_BYTES_MAX {
         item.refuse(format!("has {} bytes, and the limit is {URI_BYTES_MAX}", uri.len()));
     }

@@ -66,7 +66,7 @@ pub fn read(
 }
 
 fn command_fields(fields: &Fields<'_>, update: &mut AppUpdate) {
-    update.cmd = fields.read("cmd", Item::filled);
+    update.cmd = fields.read("cmd", Item::non_empty_text);
     update.args = fields.read("args", |item| item.each(|one| Some(one.text()?.to_owned())));
     update.executor = fields.read("executor", |item| {
         let executor = item.text()?;
@@ -75,8 +75,8 @@ fn command_fields(fields: &Fields<'_>, update: &mut AppUpdate) {
         }
         Some(executor.to_owned())
     });
-    update.user = fields.read("user", Item::filled);
-    update.role = fields.read("role", Item::filled);
+    update.user = fields.read("user", Item::non_empty_text);
+    update.role = fields.read("role", Item::non_empty_text);
     update.tty = fields.read("tty", |item| {
         let tty = item.flag()?;
         if tty {

@@ -9,7 +9,7 @@ use serde_json::Value;
 pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.constraints = fields.read("constraints", |item| item.each(constraint));
     update.accepted_resource_roles = fields.read("acceptedResourceRoles", |item| {
-        let roles = item.each(Item::filled)?;
+        let roles = item.each(Item::non_empty_text)?;
         if roles.is_empty() {
             item.refuse("must not be empty; leave it out for the framework's default");
         }
@@ -24,7 +24,7 @@ fn constraint(item: &Item<'_>) -> Option<Constraint> {
         item.refuse("Each constraint must have either 2 or 3 fields");
         return None;
     }
-    let field = parts[0].filled()?;
+    let field = parts[0].non_empty_text()?;
     let name = parts[1].text()?;
     let value = match parts.get(2) {
         None => None,
@@ -75,6 +75,6 @@ fn value_text(part: &Item<'_>) -> Option<String> {
             Some(text.strip_suffix(".0").map(str::to_owned).unwrap_or(text))
         }
         Value::Bool(flag) => Some(flag.to_string()),
-        _ => part.misshapen("error.expected.jsstring"),
+        _ => part.wrong_shape("error.expected.jsstring"),
     }
 }

@@ -12,9 +12,9 @@ const KINDS: [(&str, PersistentKind); 3] =
 /// An element of `container.volumes`.
 pub(super) fn read(item: &Item<'_>) -> Option<Volume> {
     let fields = item.object()?;
-    let container_path = fields.required("containerPath").as_ref().and_then(Item::filled);
+    let container_path = fields.required("containerPath").as_ref().and_then(Item::non_empty_text);
     if fields.get("secret").is_some() {
-        let secret = fields.read("secret", Item::filled);
+        let secret = fields.read("secret", Item::non_empty_text);
         return Some(Volume::Secret(SecretVolume { container_path: container_path?, secret: secret? }));
     }
     if let Some(external) = fields.get("external") {
@@ -33,7 +33,7 @@ pub(super) fn read(item: &Item<'_>) -> Option<Volume> {
             disk: disk?,
         }));
     }
-    let host_path = fields.required("hostPath").as_ref().and_then(Item::filled);
+    let host_path = fields.required("hostPath").as_ref().and_then(Item::non_empty_text);
     let mode = mode(&fields);
     Some(Volume::Host(HostVolume { container_path: container_path?, host_path: host_path?, mode: mode? }))
 }
@@ -47,7 +47,7 @@ pub(crate) fn persistent_disk(item: &Item<'_>) -> Option<PersistentDisk> {
     let fields = item.object()?;
     let kind = fields.read("type", |item| item.choice(&KINDS)).unwrap_or_default();
     let max_size = fields.read("maxSize", |item| item.whole(0..=u64::MAX));
-    let profile_name = fields.read("profileName", Item::filled);
+    let profile_name = fields.read("profileName", Item::non_empty_text);
     let constraint = |item: &Item<'_>| item.each(|part| Some(part.text()?.to_owned()));
     let constraints = fields.read("constraints", |item| item.each(constraint)).unwrap_or_default();
     let size = fields.required("size")?;

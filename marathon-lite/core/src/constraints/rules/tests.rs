@@ -110,9 +110,9 @@ fn preferences_make_agents_worse_and_never_impossible() {
         assert_eq!((verdict.broken, verdict.penalty.preferences), (None, 1), "{rule}");
     }
     assert_eq!(evaluate("prefer:hostname UNIQUE", &["h1"], &[], "h2"), Verdict::default());
-    assert!(Rules::new(&[constraint("prefer:rack IS a")]).have_degrees());
-    assert!(Rules::new(&[constraint("rack GROUP_BY")]).have_degrees());
-    assert!(!Rules::new(&[constraint("rack IS a"), constraint("hostname UNIQUE")]).have_degrees());
+    assert!(Rules::new(&[constraint("prefer:rack IS a")]).rank_agents());
+    assert!(Rules::new(&[constraint("rack GROUP_BY")]).rank_agents());
+    assert!(!Rules::new(&[constraint("rack IS a"), constraint("hostname UNIQUE")]).rank_agents());
 }
 
 #[test]

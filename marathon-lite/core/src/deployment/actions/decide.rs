@@ -1,7 +1,7 @@
 //! Collects the instances of one app or pod in a deployment, and decides on its next kills and launches.
 
 use super::{
-    replace::{first_to_go, replace},
+    replace::{first_to_kill, replace},
     scale::scale,
     stop::stop,
 };
@@ -70,7 +70,7 @@ impl Deployment {
         instances: impl IntoIterator<Item = &'a Arc<Instance>>,
     ) -> Vec<TaskId> {
         let Some(wanted) = RunSpec::find(&self.target, id) else { return Vec::new() };
-        first_to_go(&views(instances, &wanted), wanted.kill_selection(), false, usize::MAX)
+        first_to_kill(&views(instances, &wanted), wanted.kill_selection(), false, usize::MAX)
     }
 
     fn spec_of(&self, id: &PathId, open: &OpenAction) -> Option<RunSpec> {

@@ -85,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn circles_end() {
+    fn cycles_end() {
         assert_eq!(layers_of(&["/a: /b", "/b: /a", "/c:"]), "/a:2 /b:1 /c:1");
     }
 

@@ -49,7 +49,7 @@ impl Streak {
         }
         let is_successor = |before: &Self| instance.staged_at >= before.until;
         match before {
-            Some(before) if ran < before.proof() => Some(before.and(instance, ran, now)),
+            Some(before) if ran < before.stable_time() => Some(before.and(instance, ran, now)),
             Some(before) if !is_successor(before) => Some(before.clone()),
             _ => (ran < PROOF_MAX).then(|| Self::first(&end.host, ran, now)),
         }
@@ -78,7 +78,7 @@ impl Streak {
     }
 
     /// How long an instance must run to end the streak: clearly longer than those that failed.
-    fn proof(&self) -> Duration {
+    fn stable_time(&self) -> Duration {
         self.longest.saturating_mul(3).clamp(PROOF_MIN, PROOF_MAX)
     }
 
@@ -102,8 +102,8 @@ impl Streak {
         let ran = |one: &Instance| one.started_at.map_or(Duration::ZERO, |started| now.since(started));
         let successors = instances.filter(|one| one.staged_at >= self.until && one.is_wanted());
         match successors.map(ran).max() {
-            Some(longest) => longest < self.proof(),
-            None => waits || now.since(self.until) < self.proof(),
+            Some(longest) => longest < self.stable_time(),
+            None => waits || now.since(self.until) < self.stable_time(),
         }
     }
 }

@@ -3,7 +3,7 @@
 use super::{FORMAT, condition_of};
 use crate::{
     instances::{CheckHealth, ContainerTask, Instance, Readiness},
-    stored::{Malformed, Read, Stored, moment, number, parse, path, sound, text},
+    stored::{Malformed, Read, Stored, moment, number, or_malformed, parse, path, text},
 };
 use proto_types::{AgentId, Attribute, Attributes, Scalar, TaskId, attributes::AttributeValue, resources::Ranges};
 use serde_json::Value;
@@ -24,11 +24,11 @@ pub(crate) fn read_instance(id: &TaskId, bytes: &[u8]) -> Read<Instance> {
         version: stored.need("version", moment)?,
         agent: stored.need("agent", |value| AgentId::new(value.as_str()?).ok())?,
         host: stored.need("host", text)?,
-        attributes: Arc::new(Attributes(stored.each_if_any("attributes", |value| sound(value, attribute))?)),
+        attributes: Arc::new(Attributes(stored.each_if_any("attributes", |value| or_malformed(value, attribute))?)),
         region: stored.may("region", text)?,
         zone: stored.may("zone", text)?,
-        host_ports: stored.each_if_any("hostPorts", |value| sound(value, number))?,
-        ip_addresses: stored.each_if_any("ipAddresses", |value| sound(value, text))?,
+        host_ports: stored.each_if_any("hostPorts", |value| or_malformed(value, number))?,
+        ip_addresses: stored.each_if_any("ipAddresses", |value| or_malformed(value, text))?,
         condition: stored.need("condition", condition_of)?,
         staged_at: stored.need("stagedAt", moment)?,
         started_at: stored.may("startedAt", moment)?,
@@ -38,7 +38,7 @@ pub(crate) fn read_instance(id: &TaskId, bytes: &[u8]) -> Read<Instance> {
         goal_stopped: stored.may("goalStopped", Value::as_bool)?.unwrap_or(false),
         on_draining_agent: false,
         reservation: stored.may("home", |value| value.as_str()?.parse().ok())?,
-        volumes: stored.each_if_any("volumes", |value| sound(value, text))?,
+        volumes: stored.each_if_any("volumes", |value| or_malformed(value, text))?,
         containers: stored.each_if_any("containers", container)?,
     })
 }

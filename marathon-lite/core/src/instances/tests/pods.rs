@@ -28,8 +28,8 @@ fn report(table: &mut Instances, name: &str, state: TaskState, rules: &Rules<'_>
 fn a_pod_runs_when_all_its_containers_do_and_ends_when_all_ended() {
     let (mut table, rules) = (Instances::default(), Rules::default());
     let _ = table.launched(pod(), &rules, at(1));
-    assert!(!report(&mut table, "front", TaskState::Running, &rules).began_to_run());
-    assert!(report(&mut table, "back", TaskState::Running, &rules).began_to_run());
+    assert!(!report(&mut table, "front", TaskState::Running, &rules).started_running());
+    assert!(report(&mut table, "back", TaskState::Running, &rules).started_running());
     assert_eq!(report(&mut table, "back", TaskState::Running, &rules).kind, TransitionKind::Unchanged);
     let exited =
         status_of(&task("front"), TaskState::Failed).because(Reason::CommandExecutorFailed, "exited with code 1");

@@ -11,7 +11,7 @@ fn first_replaced_then_forgotten() {
     let rules = unreachable_rules(60, 300);
     let mut table = running(&rules);
     let lost = lose(&mut table, &rules, 100);
-    assert!(lost.ceased_to_run() && lost.failure.is_some() && lost.write == Write::Put);
+    assert!(lost.stopped_running() && lost.failure.is_some() && lost.write == Write::Put);
     assert_eq!(lost.after.unwrap().unreachable_since, Some(at(100)));
     assert_eq!((table.counts(&web()).wanted(), table.counts(&web()).unreachable), (1, 1));
     assert!(table.give_up(at(159)).is_empty());
@@ -45,7 +45,7 @@ fn whoever_comes_back_in_time_goes_on() {
     let mut table = running(&rules);
     let _ = lose(&mut table, &rules, 100);
     let back = table.update(&status(1, TaskState::Running), &rules, at(120));
-    assert!(back.began_to_run());
+    assert!(back.started_running());
     assert_eq!(
         (back.after.unwrap().unreachable_since, condition(&table, 1)),
         (None, Some(Condition::Task(TaskState::Running)))
@@ -62,7 +62,7 @@ fn whoever_comes_back_after_it_was_replaced_counts_again() {
     assert_eq!(table.give_up(at(160)).len(), 1);
     let _ = table.launched(Instance { staged_at: at(161), ..instance(2) }, &rules, at(161));
     let back = table.update(&status(1, TaskState::Running), &rules, at(170));
-    assert!(back.began_to_run());
+    assert!(back.started_running());
     assert_eq!(table.counts(&web()).wanted(), 2);
     // The replacement does not run yet, so it is the one that is missed least.
     let surplus = |table: &Instances| {
@@ -112,5 +112,5 @@ fn an_agent_that_comes_back_may_say_what_it_said_before() {
     let reported = TaskStatus { sequence: 3, ..status(1, TaskState::Running) };
     let _ = table.update(&reported, &rules, at(5));
     let _ = lose(&mut table, &rules, 100);
-    assert!(table.update(&reported, &rules, at(110)).began_to_run());
+    assert!(table.update(&reported, &rules, at(110)).started_running());
 }

@@ -17,7 +17,7 @@ fn a_life() {
     report.container = Some(ContainerStatus { ip_address: Some("10.0.0.2".into()), ..ContainerStatus::default() });
     report.timestamp = Wall(2500);
     let run = table.update(&report, &rules, at(3));
-    assert!(run.began_to_run() && !run.ceased_to_run());
+    assert!(run.started_running() && !run.stopped_running());
     assert_eq!((run.write, kinds(&run)), (Write::Put, vec!["status_update_event", "instance_changed_event"]));
     let after = run.after.unwrap();
     assert_eq!(
@@ -29,7 +29,7 @@ fn a_life() {
     let mut report = status(1, TaskState::Failed);
     report.exit_code = Some(3);
     let ended = table.update(&report, &rules, at(9));
-    assert!(ended.is_gone() && ended.ceased_to_run() && ended.delays_launch);
+    assert!(ended.is_gone() && ended.stopped_running() && ended.delays_launch);
     assert_eq!((ended.write, ended.object().unwrap().value), (Write::Remove, None));
     let failure = ended.failure.unwrap();
     assert_eq!(

@@ -108,7 +108,7 @@ pub(crate) fn amount(name: &ResourceName, amount: Scalar) -> String {
 }
 
 /// `2 cpus and 128 MiB of memory`.
-pub(crate) fn in_words<'a>(amounts: impl Iterator<Item = &'a (ResourceName, Scalar)>) -> String {
+pub(crate) fn describe_amounts<'a>(amounts: impl Iterator<Item = &'a (ResourceName, Scalar)>) -> String {
     amounts.map(|(name, value)| amount(name, *value)).collect::<Vec<_>>().join(" and ")
 }
 

@@ -132,7 +132,7 @@ impl LaunchQueue {
     }
 
     /// Nothing more is wanted of this; its failures are remembered, should it want something again.
-    pub fn unwant(&mut self, id: &PathId) {
+    pub fn clear_demand(&mut self, id: &PathId) {
         self.remove(id);
     }
 

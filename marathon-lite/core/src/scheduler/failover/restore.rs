@@ -52,7 +52,7 @@ impl Marathon {
     }
 
     /// Whether planned stops have to wait, because this leader or the load balancers don't know the instances yet.
-    pub(crate) fn is_uninformed(&self, id: &PathId) -> bool {
+    pub(crate) fn must_delay_stops(&self, id: &PathId) -> bool {
         self.unconfirmed.has(id) || self.view.restore.holds_balancers
     }
 

@@ -100,19 +100,19 @@ impl Marathon {
         }
         self.drains.moving.insert(id.clone());
         // A new leader does not trust the stored health until it has heard from the instances.
-        let is_informed = !self.is_uninformed(id);
+        let is_informed = !self.must_delay_stops(id);
         let leaving = self.instances.of_app(id).filter(|one| one.is_leaving()).cloned();
         let (at_once, others): (Vec<_>, Vec<_>) =
             leaving.partition(|one| self.drains.is_due(&one.agent, now) || (is_informed && !one.serves()));
         at_once.iter().for_each(|instance| self.stop(&instance.id));
         if is_informed {
-            let count = self.dispensable(spec) as usize;
+            let count = self.stoppable_count(spec) as usize;
             others.iter().take(count).for_each(|instance| self.stop(&instance.id));
         }
     }
 
     /// How many of the serving instances on draining agents can stop now.
-    fn dispensable(&mut self, spec: &RunSpec) -> u32 {
+    fn stoppable_count(&mut self, spec: &RunSpec) -> u32 {
         let (wanted, counts) = (self.needed(spec), self.instances.counts(spec.id()));
         let (minimum, maximum) = spec.drain_bounds(wanted);
         let starting = self.instances.of_app(spec.id()).filter(|one| is_starting(one)).count() as u32;

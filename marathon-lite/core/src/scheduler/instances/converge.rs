@@ -25,7 +25,7 @@ impl Marathon {
         };
         if deployment.progress.open(id).is_some() {
             if let Some(deployment) = self.await_dependencies(id, deployment) {
-                self.bring_about(id, &deployment);
+                self.run_step_action(id, &deployment);
             }
         } else if self.view.locks.get(id).is_some_and(|lock| lock.last_step > deployment.current_step) {
             self.keep_as_before(id, &deployment);
@@ -37,11 +37,11 @@ impl Marathon {
     /// The turn of an app or pod has not come: it stays as it was.
     pub(crate) fn keep_as_before(&mut self, id: &PathId, deployment: &Deployment) {
         let before = RunSpec::find(&deployment.original, id);
-        if before.is_some() { self.keep(id, before) } else { self.queue.unwant(id) }
+        if before.is_some() { self.keep(id, before) } else { self.queue.clear_demand(id) }
     }
 
     /// Does what the deployment's current step wants of an app or pod.
-    fn bring_about(&mut self, id: &PathId, deployment: &Arc<Deployment>) {
+    fn run_step_action(&mut self, id: &PathId, deployment: &Arc<Deployment>) {
         let now = self.wall();
         let Some(open) = deployment.progress.open(id).copied() else { return };
         let spec = RunSpec::find(&deployment.target, id);
@@ -110,7 +110,7 @@ impl Marathon {
         }
         match spec {
             Some(spec) => self.want(spec, decision.launch),
-            None => self.queue.unwant(id),
+            None => self.queue.clear_demand(id),
         }
     }
 
@@ -161,7 +161,7 @@ impl Marathon {
 
     /// Whether an app or pod may have fewer instances than it seems: then none of them is killed because there are others.
     fn may_have_too_few(&self, id: &PathId, spec: Option<&RunSpec>) -> bool {
-        self.is_uninformed(id) && spec.is_some_and(|spec| spec.instances() > 0)
+        self.must_delay_stops(id) && spec.is_some_and(|spec| spec.instances() > 0)
     }
 
     /// Those that go first.

@@ -26,14 +26,14 @@ impl Marathon {
         }
         let Some(instance) = transition.after.as_ref().or(transition.before.as_ref()) else { return };
         self.dirty.insert(instance.app.clone());
-        if transition.began_to_run() && !instance.goal_stopped {
+        if transition.started_running() && !instance.goal_stopped {
             self.start_probes(instance);
         }
         let goes = instance.goal_stopped && transition.before.as_ref().is_some_and(|before| !before.goal_stopped);
-        if transition.ceased_to_run() || goes {
+        if transition.stopped_running() || goes {
             self.outbox.push(Body::StopProbes(instance.id.clone()));
         }
-        if transition.is_gone() || transition.ceased_to_run() || goes {
+        if transition.is_gone() || transition.stopped_running() || goes {
             self.confirm(&instance.app, confirmations(instance));
         }
         if let Some(failure) = &transition.failure {

@@ -136,7 +136,7 @@ fn may_run(caller: &Identity, spec: &RunSpec) -> Result<(), Refused> {
     let about = |why: Forbidden| Forbidden(format!("{}: {why}", spec.id()));
     let tasks = sample_tasks(spec).map_err(|why| Refused::Argument(format!("{}: {why}", spec.id())))?;
     for task in &tasks {
-        if joins_stranger(task, &tasks) {
+        if joins_foreign_container(task, &tasks) {
             let why = |why| Forbidden(format!("the task uses the network or IPC of another container: {why}"));
             caller.require(&Permission::Privileged).map_err(why).map_err(about)?;
         }
@@ -151,7 +151,7 @@ fn may_run(caller: &Identity, spec: &RunSpec) -> Result<(), Refused> {
 
 /// Whether a task enters a namespace that is not one of its own instance. The master allows that within a framework, and
 /// everybody's apps are in the same one.
-fn joins_stranger(task: &TaskInfo, instance: &[Arc<TaskInfo>]) -> bool {
+fn joins_foreign_container(task: &TaskInfo, instance: &[Arc<TaskInfo>]) -> bool {
     let Some(Container::Docker(docker)) = &task.container else { return false };
     let network = match &docker.network {
         Network::Named(name) => Some(name),

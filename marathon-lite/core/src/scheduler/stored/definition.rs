@@ -5,7 +5,7 @@ use crate::{
     capabilities::Capabilities,
     group::Group,
     pods::{self, PodDefinition},
-    stored::{Malformed, Read, Stored, bytes, moment, parse, path, sound},
+    stored::{Malformed, Read, Stored, bytes, moment, or_malformed, parse, path},
 };
 use serde_json::{Value, json};
 
@@ -72,7 +72,7 @@ pub(super) fn group_value(group: &Group) -> Value {
 
 pub(super) fn group_of(value: &Value) -> Read<Group> {
     let stored = Stored::of(value)?;
-    let dependencies = stored.each("dependencies", |value| sound(value, path))?.into_iter().collect();
+    let dependencies = stored.each("dependencies", |value| or_malformed(value, path))?.into_iter().collect();
     let enforces_role = stored.may("enforcesRole", Value::as_bool)?.unwrap_or(false);
     Ok(Group { id: stored.need("id", path)?, dependencies, version: stored.need("version", moment)?, enforces_role })
 }

@@ -3,7 +3,7 @@
 use super::failure::{failure_of, failure_value};
 use crate::{
     instances::{Restarts, Streak},
-    stored::{Read, Stored, bytes, moment, number, parse, sound, text},
+    stored::{Read, Stored, bytes, moment, number, or_malformed, parse, text},
 };
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -47,6 +47,6 @@ fn streak_of(value: &Value) -> Read<Streak> {
         until: stored.need("until", moment)?,
         shortest: Duration::from_millis(stored.need("shortest", number)?),
         longest: Duration::from_millis(stored.need("longest", number)?),
-        hosts: stored.each("hosts", |host| sound(host, text))?.into_iter().collect(),
+        hosts: stored.each("hosts", |host| or_malformed(host, text))?.into_iter().collect(),
     })
 }

@@ -63,7 +63,7 @@ pub fn replace(input: &Replace<'_>) -> Decision {
         old_kills = 1;
     }
     let room = if launch > 0 && old_kills == 0 && surplus == 0 { bounds.room(input, &counts) } else { Room::Enough };
-    let first = |new, count: u32| first_to_go(input.views, input.kill_selection, new, count as usize);
+    let first = |new, count: u32| first_to_kill(input.views, input.kill_selection, new, count as usize);
     let mut kill = first(false, old_kills);
     kill.extend(first(true, surplus));
     kill.extend(input.views.iter().filter(|view| !view.is_new && view.is_forgotten()).map(|view| view.id.clone()));
@@ -185,12 +185,12 @@ impl Bounds {
 }
 
 /// The ids of so many old or new ones that are to go before the others.
-pub(crate) fn first_to_go(views: &[InstanceView], selection: KillSelection, new: bool, count: usize) -> Vec<TaskId> {
+pub(crate) fn first_to_kill(views: &[InstanceView], selection: KillSelection, new: bool, count: usize) -> Vec<TaskId> {
     if count == 0 {
         return Vec::new();
     }
     let mut queue: Vec<&InstanceView> = views.iter().filter(|view| view.is_new == new && view.stays()).collect();
-    let order = |one: &&InstanceView, other: &&InstanceView| going_first(selection, one, other);
+    let order = |one: &&InstanceView, other: &&InstanceView| kill_order(selection, one, other);
     if count < queue.len() {
         // Whole apps are replaced a few instances at a time: the others need no order.
         queue.select_nth_unstable_by(count, order);
@@ -201,7 +201,7 @@ pub(crate) fn first_to_go(views: &[InstanceView], selection: KillSelection, new:
 }
 
 /// Which of two goes first. Ids decide between equals, so that the order is always the same.
-fn going_first(selection: KillSelection, one: &InstanceView, other: &InstanceView) -> Ordering {
+fn kill_order(selection: KillSelection, one: &InstanceView, other: &InstanceView) -> Ordering {
     // What never ran is younger than all that did.
     let started = |view: &InstanceView| view.started_at.unwrap_or(Timestamp::from_millis(u64::MAX));
     let by_age = match selection {
