@@ -53,9 +53,7 @@ pub(super) async fn run(master: &MasterAddress) -> Result<Vec<Part>> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Stage {
     Starting,
-    /// The task was killed from outside.
     Killed,
-    /// It is asked why a task cannot run.
     Asking,
 }
 

@@ -36,7 +36,6 @@ pub(crate) enum Owner {
     App(String),
     /// A job, by its number.
     Job(String),
-    /// Its framework knows neither apps nor jobs.
     Framework,
 }
 

@@ -16,7 +16,6 @@ use proffer_client::credentials::AuthMethods;
 use proffer_framework::operator::{Operator, OperatorError, v1};
 use std::time::Duration;
 
-/// Makes one call of the master's `AccessService`.
 macro_rules! call {
     ($operator:expr, $method:ident, $request:expr) => {{
         let request = $request;

@@ -56,7 +56,6 @@ struct Version {
 /// What became of a version.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum State {
-    /// It is what is wanted now.
     Current,
     /// Its deployment did not come to its end.
     Failed,

@@ -55,7 +55,6 @@ pub(crate) struct Plan {
 pub(crate) enum ZooKeeper {
     /// One of three servers that is started too.
     Started,
-    /// The one at this address.
     At(String),
 }
 

@@ -11,13 +11,10 @@ pub(super) enum Role {
     Master(usize),
     /// An agent, likewise.
     Agent(usize),
-    /// marathon-lite.
     Marathon,
-    /// The batch framework.
     Batch,
     /// haproxy-gen, with HAProxy below it.
     HaproxyGen,
-    /// The name server.
     Dns,
 }
 

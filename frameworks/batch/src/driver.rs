@@ -13,8 +13,10 @@ use std::sync::Arc;
 use tokio::sync::oneshot;
 
 pub(crate) enum Message {
-    /// What a client wants, and where the answer goes.
-    Command { command: Command, answer: oneshot::Sender<Result<Answer, Refused>> },
+    Command {
+        command: Command,
+        answer: oneshot::Sender<Result<Answer, Refused>>,
+    },
     /// What a background task has found out.
     Input(Input),
 }

@@ -40,7 +40,6 @@ struct RestoreChecker {
     reported: Option<Agents>,
     /// Whether the core has got the evidence of the history in this subscription.
     has_read_history: bool,
-    /// When this subscription first saw an agent or a failure.
     waits_since: Option<Instant>,
 }
 

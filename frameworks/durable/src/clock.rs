@@ -9,7 +9,6 @@ use std::{
     time::{Instant, SystemTime, UNIX_EPOCH},
 };
 
-/// Both clocks.
 #[must_use]
 pub fn now() -> Now {
     static START: OnceLock<Instant> = OnceLock::new();

@@ -50,7 +50,6 @@ impl Permit {
         Self { _permit: PERMITS.acquire().await.ok() }
     }
 
-    /// Computes an answer, and then lets the next dry run begin.
     pub fn run<T>(self, compute: impl FnOnce() -> T) -> T {
         compute()
     }
@@ -104,7 +103,6 @@ pub enum Error {
 }
 
 impl Error {
-    /// The status of the HTTP answer.
     #[must_use]
     pub const fn status(&self) -> StatusCode {
         match self {
@@ -115,9 +113,6 @@ impl Error {
 }
 
 /// The cluster that the body of a request describes.
-///
-/// # Errors
-/// The body is wrong, or the master does not answer.
 pub async fn scenario(operator: &mut Operator, body: &[u8]) -> Result<Scenario, Error> {
     let request: DryRunRequest = serde_json::from_slice(body).map_err(wrong)?;
     let without = request.without.iter().map(|id| id.parse().map_err(wrong)).collect::<Result<_, _>>()?;
@@ -130,9 +125,6 @@ pub async fn scenario(operator: &mut Operator, body: &[u8]) -> Result<Scenario, 
 }
 
 /// The cluster without some agents, with the headroom of some roles.
-///
-/// # Errors
-/// An agent is unknown, or the master does not answer.
 pub async fn cluster_without(
     operator: &mut Operator,
     without: BTreeSet<AgentId>,
@@ -163,7 +155,6 @@ pub async fn cluster_without(
     })
 }
 
-/// The body of the answer.
 #[must_use]
 pub fn answer(outcomes: &TaskOutcomes) -> Value {
     // The text form cannot name a reservation with volumes, and no other framework competes for one.

@@ -54,7 +54,6 @@ pub enum Error {
 }
 
 impl Error {
-    /// Whether the command was asked for wrongly, rather than failing.
     #[must_use]
     pub fn is_usage(&self) -> bool {
         use proffer_framework::Error as Framework;

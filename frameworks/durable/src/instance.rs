@@ -19,11 +19,8 @@ pub(crate) const ID_NAME: &str = "framework-id";
 
 /// One process of a framework. `T` is its term.
 pub struct Instance<T> {
-    /// Its membership in the cluster.
     pub member: Member,
-    /// Who leads.
     pub leadership: Arc<Leadership<T>>,
-    /// Where it listens.
     pub bound: SocketAddr,
     /// Its role, such as `batch`.
     pub(crate) role: &'static str,
@@ -37,9 +34,7 @@ pub struct Instance<T> {
     pub(crate) stop: CancellationToken,
 }
 
-/// What an instance serves, and where.
 pub struct Service {
-    /// Its sockets.
     pub listeners: Vec<Listener>,
     /// What checks every request.
     pub guard: OriginCheck,
@@ -49,9 +44,6 @@ pub struct Service {
 impl<T> Instance<T> {
     /// Joins the cluster and begins to listen. It uses the store in its directory or, if a ZooKeeper is named, takes turns
     /// with others on the store there. None: it was asked to stop before it had joined.
-    ///
-    /// # Errors
-    /// It cannot join or listen, or others could not reach it.
     pub async fn start<D: Defaults>(
         options: &Options<D>,
         stop: CancellationToken,
@@ -81,7 +73,6 @@ impl<T> Instance<T> {
         )))
     }
 
-    /// The address of its pages.
     #[must_use]
     pub fn url(&self) -> String {
         format!("{}://{}", self.member.scheme(), self.leadership.address())
@@ -93,7 +84,6 @@ impl<T> Instance<T> {
         Arc::new(Proxy::new(self.member.credential()))
     }
 
-    /// Checks requests against this table of routes.
     #[must_use]
     pub fn guard<D: Defaults>(&self, options: &Options<D>, routes: Table) -> OriginCheck {
         let address = self.leadership.address();
@@ -140,9 +130,6 @@ impl<T> Instance<T> {
 
     /// Serves, and leads whenever it is its turn, until it is asked to stop. `ready` gets the address once it leads, or at
     /// once if others may lead.
-    ///
-    /// # Errors
-    /// Its store cannot be used, or the framework cannot run.
     pub async fn run<O: LeaderFactory<Shell: Shell<Term = T>>>(
         self,
         factory: &O,

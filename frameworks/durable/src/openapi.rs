@@ -7,7 +7,6 @@ use crate::{
 use proffer_server::openapi::Description;
 use serde_json::json;
 
-/// Adds the routes for dry runs and backups.
 pub fn describe(api: &mut Description) {
     let dry_runs = [
         (dry_run::PATH, "Says where tasks would go if some agents were taken away. It changes nothing."),

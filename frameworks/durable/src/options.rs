@@ -90,9 +90,6 @@ fn variable<D: Defaults>(setting: &str) -> &'static str {
 }
 
 /// Reads a flag's time, such as `10s`.
-///
-/// # Errors
-/// It is no time, or shorter than `least`.
 pub fn time_of_at_least(text: &str, least: Duration) -> Result<Duration, String> {
     let time = humantime::parse_duration(text).map_err(|error| error.to_string())?;
     if time < least {

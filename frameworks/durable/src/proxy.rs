@@ -43,7 +43,6 @@ const HOP_BY_HOP: [HeaderName; 9] = [
 /// nothing at another address.
 const CHECKED: [&str; 5] = ["origin", "sec-fetch-site", "sec-fetch-mode", "sec-fetch-dest", "referer"];
 
-/// Passes requests on.
 #[derive(Debug)]
 pub struct Proxy {
     sender: Sender,
@@ -61,10 +60,8 @@ impl Proxy {
     }
 }
 
-/// Why a request is not answered.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RequestError {
-    /// The status to answer with.
     pub status: StatusCode,
     pub message: String,
     /// Whether the request has certainly not reached a leader. The answer then has a `Retry-After` header.
@@ -85,12 +82,9 @@ impl RequestError {
     }
 }
 
-/// Who leads.
 #[derive(Debug)]
 pub enum Leader<T> {
-    /// This instance.
     Here(Arc<T>),
-    /// Another one, at this address.
     At(String),
 }
 
@@ -121,9 +115,6 @@ pub async fn find_leader<T>(leadership: &Leadership<T>) -> Result<Leader<T>, Req
 
 impl Proxy {
     /// Passes a request on to the leader. Who wants a stream is sent there instead, for it would be a burden here.
-    ///
-    /// # Errors
-    /// Why it was not answered.
     pub async fn pass_on<T>(
         &self,
         leadership: &Leadership<T>,

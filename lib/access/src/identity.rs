@@ -8,13 +8,10 @@ use std::fmt;
 /// The Unix user of tasks whose owner is mapped to none. Everybody may run tasks as this user.
 pub const NOBODY: &str = "nobody";
 
-/// What sort of principal somebody is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Kind {
-    /// Somebody without a credential.
     Anonymous,
-    /// A person or a program with a token.
     User,
     /// marathon-lite, the batch framework, haproxy-gen or the DNS server.
     Service,
@@ -58,19 +55,15 @@ impl fmt::Display for Kind {
     }
 }
 
-/// Who a caller is, and what they may do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     /// The kind, a colon and the name, such as `user:alice`; or `anonymous`.
     pub principal: Principal,
-    /// What sort of principal it is.
     pub kind: Kind,
-    /// What it may do.
     pub permissions: Permissions,
     /// The Unix user of its tasks that name none. None only on clusters that ask for no credentials: there, such tasks
     /// run as the agent's user.
     pub unix_user: Option<String>,
-    /// How much it may ask.
     pub limits: Limits,
     /// The task whose credential this is. It has no permissions; each server lets it reach its own job or app.
     pub task: Option<TaskKey>,
@@ -112,7 +105,6 @@ impl Identity {
         Self { principal: Principal::new(text).unwrap_or_else(|_| Principal::anonymous()), kind, ..Self::anonymous() }
     }
 
-    /// The holder of a task's credential.
     #[must_use]
     pub fn of_task(task: TaskKey) -> Self {
         let name = format!("{}:{}", task.framework, task.task);
@@ -132,25 +124,21 @@ impl Identity {
         self.kind == Kind::Anonymous && self.unix_user.is_none()
     }
 
-    /// Whether it has a permission.
     #[must_use]
     pub fn may(&self, permission: &Permission) -> bool {
         let is_own_user = |user: &String| user == NOBODY || self.unix_user.as_ref() == Some(user);
         matches!(permission, Permission::RunAs(user) if is_own_user(user)) || self.permissions.include(permission)
     }
 
-    /// Checks that it has a permission.
     pub fn require(&self, permission: &Permission) -> Result<(), Forbidden> {
         if self.may(permission) { Ok(()) } else { Err(self.lacks(permission)) }
     }
 
-    /// Checks that it has all of these permissions.
     pub fn require_all(&self, permissions: &Permissions) -> Result<(), Forbidden> {
         let missing: Permissions = permissions.iter().filter(|permission| !self.may(permission)).cloned().collect();
         if missing == Permissions::default() { Ok(()) } else { Err(self.lacks(&missing)) }
     }
 
-    /// The refusal for want of a permission.
     #[must_use]
     pub fn lacks(&self, permission: &dyn fmt::Display) -> Forbidden {
         let who = match &self.administrators[..] {

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 pub struct Limits {
     /// Calls per second.
     pub calls: u64,
-    /// Frameworks that are registered at once.
     pub frameworks: u64,
     /// Streams that are open at once, such as events and followed logs.
     pub streams: u64,
@@ -17,7 +16,6 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// No limits.
     pub const NONE: Self = Self { calls: 0, frameworks: 0, streams: 0, bytes: 0 };
 
     /// The default for users and tasks: far more than people need, and too little to keep a master from serving others.

@@ -10,7 +10,6 @@ const ALL: &str = "*";
 /// The longest path or Unix user in a permission, in bytes.
 const SCOPE_BYTES_MAX: usize = 255;
 
-/// Something that a principal may do.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(try_from = "String", into = "String")]
 pub enum Permission {
@@ -58,7 +57,6 @@ pub enum InvalidScope {
 }
 
 impl Permission {
-    /// Whether somebody who has this permission also has the other.
     #[must_use]
     pub fn includes(&self, other: &Self) -> bool {
         match (self, other) {

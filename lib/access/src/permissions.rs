@@ -17,7 +17,6 @@ const SETS: [(&str, &str); 4] = [
 pub struct Permissions(BTreeSet<Permission>);
 
 impl Permissions {
-    /// Everything: the set `administrator`.
     #[must_use]
     pub fn all() -> Self {
         Self::named("administrator").unwrap_or_default()
@@ -32,14 +31,12 @@ impl Permissions {
             .collect()
     }
 
-    /// The set of this name.
     #[must_use]
     pub fn named(name: &str) -> Option<Self> {
         let (_, list) = SETS.iter().find(|(set, _)| set.eq_ignore_ascii_case(name))?;
         Some(list.split(',').filter_map(|permission| permission.parse().ok()).collect())
     }
 
-    /// Whether one of these permissions includes the wanted one.
     #[must_use]
     pub fn include(&self, wanted: &Permission) -> bool {
         self.0.iter().any(|held| held.includes(wanted))
@@ -51,24 +48,20 @@ impl Permissions {
         wanted.0.iter().find(|permission| !self.include(permission))
     }
 
-    /// Whether nothing is missing.
     #[must_use]
     pub fn are_all(&self) -> bool {
         self.lack(&Self::all()).is_none()
     }
 
-    /// Whether a framework may be run in some role.
     #[must_use]
     pub fn include_a_framework(&self) -> bool {
         self.0.iter().any(|held| matches!(held, Permission::Framework(_)))
     }
 
-    /// The permissions, in order.
     pub fn iter(&self) -> impl Iterator<Item = &Permission> {
         self.0.iter()
     }
 
-    /// These and the others.
     #[must_use]
     pub fn with(&self, others: &Self) -> Self {
         self.0.iter().chain(&others.0).cloned().collect()

@@ -47,9 +47,6 @@ pub fn authorise(caller: &Identity, task: &TaskInfo) -> Result<(), Forbidden> {
 }
 
 /// The same for the command of an executor.
-///
-/// # Errors
-/// As for [`authorise`].
 pub fn authorise_command(caller: &Identity, command: &Command) -> Result<(), Forbidden> {
     authorise_in(caller, command, false)
 }
@@ -81,7 +78,6 @@ pub fn to_control(labels: &Labels) -> Permission {
     }
 }
 
-/// Whether launching a task needs the permission `privileged`.
 #[must_use]
 pub fn is_privileged(task: &TaskInfo) -> bool {
     let of_container = |Container::Docker(docker): &Container| privilege_of_container(docker).is_some();

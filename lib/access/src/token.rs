@@ -6,32 +6,25 @@
 use crate::Kind;
 use std::{fmt, str::FromStr};
 
-/// How every token begins.
 pub const PREFIX: &str = "proffer.";
 
-/// The length of a fingerprint, in hexadecimal digits.
 pub const FINGERPRINT_DIGITS: usize = 32;
 
-/// The length of the random part of a secret, in hexadecimal digits.
 pub const SECRET_DIGITS: usize = 48;
 
-/// The longest token in bytes: that of a task with the longest ids.
 pub const BYTES_MAX: usize = 2048;
 
 /// Stands among the fingerprints of a task's token while its cluster is not secured. Some servers may have no
 /// certificate then, so the task may also talk to them without TLS and without its token.
 pub const UNSECURED: &str = "00000000000000000000000000000000";
 
-/// The variable in which a task finds its credential.
 pub const TASK_VARIABLE: &str = "PROFFER_TASK_TOKEN";
 
-/// The variable in which a user can give a token to a program.
 pub const VARIABLE: &str = "PROFFER_TOKEN";
 
 /// A token. `Debug` and `Display` hide its secret.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Token {
-    /// What its holder is, or becomes by joining.
     pub kind: Kind,
     /// Of the public keys of the cluster's certificate authorities.
     pub fingerprints: Vec<String>,

@@ -38,7 +38,6 @@ impl ApiAddress {
         Self(Url::parse(&url.origin().ascii_serialization()).unwrap_or_else(|_| url.clone()))
     }
 
-    /// Its `host:port`.
     #[must_use]
     pub fn authority(&self) -> String {
         format!("{}:{}", self.0.host_str().unwrap_or_default(), self.0.port_or_known_default().unwrap_or(PORT))

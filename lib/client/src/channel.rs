@@ -36,7 +36,6 @@ pub enum Error {
     },
 }
 
-/// What a channel to `host:port` is like, before it is opened.
 pub fn endpoint(address: &str) -> Result<Endpoint, Error> {
     let wrong = |source| Error::Address { address: address.to_owned(), source };
     let endpoint = Endpoint::from_shared(format!("http://{address}")).map_err(wrong)?;
@@ -48,7 +47,6 @@ pub fn endpoint(address: &str) -> Result<Endpoint, Error> {
         .tcp_nodelay(true))
 }
 
-/// Opens a channel to `host:port`, without TLS.
 pub async fn tcp(address: &str) -> Result<Channel, Error> {
     let failed = |source| Error::Connect { address: address.to_owned(), source };
     endpoint(address)?.connect().await.map_err(failed)
@@ -61,7 +59,6 @@ pub fn lazy_to_master(endpoint: &Endpoint, credential: Option<Credential>) -> Ch
     endpoint.connect_with_connector_lazy(tower::service_fn(move |address| open(address, credential.clone())))
 }
 
-/// Opens a channel to the master at `host:port`.
 pub async fn to_master(address: &str, credential: &Credential) -> Result<Channel, Error> {
     let failed = |source| Error::Connect { address: address.to_owned(), source };
     let credential = credential.clone();
@@ -93,7 +90,6 @@ async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<
     }
 }
 
-/// Opens a channel to a Unix socket.
 pub async fn unix(path: PathBuf) -> Result<Channel, Error> {
     let failed = |source| Error::Connect { address: path.display().to_string(), source };
     let connector = tower::service_fn({

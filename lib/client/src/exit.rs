@@ -4,7 +4,6 @@
 use crate::passwords;
 use std::process::ExitCode;
 
-/// What was asked for failed.
 pub const FAILED: u8 = 1;
 
 /// It was asked for wrongly: a flag, a file, an address or a directory that will not do.

@@ -26,19 +26,15 @@ const READ_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Tells marathon-lite that a client is one of Proffer's own, and no load balancer.
 pub const USER_AGENT: &str = "proffer";
-/// That of haproxy-gen, when it reads the apps.
 pub const BALANCER_USER_AGENT: &str = "haproxy-gen";
-/// That of a DNS server, when it reads the apps.
 pub const DNS_USER_AGENT: &str = "proffer-dns";
 
-/// Instances of a framework.
 #[derive(Debug, Clone)]
 pub struct Servers {
     sender: Sender,
     instances: Instances,
     /// The clients of the Unix sockets that were found, by `host:port`. None: only TCP is used.
     sockets: Option<Arc<Mutex<HashMap<String, Client>>>>,
-    /// Whether requests wait for a restart or a failover.
     retries: bool,
     on_wait: Option<fn(&str)>,
 }

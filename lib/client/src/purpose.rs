@@ -5,7 +5,6 @@
 
 use std::sync::OnceLock;
 
-/// The header of an HTTP request that states it.
 pub const HEADER: &str = "proffer-purpose";
 
 const BYTES_MAX: usize = 40;

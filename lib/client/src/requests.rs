@@ -61,13 +61,11 @@ impl Sender {
         Self { builder: Arc::new(builder), expected: Expected::Framework, credential: None, clients: Arc::default() }
     }
 
-    /// The same with this credential.
     #[must_use]
     pub fn with(self, credential: Credential) -> Self {
         Self { credential: Some(credential), clients: Arc::default(), ..self }
     }
 
-    /// The same for other servers.
     #[must_use]
     pub fn expecting(self, expected: Expected) -> Self {
         Self { expected, clients: Arc::default(), ..self }

@@ -13,7 +13,6 @@ const SCHEME: &str = "zk://";
 /// ZooKeeper's port if none is named.
 const PORT: u16 = 2181;
 
-/// Where a cluster's ZooKeeper is, and where in it the cluster is.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Address {
     servers: Vec<String>,
@@ -66,7 +65,6 @@ enum Problem {
 }
 
 impl Address {
-    /// Whether a text is meant to be one.
     #[must_use]
     pub fn is_meant_by(text: &str) -> bool {
         text.starts_with(SCHEME)
@@ -111,7 +109,6 @@ impl Address {
         self.with_path(&format!("{}-{role}", self.path))
     }
 
-    /// Another path in the same ZooKeeper, below this one.
     #[must_use]
     pub fn below(&self, name: &str) -> Self {
         self.with_path(&format!("{}/{name}", self.path))

@@ -26,12 +26,9 @@ const STORABLE_BYTES_MAX: usize = 1000 * 1024;
 
 const CHECKSUM_BYTES: usize = 4;
 
-/// Whoever writes entries.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Author {
-    /// The cluster that the log is of.
     pub cluster: ClusterId,
-    /// The writer's epoch.
     pub epoch: Epoch,
 }
 
@@ -45,7 +42,6 @@ pub struct Stamp {
 }
 
 impl Stamp {
-    /// One for an entry that is written now.
     #[must_use]
     pub fn draw() -> Self {
         let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();

@@ -10,18 +10,15 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// A file with the id of a log.
 #[derive(Debug, Clone)]
 pub struct IdFile(PathBuf);
 
 impl IdFile {
-    /// The file in a master's directory.
     #[must_use]
     pub fn of_master(directory: &Path) -> Self {
         Self(directory.join("cluster-id"))
     }
 
-    /// The file in a framework's directory.
     #[must_use]
     pub fn of_framework(directory: &Path) -> Self {
         Self(directory.join("store-id"))

@@ -56,7 +56,6 @@ impl LeaderLease {
         self.0.as_ref().is_none_or(|limited| limited.lease.holds())
     }
 
-    /// Waits for the end of the term.
     pub async fn ended(&mut self) -> TermError {
         match &mut self.0 {
             None => std::future::pending().await,

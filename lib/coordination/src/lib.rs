@@ -55,7 +55,6 @@ pub trait Store<R: Record = RegistryChange>: Send + Sync {
     fn leader(&self) -> Option<watch::Receiver<LeaderState>>;
 }
 
-/// Whoever wants to lead.
 #[derive(Debug, Clone, Default)]
 pub struct Candidate {
     /// Where it can be reached, for its standbys and clients.
@@ -69,7 +68,6 @@ pub struct Candidate {
     pub adopts_above: Option<Epoch>,
 }
 
-/// What a leader begins with.
 pub struct Term<R: Record = RegistryChange> {
     /// The cluster that the log is of, drawn at random when it was begun.
     pub cluster: ClusterId,
@@ -77,7 +75,6 @@ pub struct Term<R: Record = RegistryChange> {
     pub epoch: Epoch,
     /// The changes that rebuild what was written before, in order.
     pub changes: Vec<R>,
-    /// Where this term's changes go.
     pub log: Box<dyn Log<R>>,
     /// Says when the term ends although nothing is written.
     pub lease: LeaderLease,

@@ -3,7 +3,6 @@
 use crate::{Address, InvalidAddress};
 use std::{fmt, str::FromStr};
 
-/// Where masters are.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Masters {
     /// These, `host:port`; at least one. Any of them knows who leads.

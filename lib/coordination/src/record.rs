@@ -10,7 +10,6 @@ use proto_types::{
     registry::{Fact, RegistryChange},
 };
 
-/// A change that a log keeps.
 pub trait Record: Clone + std::fmt::Debug + Send + Sync + Sized + 'static {
     /// Its stored form. A change may take several.
     type Stored: Message + Default + std::fmt::Debug;

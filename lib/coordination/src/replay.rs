@@ -27,7 +27,6 @@ pub struct Replay<R: Record = RegistryChange> {
 struct Last {
     index: u64,
     epoch: Epoch,
-    /// Who wrote in the highest epoch so far.
     author: Author,
 }
 
@@ -45,12 +44,10 @@ struct Partial {
     bytes: Vec<u8>,
 }
 
-/// A log that was read.
 #[derive(Debug)]
 pub struct Read<R = RegistryChange> {
     /// Who wrote last; none: the log is empty.
     pub author: Option<Author>,
-    /// Where the next entry goes.
     pub next: u64,
     /// The changes that rebuild what was written, in order.
     pub changes: Vec<R>,
@@ -114,9 +111,6 @@ impl<R: Record> Replay<R> {
     }
 
     /// What was read.
-    ///
-    /// # Errors
-    /// As for [`Self::author`].
     pub fn finish(self) -> Result<Read<R>, Damage> {
         let (author, next) = (self.author()?.cloned(), self.next());
         Ok(Read { author, next, changes: self.changes, growth: self.growth })

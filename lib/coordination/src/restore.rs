@@ -19,13 +19,11 @@ pub enum DecodeError {
     Invalid(#[from] proffer_proto::convert::Invalid),
 }
 
-/// The bytes that stand for these changes in a backup.
 #[must_use]
 pub fn encode<R: Record>(snapshot: &[R]) -> Vec<u8> {
     R::snapshot(snapshot.iter().flat_map(|change| change.store(usize::MAX)).collect())
 }
 
-/// The reverse of [`encode`].
 pub fn decode<R: Record>(bytes: &[u8]) -> Result<Vec<R>, DecodeError> {
     Ok(R::restore(R::read_snapshot(bytes)?)?)
 }
@@ -67,7 +65,6 @@ impl<R: Record> Restore<R> {
         self.log.compact(snapshot).await
     }
 
-    /// Lets servers use the log again.
     pub async fn close(self) {
         self.log.close().await;
     }

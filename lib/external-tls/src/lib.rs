@@ -21,27 +21,21 @@ use verifier::Verifier;
 /// The keys that Proffer's TLS supports, for messages.
 pub const SUPPORTED_KEYS: &str = "ECDSA with P-256 or P-384, RSA with 2048 to 4096 bits, or Ed25519";
 
-/// Whose certificates are accepted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trust {
     /// Everybody's. The connection is encrypted, but the server is not identified.
     Anybody,
     /// Only those that a certificate in this file has signed, and those in the file.
     File(PathBuf),
-    /// Those of the system's CAs.
     System,
 }
 
-/// How a server is checked, and what is shown to it.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
-    /// Whose certificates are accepted.
     pub trust: Trust,
-    /// Whether the certificate must name the host.
     pub checks_host: bool,
     /// The files with the client's certificate and with its key.
     pub identity: Option<(PathBuf, PathBuf)>,
-    /// Whether TLS 1.2 is refused.
     pub needs_tls13: bool,
 }
 

@@ -26,20 +26,17 @@ pub struct Event {
     pub kind: String,
     /// The objects in whose history it appears, the main one first.
     pub subjects: Vec<Subject>,
-    /// One line for people.
     pub summary: String,
     pub is_failure: bool,
     /// Who caused it. May be empty.
     pub principal: String,
     /// The principal that owns the task or job. May be empty.
     pub owner: String,
-    /// Further facts.
     pub details: BTreeMap<String, String>,
     /// The last lines of a task's output.
     pub output: String,
 }
 
-/// An object that events are about.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Subject {
     /// Its sort, such as `agent`.

@@ -13,7 +13,6 @@ use crate::{
     writer,
 };
 
-/// The audit log of one process.
 pub type AuditLog = Log<Entry>;
 
 /// The events of one process. They need a file of their own, so they never take room from the audit log.

@@ -4,10 +4,8 @@ use std::{fmt, path::PathBuf, time::Duration};
 
 use crate::sql::record::now_ms;
 
-/// Configuration of a [`Log`](crate::Log).
 #[derive(Clone)]
 pub struct Settings {
-    /// The local SQLite file.
     pub file: PathBuf,
     /// URL of a PostgreSQL database that gets a copy of every entry. It may hold a password, so `Debug` hides it.
     pub postgres: Option<String>,

@@ -37,10 +37,8 @@ use tonic::transport::Channel;
 /// The most entries in a role's own file of the audit log: about 3 GB.
 const ENTRIES_MAX: u64 = 10_000_000;
 
-/// What a role says about itself.
 #[derive(Debug, Clone)]
 pub struct Setup<'a> {
-    /// An agent, a master or a service.
     pub kind: Kind,
     pub options: &'a Options,
     /// Its own directory. Credentials and the audit log are kept below it, once there are any.
@@ -50,9 +48,7 @@ pub struct Setup<'a> {
     pub listen: SocketAddr,
     /// The address or host name under which others find it, if the operator has named one.
     pub advertise: Option<&'a str>,
-    /// The name of the framework that it runs, if any.
     pub framework: Option<&'a str>,
-    /// Further names of it.
     pub host_options: &'a HostOptions,
     /// Whether callers without a credential may do everything.
     pub is_insecure: bool,
@@ -204,7 +200,6 @@ impl Member {
         self.0.leader.discovery.as_ref().and_then(Discovery::cluster).unwrap_or_default()
     }
 
-    /// Whether it has joined a cluster.
     #[must_use]
     pub fn has_joined(&self) -> bool {
         !self.current().state.principal.is_empty()
@@ -216,7 +211,6 @@ impl Member {
         self.current().state.principal.clone()
     }
 
-    /// Whether it may listen where other machines reach it.
     #[must_use]
     pub fn may_be_public(&self) -> bool {
         self.0.is_insecure || self.has_joined()

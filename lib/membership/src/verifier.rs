@@ -40,7 +40,6 @@ struct Known {
     answers: HashMap<String, Answer>,
     /// Whether the master's announcements arrive.
     is_following: bool,
-    /// When the master last failed to answer.
     failed: Option<Instant>,
 }
 

@@ -15,7 +15,6 @@ pub const STDOUT_LINES: &str = "stdout_lines";
 #[error("the master named the principal {0:?}, which this version does not know")]
 pub(crate) struct UnknownPrincipal(String);
 
-/// An identity as it is sent.
 #[must_use]
 pub fn identity(identity: &Identity) -> v1::Identity {
     let Limits { calls, frameworks, streams, bytes } = identity.limits;
@@ -56,7 +55,6 @@ pub(crate) fn read_identity(wire: v1::Identity) -> Result<Identity, UnknownPrinc
     })
 }
 
-/// An entry as it is sent.
 #[must_use]
 pub fn entry(entry: Entry) -> v1::AuditEntry {
     let Entry { id, time_ms, server, principal, address, action, object, result, message, reporter } = entry;
@@ -69,7 +67,6 @@ pub fn read_entry(wire: v1::AuditEntry) -> Entry {
     Entry { id, time_ms, server, principal, address, action, object, result, message, reporter }
 }
 
-/// An event as it is sent.
 #[must_use]
 pub fn event(event: Event) -> v1::HistoryEvent {
     let Event { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output } = event;
@@ -85,7 +82,6 @@ pub fn read_event(wire: v1::HistoryEvent) -> Event {
     Event { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output }
 }
 
-/// Reads the subject of an event.
 #[must_use]
 pub fn read_subject(wire: v1::Subject) -> Subject {
     let v1::Subject { kind, id, framework_id, name } = wire;

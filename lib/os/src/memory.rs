@@ -34,7 +34,6 @@ impl OomKills {
         Self { count, limit_hits: files.iter().filter_map(|file| read(file)?.trim().parse::<u64>().ok()).sum() }
     }
 
-    /// What has happened after `before` was read.
     #[must_use]
     pub const fn since(self, before: Self) -> Self {
         Self {

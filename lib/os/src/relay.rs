@@ -27,7 +27,6 @@ const BACKLOG_MAX: usize = 1 << 20;
 /// Between tries to write to a file that has failed.
 const RETRY_MS: u16 = 500;
 
-/// Pipes and the files to which they lead.
 #[derive(Debug, Default)]
 pub struct Relay {
     streams: Vec<Stream>,
@@ -82,7 +81,6 @@ impl Relay {
         Ok(relay)
     }
 
-    /// Whether more output can come.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.streams.iter().any(|stream| stream.pipe.is_some())
@@ -111,9 +109,6 @@ impl Relay {
     }
 
     /// Copies everything that was written so far. It does not wait for more.
-    ///
-    /// # Errors
-    /// Why output is missing in a file.
     pub fn flush(&mut self) -> io::Result<()> {
         for stream in &mut self.streams {
             let mut left = BACKLOG_MAX;
@@ -127,7 +122,6 @@ impl Relay {
         error.map_or(Ok(()), |error| Err(io::Error::new(error.kind(), error.to_string())))
     }
 
-    /// Goes on copying on a new thread.
     pub fn spawn(mut self) -> io::Result<Background> {
         let ((stopped, stop), (report, done)) = (io::pipe()?, oneshot::channel());
         if !self.is_open() {
@@ -144,9 +138,6 @@ impl Relay {
 
 impl Background {
     /// Copies the rest and closes the pipes. With `waits`, it first waits until all writers have closed them.
-    ///
-    /// # Errors
-    /// Why output is missing in a file.
     pub async fn finish(self, waits: bool) -> io::Result<()> {
         let _kept = waits.then_some(self.stop);
         self.done.await.unwrap_or(Ok(()))

@@ -6,7 +6,6 @@
 use nix::libc;
 use std::{io, ptr};
 
-/// Commands whose programs start with the usual signals.
 pub trait UsualSignals {
     /// Gives every signal its default effect, and unblocks all, before the program runs.
     fn usual_signals(&mut self) -> &mut Self;

@@ -52,7 +52,6 @@ pub enum Listener {
     Unix(UnixListener),
 }
 
-/// A connection that was accepted.
 #[derive(Debug)]
 pub enum Connection {
     Tcp(TcpStream),
@@ -70,9 +69,6 @@ pub async fn tcp(address: SocketAddr, may_be_public: bool) -> Result<(Listener, 
 }
 
 /// Listens on an address for datagrams and for connections; port 0 takes one that is free for both.
-///
-/// # Errors
-/// As for [`tcp`].
 pub async fn udp_and_tcp(address: SocketAddr, insecure: bool) -> Result<(UdpSocket, TcpListener, SocketAddr), Error> {
     let mut tries = 0;
     loop {
@@ -148,9 +144,6 @@ pub fn unix(path: &Path) -> Result<Listener, Error> {
 
 impl Listener {
     /// The next connection.
-    ///
-    /// # Errors
-    /// If none can be accepted now, such as for want of file descriptors.
     pub async fn accept(&self) -> std::io::Result<Connection> {
         match self {
             Self::Tcp(listener) => {

@@ -5,14 +5,12 @@ use axum::{Json, Router, routing::get};
 use serde_json::{Value, json};
 use utoipa::{IntoParams, ToSchema, openapi::path::ParameterIn};
 
-/// The entry for the gate's table.
 pub const ROUTE: Route = Route::new("GET", "/openapi.json", Need::Caller);
 
 /// An OpenAPI 3.1 document.
 #[derive(Debug)]
 pub struct Description(Value);
 
-/// One route of a [`Description`].
 #[derive(Debug)]
 pub struct Operation<'a> {
     description: &'a mut Description,
@@ -38,7 +36,6 @@ impl Description {
         api
     }
 
-    /// Adds a named schema, and returns a reference to it.
     pub fn define(&mut self, name: &str, schema: Value) -> Value {
         self.0["components"]["schemas"][name] = schema;
         reference(name)
@@ -92,7 +89,6 @@ impl Description {
 }
 
 impl Operation<'_> {
-    /// Adds the fields of a type as parameters of the query.
     pub fn query<T: IntoParams>(&mut self) -> &mut Self {
         T::into_params(|| Some(ParameterIn::Query)).iter().fold(self, |operation, one| operation.push(json!(one)))
     }
@@ -151,13 +147,11 @@ impl Operation<'_> {
     }
 }
 
-/// A reference to a named schema.
 #[must_use]
 pub fn reference(name: &str) -> Value {
     json!({ "$ref": format!("#/components/schemas/{name}") })
 }
 
-/// The schema of a list.
 #[must_use]
 pub fn list_of(item: &Value) -> Value {
     json!({ "type": "array", "items": item })

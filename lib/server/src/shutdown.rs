@@ -16,12 +16,9 @@ const INTERRUPTED: i32 = 130;
 /// The same Ctrl-C may arrive twice: from the terminal, and from the program that started this one.
 const DUPLICATE_INTERVAL: Duration = Duration::from_millis(200);
 
-/// A signal that asks a process to end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Request {
-    /// SIGINT: Ctrl-C.
     Interrupt,
-    /// SIGTERM.
     Terminate,
     /// SIGHUP: the terminal is closed.
     Hangup,

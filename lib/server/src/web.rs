@@ -14,10 +14,8 @@ use std::sync::Arc;
 use tonic::service::Routes;
 use tonic_health::{ServingStatus, server::HealthReporter};
 
-/// Why services cannot be described.
 pub use tonic_reflection::server::Error as ReflectionError;
 
-/// What gRPC's health service says of services.
 #[derive(Debug, Clone)]
 pub struct Health {
     reporter: HealthReporter,
@@ -25,7 +23,6 @@ pub struct Health {
 }
 
 impl Health {
-    /// Says of all services whether they serve.
     pub async fn set(&self, serving: bool) {
         let status = if serving { ServingStatus::Serving } else { ServingStatus::NotServing };
         for service in &self.services {
@@ -34,13 +31,10 @@ impl Health {
     }
 }
 
-/// An error as JSON: what is wrong, and the field if there is one.
 #[derive(Debug)]
 pub struct Problem {
     pub status: StatusCode,
-    /// The field that is wrong.
     pub field: Option<String>,
-    /// For people.
     pub message: String,
 }
 
@@ -54,7 +48,6 @@ impl IntoResponse for Problem {
     }
 }
 
-/// `/health` and `/metrics`, and an answer to whatever is not there.
 pub fn router(metrics: Arc<Registry>) -> Router {
     let show_metrics = move |headers: HeaderMap| {
         let metrics = Arc::clone(&metrics);

@@ -63,7 +63,6 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Asks with this member's credential.
     #[must_use]
     pub fn new(member: Member) -> Self {
         Self { member, known: Arc::default() }
@@ -176,7 +175,6 @@ impl Source for Cluster {
 }
 
 impl Section {
-    /// Asks for the events of [`Section::timeline`].
     #[must_use]
     pub fn timeline_request(subject: &Subject) -> v1::ListEventsRequest {
         v1::ListEventsRequest { subject: Some(subject.clone().into()), limit: EVENTS_SHOWN, ..Default::default() }
@@ -192,7 +190,6 @@ impl Section {
         Self::new("What happened", body).more("All events", all.filter(|_| has_more))
     }
 
-    /// The section for [`Body::charts`].
     pub fn last_hour(body: Body) -> Self {
         Self::new("Last hour", body).note("blue line: used, dashed line: requested")
     }

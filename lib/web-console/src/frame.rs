@@ -7,18 +7,13 @@ use crate::{
 };
 use serde::Serialize;
 
-/// An entry of the navigation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Area {
-    /// The master's first page.
     Overview,
     Agents,
     Tasks,
-    /// The pages of marathon-lite.
     Services,
-    /// The pages of the batch framework.
     Jobs,
-    /// Frameworks and offers.
     Frameworks,
     Roles,
     History,
@@ -31,7 +26,6 @@ pub enum Area {
 pub struct Frame {
     /// The server's role, such as `master` or `agent rack1-03`.
     pub server: String,
-    /// Where the other servers' pages are.
     pub places: Places,
     /// The number of the cluster's problems. 0: none, or the viewer may not know.
     pub problems: usize,
@@ -57,7 +51,6 @@ pub(crate) struct Navigation {
 }
 
 impl Frame {
-    /// The frame of a server that knows these places.
     #[must_use]
     pub fn new(server: impl Into<String>, places: Places) -> Self {
         Self { server: server.into(), places, ..Self::default() }

@@ -18,7 +18,6 @@ pub struct Page {
     rows: Vec<Vec<Section>>,
 }
 
-/// A heading and its contents.
 #[derive(Debug, Clone, Serialize)]
 #[must_use]
 pub struct Section {
@@ -34,7 +33,6 @@ impl Section {
         Self { heading: Text::name(heading), note: Text::default(), more: None, body }
     }
 
-    /// The same with a quieter remark behind the heading.
     pub fn note(self, note: impl AsRef<str>) -> Self {
         Self { note: Text::name(note), ..self }
     }
@@ -66,7 +64,6 @@ impl Page {
         Self { summary: Text::name(summary), ..self }
     }
 
-    /// Adds a button.
     pub fn action(self, action: Action) -> Self {
         self.actions([action])
     }

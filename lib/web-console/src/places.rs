@@ -5,10 +5,8 @@ use proffer_proto::v1;
 use proto_types::subject::SubjectKind;
 use std::fmt::Write;
 
-/// The role in the announcements of marathon-lite.
 pub const MARATHON: &str = "marathon";
 
-/// The role in the announcements of the batch framework.
 pub const BATCH: &str = "batch";
 
 /// Where the other servers' pages are. An empty address stands for this server.

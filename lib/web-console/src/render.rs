@@ -35,11 +35,9 @@ static ENGINE: LazyLock<Result<Environment<'static>, minijinja::Error>> = LazyLo
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Refresh {
-    /// The script updates it.
     Live,
     /// The browser loads it again after a few seconds.
     Retried,
-    /// It stays as it is.
     Still,
 }
 

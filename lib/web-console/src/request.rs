@@ -21,7 +21,6 @@ const FORM_BYTES_MAX: usize = 16 * 1024;
 #[derive(Debug, Clone)]
 pub struct PageRequest {
     pub caller: Caller,
-    /// The parameters of the address.
     pub query: Fields,
     /// The path of the address, still encoded.
     pub path: String,
@@ -59,7 +58,6 @@ fn is_local(parts: &Parts) -> bool {
 }
 
 impl PageRequest {
-    /// Reads the head of an HTTP request.
     #[must_use]
     pub fn of(parts: &Parts) -> Self {
         Self {
@@ -80,7 +78,6 @@ impl PageRequest {
         !is_inside || self.is_local && (machine.is_empty() || is_loopback(machine))
     }
 
-    /// What was typed into the filter.
     #[must_use]
     pub fn words(&self) -> &str {
         self.query.get("q").unwrap_or_default().trim()

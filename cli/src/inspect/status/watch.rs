@@ -45,7 +45,6 @@ pub(super) async fn run(master: &MasterOption, is_json: bool) -> Result<ExitCode
 /// Prints a status unless it shows nothing new.
 struct Screen {
     is_json: bool,
-    /// Whether each status replaces the previous one.
     is_redrawn: bool,
     shown: Option<String>,
 }

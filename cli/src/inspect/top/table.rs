@@ -29,7 +29,6 @@ pub(super) struct Table {
     order: Order,
     limit: Option<usize>,
     rows: Vec<v1::UsageRecord>,
-    /// The number of rows beyond the limit.
     left_out: usize,
     /// By agent id. Empty if the caller may not list agents.
     hostnames: BTreeMap<String, String>,

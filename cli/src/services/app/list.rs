@@ -13,7 +13,6 @@ use anyhow::Result;
 use serde_json::Value;
 use std::process::ExitCode;
 
-/// An app as the server shows it in lists.
 pub(in crate::services) struct App(pub(in crate::services) Value);
 
 pub(super) async fn run(options: ListOptions) -> Result<ExitCode> {

@@ -28,7 +28,6 @@ pub(super) struct Part {
     serving: u32,
     /// Those from before, and all others that are to end.
     old: u32,
-    /// Why it goes no further.
     reasons: Vec<String>,
 }
 

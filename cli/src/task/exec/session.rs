@@ -42,8 +42,6 @@ pub(crate) enum Event {
 }
 
 impl Session {
-    /// # Errors
-    /// The master or the agent refuses, or is away.
     pub(crate) async fn open(operator: &mut Operator, task: &TaskRecord, action: Action) -> Result<Self> {
         let is_command = matches!(action, Action::Command(_));
         let start =
@@ -68,9 +66,6 @@ impl Session {
     }
 
     /// The next event. Input only flows while this is called. Cancelling it loses nothing.
-    ///
-    /// # Errors
-    /// The command could not begin, or the session broke.
     pub(crate) async fn next(&mut self) -> Result<Event> {
         loop {
             let Some(message) = self.outputs.message().await.map_err(|status| broken(&status))? else {

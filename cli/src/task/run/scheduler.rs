@@ -57,7 +57,6 @@ pub(super) struct RunScheduler {
     incomplete: bool,
     explanations: (mpsc::Sender<Explanation>, mpsc::Receiver<Explanation>),
     explained: String,
-    /// The first exit code that was not 0.
     code: i32,
 }
 

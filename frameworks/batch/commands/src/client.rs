@@ -42,7 +42,6 @@ pub struct BatchOption {
     master: Option<String>,
 }
 
-/// A client of the batch framework.
 #[derive(Debug, Clone)]
 pub struct BatchClient {
     /// Prefers the Unix socket of an instance on this machine.
@@ -88,7 +87,6 @@ impl From<Unanswered> for Refusal {
 }
 
 impl Refusal {
-    /// Whether it was asked for wrongly.
     pub const fn is_misuse(&self) -> bool {
         matches!(self, Self::Unreachable { .. } | Self::Refused { status: 400, .. })
     }
@@ -185,7 +183,6 @@ impl BatchClient {
         Ok(Self::of(option.servers()?, &option.addresses))
     }
 
-    /// A client of the one at this address.
     pub fn at(address: ApiAddress) -> Result<Self, Refusal> {
         Ok(Self::of(Servers::at(vec![address.clone()])?, &[address]))
     }
@@ -258,7 +255,6 @@ impl BatchClient {
         }
     }
 
-    /// Holds or releases a job, or some elements of its array.
     pub async fn hold(&self, job: JobId, elements: Option<&Array>, is_held: bool) -> Result<Value, Refusal> {
         let (job, action) = (job.to_string(), if is_held { "hold" } else { "release" });
         let Some(elements) = elements else { return self.ask(Method::POST, &[&job, action], &[], None).await };
@@ -285,7 +281,6 @@ impl BatchClient {
         }
     }
 
-    /// Asks for something that is there.
     pub async fn get<T: DeserializeOwned>(&self, path: &[&str], query: &[(&str, String)]) -> Result<T, Refusal> {
         self.ask(Method::GET, path, query, None).await
     }

@@ -35,7 +35,6 @@ pub struct Config {
     pub keep: Duration,
     /// So many jobs that are over are remembered at most, with their elements.
     pub keep_max: usize,
-    /// How often the master is asked about all tasks.
     pub reconcile_every: Duration,
     /// Draws a key by which the tasks of one attempt know each other.
     pub key: Arc<dyn Fn() -> String + Send + Sync>,
@@ -64,7 +63,6 @@ pub struct View {
     /// The job that has the reservation, also if its start is not known.
     pub(crate) reserved_for: Option<JobId>,
     pub framework: Option<FrameworkId>,
-    /// Whether the subscription stands.
     pub subscribed: bool,
     /// Whether a restore keeps jobs from starting.
     pub restore: Restore,
@@ -232,7 +230,6 @@ impl Batch {
         }
     }
 
-    /// A framework that has nothing to do yet.
     #[must_use]
     pub fn new(config: Config, now: Now) -> Self {
         Self {

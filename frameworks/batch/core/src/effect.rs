@@ -10,31 +10,24 @@ pub enum Body {
     Accept {
         /// How, agent by agent.
         acceptances: Vec<Acceptance>,
-        /// Whether all of it is launched or nothing.
         all_or_nothing: bool,
     },
     /// Refuse offers for so long.
     Decline(Vec<OfferId>, Duration),
     Kill(Vec<TaskId>, KillPolicy),
-    /// An update was taken in.
     Acknowledge(TaskStatus),
-    /// No offers are wanted.
     Suppress,
     /// Offers are wanted, also of what was refused.
     Revive,
     /// Ask what became of tasks; of none: of all.
     Reconcile(Vec<Query>),
-    /// Add an event to the cluster's history.
     Record(Box<Event>),
     Reply(RequestId, Result<Answer, Refused>),
 }
 
-/// What a request came to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Answer {
-    /// The job has this number.
     Submitted(JobId),
-    /// It is done for so many elements.
     Done(u32),
 }
 

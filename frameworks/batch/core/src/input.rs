@@ -10,8 +10,10 @@ pub struct RequestId(pub u64);
 #[derive(Debug, Clone, PartialEq)]
 pub enum Input {
     /// A client wants something; it is answered with [`crate::Body::Reply`].
-    Command { request: RequestId, command: Command },
-    /// An event from the master.
+    Command {
+        request: RequestId,
+        command: Command,
+    },
     Scheduler(SchedulerEvent),
     /// A step in finding out whether the store was restored from a backup.
     RestoreCheck(RestoreCheck),
@@ -40,19 +42,14 @@ pub enum Command {
         user: String,
         spec: Box<Spec>,
     },
-    /// End a job, or some of its array.
     Cancel {
         job: JobId,
         /// Of its array only these; none: all.
         elements: Option<Array>,
     },
-    /// Begin nothing more of a job until it is released.
     Hold(JobId),
-    /// Go on with a job that is held.
     Release(JobId),
-    /// Start jobs again after a restore.
     ReleaseQueue,
-    /// Run a job again, or some of its array, whether it runs or is over.
     Requeue {
         job: JobId,
         /// Of its array only these; none: all that were begun.
@@ -60,16 +57,13 @@ pub enum Command {
     },
     /// Record the steps of a running job.
     RecordSteps {
-        /// The number of the job or element.
         job: JobId,
         report: StepReport,
     },
-    /// Change the settings of a job.
     Update {
         job: JobId,
         update: Box<Update>,
     },
-    /// Give a job another priority.
     Prioritise {
         job: JobId,
         /// Higher ones go first.

@@ -13,7 +13,6 @@ pub struct Allocation {
     pub(crate) key: String,
 }
 
-/// An agent of the job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Host {
     pub name: String,
@@ -24,14 +23,12 @@ pub struct Host {
 }
 
 impl Allocation {
-    /// Reads a job's variables.
     pub fn of(variables: &Variables) -> Result<Self, Error> {
         let text = variables.get(STEP_HOSTS).ok_or(Error::Outside(STEP_HOSTS))?;
         let hosts = parse(text).ok_or_else(|| Error::Usage(format!("{STEP_HOSTS}: {text:?} lists no agents")))?;
         Ok(Self { hosts, is_supervised: variables.contains_key(SUPERVISED), key: key(variables)? })
     }
 
-    /// The position of an agent in the job.
     pub fn position(&self, host: &str) -> Result<usize, Error> {
         let exact = self.hosts.iter().position(|one| one.name == host);
         // Open MPI and `hostname -s` drop the domain.

@@ -20,7 +20,6 @@ impl Hold {
         connection::closed(&mut self.0).await;
     }
 
-    /// Ends the job with this exit code.
     pub async fn release(mut self, code: i32) {
         // A job that has ended already needs no exit code.
         let _ = wire::write_json(&mut self.0, Kind::End, &code).await;
@@ -39,7 +38,6 @@ impl Allocation {
         Ok(())
     }
 
-    /// Sends a signal to processes of the job.
     pub async fn signal(&self, signal: i32, scope: SignalScope) -> Result<(), Error> {
         let nodes = if matches!(scope, SignalScope::Script | SignalScope::All) { 1 } else { self.hosts.len() };
         for node in 0..nodes {

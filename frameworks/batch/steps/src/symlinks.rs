@@ -6,7 +6,6 @@ use std::{
     path::{Path, PathBuf},
 };
 
-/// Slurm's commands.
 pub const COMMANDS: [&str; 11] =
     ["sacct", "salloc", "sbatch", "sbcast", "scancel", "scontrol", "seff", "sinfo", "squeue", "srun", "sstat"];
 

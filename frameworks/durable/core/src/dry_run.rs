@@ -8,7 +8,6 @@ use std::{
     sync::Arc,
 };
 
-/// A simulated cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Scenario {
     /// The agents that are taken away. Their tasks end as in a drain.
@@ -21,10 +20,8 @@ pub struct Scenario {
     pub let_jobs_finish: bool,
 }
 
-/// What one agent has free.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FreeResources {
-    /// The agent's description.
     pub info: Arc<AgentInfo>,
     /// What no task uses, for all roles.
     pub free: Resources,
@@ -32,7 +29,6 @@ pub struct FreeResources {
     pub unavailability: Option<Unavailability>,
 }
 
-/// What would become of a task.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum TaskOutcome {
     /// A replacement starts on an agent, and takes these resources there.
@@ -65,14 +61,12 @@ impl Scenario {
         self.agents.iter().filter_map(offer).collect()
     }
 
-    /// Counts resources of an agent as used.
     pub fn take(&mut self, agent: &AgentId, resources: &Resources) {
         if let Some(available) = self.agents.get_mut(agent) {
             available.free = available.free.minus(resources);
         }
     }
 
-    /// Counts resources of an agent as free.
     pub fn release(&mut self, agent: &AgentId, resources: &Resources) {
         if let Some(available) = self.agents.get_mut(agent) {
             available.free.add(resources);

@@ -39,7 +39,6 @@ pub trait Machine: Send + 'static {
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct CommitNumber(pub u64);
 
-/// One object to store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectWrite {
     pub key: String,
@@ -47,12 +46,10 @@ pub struct ObjectWrite {
     pub value: Option<Vec<u8>>,
 }
 
-/// Something to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect<D> {
     /// Store these, all or none. A commit whose fate is unknown ends this instance's leadership.
     Commit(CommitNumber, Vec<ObjectWrite>),
-    /// Do this.
     Do {
         /// The commit that has to be stored before.
         after: Option<CommitNumber>,
@@ -60,7 +57,6 @@ pub enum Effect<D> {
     },
 }
 
-/// What a core has its shell do.
 pub trait Action {
     /// Whether it may only be done once everything before it is stored.
     fn waits(&self) -> bool;
@@ -82,27 +78,22 @@ impl<D> Default for Outbox<D> {
 }
 
 impl<D: Action> Outbox<D> {
-    /// Stores an object.
     pub fn put(&mut self, key: &impl fmt::Display, value: Vec<u8>) {
         self.writes.insert(key.to_string(), Some(value));
     }
 
-    /// Removes an object.
     pub fn remove(&mut self, key: &impl fmt::Display) {
         self.writes.insert(key.to_string(), None);
     }
 
-    /// Stores or removes an object.
     pub fn write(&mut self, ObjectWrite { key, value }: ObjectWrite) {
         self.writes.insert(key, value);
     }
 
-    /// Does something.
     pub fn push(&mut self, action: D) {
         self.actions.push(action);
     }
 
-    /// Does these.
     pub fn extend(&mut self, actions: impl IntoIterator<Item = D>) {
         self.actions.extend(actions);
     }

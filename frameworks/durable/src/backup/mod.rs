@@ -33,7 +33,6 @@ pub const PATH: &str = "/v2/backup";
 /// Answers with [`Released`].
 pub const RELEASE_PATH: &str = "/v2/backup/release";
 
-/// The entries for a framework's table of routes.
 pub const ROUTES: [Route; 2] = [
     Route::new("GET", PATH, Need::Administrator).changes("create backup"),
     Route::new("POST", RELEASE_PATH, Need::Operate).changes("release after restore"),
@@ -52,12 +51,9 @@ pub struct Released {
     pub report: Option<String>,
 }
 
-/// Where a framework keeps its state.
 #[derive(Debug, Clone)]
 pub enum StoreLocation {
-    /// In this directory.
     Directory(PathBuf),
-    /// At this path in ZooKeeper.
     ZooKeeper(Address),
 }
 

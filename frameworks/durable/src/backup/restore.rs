@@ -40,9 +40,6 @@ pub struct FrameworkRestore {
 
 impl FrameworkRestore {
     /// Checks the backup and the place, and waits until no instance leads there.
-    ///
-    /// # Errors
-    /// The backup cannot be restored there.
     pub async fn begin(backup: FrameworkBackup, location: StoreLocation) -> Result<Self, RestoreError> {
         let id = ClusterId::new(&backup.store_id).map_err(|error| RestoreError::Unreadable(error.into()))?;
         let objects = restore::decode(&backup.objects).map_err(|error| RestoreError::Unreadable(error.into()))?;
@@ -81,7 +78,6 @@ impl FrameworkRestore {
         Ok(self.log.replace(objects).await?)
     }
 
-    /// Lets instances lead again.
     pub async fn close(self) {
         self.log.close().await;
     }

@@ -6,7 +6,6 @@ use durable_core::{CommitNumber, Effect, Machine};
 use proffer_framework::Handle;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
-/// A core with its store.
 pub struct DurableCore<M: Machine> {
     core: M,
     storage: Storage,
@@ -16,7 +15,6 @@ pub struct DurableCore<M: Machine> {
     commits: VecDeque<(Ticket, CommitNumber)>,
     /// Up to here the core's commits are stored.
     stored: CommitNumber,
-    /// The last commit of the core.
     issued: CommitNumber,
     /// What is shown once the commits before are stored.
     views: VecDeque<(CommitNumber, Arc<M::View>)>,
@@ -68,7 +66,6 @@ impl<M: Machine> DurableCore<M> {
         self.storage.push([(key, Some(value))])
     }
 
-    /// The ticket of everything that is to be stored so far.
     #[must_use]
     pub const fn last_ticket(&self) -> Ticket {
         self.storage.last()
@@ -127,7 +124,6 @@ impl<M: Machine> DurableCore<M> {
         newest
     }
 
-    /// What may be done next.
     pub fn next_action(&mut self) -> Option<M::Action> {
         if self.is_over {
             return None;
@@ -137,7 +133,6 @@ impl<M: Machine> DurableCore<M> {
         next.map(|(_, action)| action)
     }
 
-    /// How much waits to be done.
     #[must_use]
     pub fn held(&self) -> usize {
         self.held.len()

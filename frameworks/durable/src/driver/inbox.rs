@@ -6,7 +6,6 @@ use tokio::sync::mpsc;
 /// Messages that may wait for the driver. Fuller, and whoever asks waits.
 const MESSAGES_MAX: usize = 4096;
 
-/// Where messages for the driver are put.
 #[derive(Debug)]
 pub struct Inbox<M> {
     messages: mpsc::Sender<M>,
@@ -20,7 +19,6 @@ impl<M> Clone for Inbox<M> {
 }
 
 impl<M> Inbox<M> {
-    /// An inbox, and where the driver reads it.
     #[must_use]
     pub fn new(waker: Handle) -> (Self, mpsc::Receiver<M>) {
         let (messages, receiver) = mpsc::channel(MESSAGES_MAX);
@@ -34,12 +32,10 @@ impl<M> Inbox<M> {
         put
     }
 
-    /// Wakes the driver.
     pub fn wake(&self) {
         self.waker.wake();
     }
 
-    /// Messages that wait.
     #[must_use]
     pub fn waiting(&self) -> usize {
         MESSAGES_MAX - self.messages.capacity()

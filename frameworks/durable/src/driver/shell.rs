@@ -37,7 +37,6 @@ pub trait Shell: Send + 'static {
     fn on_settled(&mut self, _held: usize) {}
 }
 
-/// The requests that the core has not answered yet, by number.
 #[derive(Debug)]
 pub struct Requests<T> {
     waiting: BTreeMap<u64, T>,
@@ -51,19 +50,16 @@ impl<T> Default for Requests<T> {
 }
 
 impl<T> Requests<T> {
-    /// Keeps a request, and returns its number.
     pub fn add(&mut self, request: T) -> u64 {
         self.last += 1;
         self.waiting.insert(self.last, request);
         self.last
     }
 
-    /// Removes a request in order to answer it.
     pub fn take(&mut self, number: u64) -> Option<T> {
         self.waiting.remove(&number)
     }
 
-    /// How many wait.
     #[must_use]
     pub fn waiting(&self) -> usize {
         self.waiting.len()

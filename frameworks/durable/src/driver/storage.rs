@@ -26,7 +26,6 @@ pub(crate) enum Written {
     Stored {
         /// The last that is.
         ticket: Ticket,
-        /// How long it took.
         took: Duration,
     },
     /// The term is over.

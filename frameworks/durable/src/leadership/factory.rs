@@ -8,7 +8,6 @@ use tokio::sync::mpsc;
 
 pub type TermOf<O> = <<O as LeaderFactory>::Shell as Shell>::Term;
 
-/// Builds a framework's leader for each term.
 pub trait LeaderFactory: Sync + Sized {
     /// The framework's part of the driver.
     type Shell: Shell;
@@ -29,12 +28,8 @@ pub trait LeaderFactory: Sync + Sized {
 
 /// What a term begins with.
 pub struct NewTerm<S: Shell> {
-    /// The framework's part of the driver.
     pub shell: S,
-    /// The core with its store.
     pub durable: DurableCore<S::Core>,
-    /// The term, for those who answer requests.
     pub term: Arc<S::Term>,
-    /// The other end of the term's inbox.
     pub messages: mpsc::Receiver<S::Message>,
 }

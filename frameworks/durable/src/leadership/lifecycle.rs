@@ -19,7 +19,6 @@ const PAUSE: Duration = Duration::from_secs(1);
 /// Why a term is over.
 #[derive(Debug)]
 enum Ended {
-    /// The process is asked to stop.
     Stopped,
     /// Somebody asked this instance to lead no more.
     Abdicated,
@@ -27,7 +26,6 @@ enum Ended {
     Deposed(TermError),
     /// What had to be stored was not, or nobody knows.
     StoreFailed(CommitError),
-    /// The framework ended.
     Framework(proffer_framework::Error),
 }
 

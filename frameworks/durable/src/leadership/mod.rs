@@ -21,7 +21,6 @@ pub struct Leadership<T> {
 }
 
 impl<T> Leadership<T> {
-    /// Nobody leads yet.
     #[must_use]
     pub fn new(address: String, elected: Option<watch::Receiver<LeaderState>>) -> Self {
         Self { address, elected, term: ArcSwapOption::empty(), changes: watch::Sender::new(0) }
@@ -39,13 +38,11 @@ impl<T> Leadership<T> {
         self.term.load_full()
     }
 
-    /// Whether another instance may lead.
     #[must_use]
     pub const fn is_elected(&self) -> bool {
         self.elected.is_some()
     }
 
-    /// Where another instance leads, as far as is known.
     #[must_use]
     pub fn other_leader(&self) -> Option<String> {
         let leader = self.elected.as_ref()?.borrow().leader.as_ref()?.address.clone();
@@ -65,7 +62,6 @@ impl<T> Leadership<T> {
         }
     }
 
-    /// This instance leads from now on.
     pub fn begin(&self, term: Arc<T>) {
         self.term.store(Some(term));
         self.touch();
@@ -84,7 +80,6 @@ impl<T> Leadership<T> {
         self.changes.subscribe()
     }
 
-    /// Wakes those who follow the changes.
     pub fn touch(&self) {
         self.changes.send_modify(|count| *count += 1);
     }

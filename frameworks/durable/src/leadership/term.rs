@@ -46,12 +46,10 @@ impl<V, M> Term<V, M> {
         (term, messages)
     }
 
-    /// When it began.
     pub const fn begun(&self) -> Instant {
         self.begun
     }
 
-    /// The state, as stored.
     pub fn view(&self) -> Arc<V> {
         Arc::clone(&self.view.borrow())
     }
@@ -69,12 +67,10 @@ impl<V, M> Term<V, M> {
         });
     }
 
-    /// The way to the master.
     pub const fn framework(&self) -> &Handle {
         &self.framework
     }
 
-    /// The framework's id, once it has subscribed in this term.
     pub fn framework_id(&self) -> Option<&FrameworkId> {
         self.framework_id.get()
     }
@@ -93,12 +89,10 @@ impl<V, M> Term<V, M> {
         self.exporter.get().cloned()
     }
 
-    /// The way to the driver.
     pub const fn inbox(&self) -> &Inbox<M> {
         &self.inbox
     }
 
-    /// The number of messages that wait for the driver.
     pub fn waiting(&self) -> usize {
         self.inbox.waiting()
     }
@@ -143,7 +137,6 @@ impl<V, M> Term<V, M> {
         self.over.clone()
     }
 
-    /// The term is over.
     pub fn end(&self) {
         self.over.cancel();
     }

@@ -7,10 +7,8 @@ use std::path::PathBuf;
 /// Maximum length of a task's name, which is derived from its input.
 const NAME_CHARS_MAX: usize = 60;
 
-/// A command and the inputs to run it on.
 #[derive(Debug, Clone)]
 pub struct Job {
-    /// The framework's name.
     pub name: String,
     /// The framework's role. Default: `*`.
     pub role: Option<String>,
@@ -19,17 +17,13 @@ pub struct Job {
     pub inputs: Vec<Input>,
     /// The Docker image. Without one, tasks run as plain processes.
     pub docker: Option<String>,
-    /// CPUs per task.
     pub cpus: f64,
     /// Memory per task, in MiB.
     pub mem: f64,
-    /// Number of retries for a failed input.
     pub retries: u32,
-    /// The environment of each task.
     pub environment: Environment,
 }
 
-/// One input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Input {
     /// The argument for the command.
@@ -43,7 +37,6 @@ pub struct Input {
 pub struct Mount(pub PathBuf);
 
 impl Input {
-    /// An input that is not a file.
     pub fn text(argument: impl Into<String>) -> Self {
         Self { argument: argument.into(), mount: None }
     }
@@ -57,9 +50,6 @@ impl Input {
 
 impl Job {
     /// Validates the job without a cluster.
-    ///
-    /// # Errors
-    /// The task definition is invalid.
     pub fn check(&self) -> Result<(), InvalidTask> {
         if self.inputs.is_empty() { Ok(()) } else { self.task(0, 1).map(drop) }
     }

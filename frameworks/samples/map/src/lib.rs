@@ -19,13 +19,11 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long tasks keep running while the scheduler is disconnected. This leaves time for a master to restart.
 const FAILOVER: Duration = Duration::from_secs(15);
 
-/// The result for one input.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Outcome {
     /// The input's position in the job's list of inputs.
     pub index: usize,
     pub input: String,
-    /// Whether it succeeded.
     pub ok: bool,
     /// The exit code of the last attempt, or `None` if the command did not exit by itself.
     pub exit_code: Option<i32>,
@@ -35,30 +33,21 @@ pub struct Outcome {
     pub stdout: Vec<u8>,
     /// What the last attempt wrote to standard error.
     pub stderr: Vec<u8>,
-    /// How many attempts it took.
     pub attempts: u32,
-    /// How long the last attempt ran.
     pub duration: Duration,
     /// Where the last attempt ran: the agent's hostname.
     pub agent: String,
 }
 
-/// The progress of a job.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Progress {
-    /// Number of inputs.
     pub total: usize,
-    /// Tasks that run now.
     pub running: usize,
-    /// Inputs that succeeded.
     pub succeeded: usize,
-    /// Inputs that failed permanently.
     pub failed: usize,
-    /// Attempts that failed and were retried.
     pub retried: usize,
 }
 
-/// Receives the progress and the results of a job.
 pub trait Observer: Send {
     /// The progress has changed.
     fn progress(&mut self, progress: Progress) {
@@ -130,5 +119,4 @@ pub async fn run(
     if stopped { Err(Error::Stopped) } else { Ok(scheduler.progress()) }
 }
 
-/// Environment variables by name.
 pub type Environment = BTreeMap<String, String>;

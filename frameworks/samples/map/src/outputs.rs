@@ -45,7 +45,6 @@ pub(crate) enum FetchError {
 pub(crate) enum Message<T> {
     /// A task's output, or why it could not be fetched.
     Output(T, Result<Output, FetchError>),
-    /// Why no offer fits.
     Stalled(proffer_framework::Explanation),
 }
 

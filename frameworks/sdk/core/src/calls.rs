@@ -65,7 +65,6 @@ pub(crate) struct Calls {
     in_flight: BTreeMap<CallId, InFlight>,
     held_until: Option<Monotonic>,
     losses: u32,
-    /// When acknowledgements last left.
     acknowledged_at: Option<Monotonic>,
 }
 

@@ -9,7 +9,6 @@ pub const TASKS_MAX: usize = 1_000_000;
 /// Finds the tasks of a launch that are invalid in any cluster. Returns their indices and the reasons.
 pub type Check = fn(&Launch) -> Vec<(usize, Rejection)>;
 
-/// The settings of a session.
 #[derive(Debug, Clone)]
 pub struct Config {
     /// The framework's description. It includes the id if the framework was registered before.
@@ -18,18 +17,14 @@ pub struct Config {
     pub cluster: Option<ClusterId>,
     /// The scheduler's incarnation. It stays the same across reconnections. A higher one takes over from a lower one.
     pub incarnation: u64,
-    /// The offers that the framework wants.
     pub wants: Wants,
-    /// What happens to the framework's tasks when their agent drains.
     pub drain_policy: DrainPolicy,
     /// Addresses of masters, `host:port`. At least one.
     pub masters: Vec<String>,
     /// The prefix of request ids. No other scheduler of the framework may ever use the same one. Masters use it to
     /// recognise this scheduler when it reconnects.
     pub request_prefix: String,
-    /// Validates tasks before the session sends them to the master.
     pub check: Check,
-    /// Whether the scheduler acknowledges updates itself.
     pub explicit_acknowledgements: bool,
     /// The maximum number of tracked tasks. The session rejects further launches.
     pub tasks_max: usize,

@@ -7,10 +7,8 @@ use proto_types::{
     time::Monotonic,
 };
 
-/// The time at which an input is handled, and a random number.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Moment {
-    /// The time.
     pub now: Monotonic,
     /// A random number from 0 to 1000. It keeps schedulers from retrying at the same time.
     pub jitter_permille: u16,
@@ -28,56 +26,47 @@ pub struct CallId(pub u64);
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// Everything that a session reacts to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
-    /// Begin.
     Start,
     /// Time has passed. Send this at [`crate::Session::next_deadline`].
     Tick,
-    /// A stream brought an event.
-    Event { stream: StreamId, event: NumberedEvent },
+    Event {
+        stream: StreamId,
+        event: NumberedEvent,
+    },
     /// A stream ended, or could not be opened.
     StreamEnded {
         stream: StreamId,
-        /// How it ended.
         end: StreamEnd,
     },
     /// A stream is still being opened. This is the reason for the delay.
     StreamDelayed {
         stream: StreamId,
-        /// A human-readable reason.
         message: String,
     },
-    /// A call ended.
     CallEnded {
         call: CallId,
-        /// How it ended.
         end: CallEnd,
     },
-    /// The scheduler asks for something.
     User(UserCall),
     /// The scheduler has handled all notices so far, and has made all its calls.
     Handled,
 }
 
-/// How an event stream ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum StreamEnd {
     /// The master refused the subscription.
     Refused(Refusal),
     /// This master is not the leader. The value is the leader's address, if known.
     NotLeader(Option<String>),
-    /// The scheduler read too slowly.
     TooSlow,
     /// The connection failed. The value is a human-readable reason.
     Broken(String),
 }
 
-/// How a call ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum CallEnd {
-    /// It was answered.
     Reply(Reply),
     /// It was refused as a whole.
     Refused(Refusal),
@@ -87,17 +76,13 @@ pub enum CallEnd {
     Lost(String),
 }
 
-/// A request of the scheduler.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum UserCall {
-    /// Accept offers.
     Accept {
-        /// The offers and the operations on them.
         acceptances: Vec<Acceptance>,
         /// Whether all acceptances must succeed together. If not, each succeeds or fails separately.
         all_or_nothing: bool,
     },
-    /// Decline offers.
     Decline {
         offers: Vec<OfferId>,
         /// How long the master should not offer these resources again.
@@ -107,9 +92,7 @@ pub enum UserCall {
     Revive(Vec<Role>),
     /// Stop offers for these roles. An empty list means all roles.
     Suppress(Vec<Role>),
-    /// Replace the roles for which the framework gets offers.
     SetRoles(Vec<Role>),
-    /// Kill tasks.
     Kill {
         tasks: Vec<TaskId>,
         /// How much time the tasks get to stop.
@@ -117,9 +100,7 @@ pub enum UserCall {
     },
     /// Acknowledge an update and the earlier ones in its range. This needs explicit acknowledgements.
     Acknowledge {
-        /// The update's task.
         task: TaskId,
-        /// The update's sequence number.
         sequence: u64,
     },
     /// Request the status of these tasks. An empty list means all tasks. The answers arrive as updates.
@@ -127,12 +108,9 @@ pub enum UserCall {
     /// Replace the framework's description and the offers that it wants.
     UpdateFramework {
         framework: Box<FrameworkInfo>,
-        /// The offers that it wants.
         wants: Wants,
     },
-    /// Send a request that has an answer.
     Ask {
-        /// Identifies the answer.
         ticket: Ticket,
         question: Question,
     },
@@ -142,18 +120,12 @@ pub enum UserCall {
     Stop,
 }
 
-/// A request that has an answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Question {
     /// Asks why there are no offers, what state a task is in, or whether a task would fit.
     Explain(Subject),
     /// Sends bytes to an executor, at most once.
-    Message {
-        /// The executor's agent.
-        agent: AgentId,
-        executor: ExecutorId,
-        data: Vec<u8>,
-    },
+    Message { agent: AgentId, executor: ExecutorId, data: Vec<u8> },
     /// Reserves resources on an agent for one of the framework's roles.
     Reserve {
         agent: AgentId,

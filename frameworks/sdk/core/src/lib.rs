@@ -47,7 +47,6 @@ const STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// How long a teardown may take. It is durable only once it is answered, so this is longer than [`STOP_TIMEOUT`].
 const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// The state of one scheduler's connection to the cluster.
 #[derive(Debug)]
 pub struct Session {
     config: Config,

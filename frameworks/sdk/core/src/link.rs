@@ -40,7 +40,6 @@ pub(crate) struct Link {
     leader: Option<String>,
     /// Whom the present stream goes to.
     trying: String,
-    /// The next of the configured masters to try.
     next_master: usize,
     next_stream: u64,
     /// Failures in a row.

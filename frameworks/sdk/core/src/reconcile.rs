@@ -26,7 +26,6 @@ const UNREACHABLE_RETRY: Duration = Duration::from_secs(30);
 pub(crate) struct PendingQueries {
     by_task: BTreeMap<TaskId, PendingQuery>,
     by_time: BTreeSet<(Monotonic, TaskId)>,
-    /// Whether all tasks are to be asked about.
     everything: Option<AllTasks>,
 }
 
@@ -50,9 +49,7 @@ struct PendingQuery {
 /// Questions under way.
 #[derive(Debug, Clone)]
 pub(crate) enum SentQueries {
-    /// About all tasks.
     AllTasks(AllTasks),
-    /// About these.
     Tasks(BTreeMap<TaskId, SentQuery>),
 }
 

@@ -7,14 +7,12 @@ use crate::{Identity, Permissions};
 const AUTHORITIES_MAX: usize = 5;
 
 impl Settings {
-    /// The fingerprints of the authorities whose certificates are accepted.
     #[must_use]
     pub fn trusted(&self) -> Vec<String> {
         let own = self.authorities.iter().rev().filter(|authority| !authority.is_retired);
         own.map(|authority| authority.fingerprint.clone()).chain(self.operator_fingerprints.clone()).collect()
     }
 
-    /// The authority that signs.
     #[must_use]
     pub fn signer(&self) -> Option<&Authority> {
         self.authorities.last()

@@ -13,38 +13,29 @@ const LOOPBACK: [&str; 3] = ["localhost", "127.0.0.1", "::1"];
 /// A certificate whose chain leads to an authority that is trusted.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Certified {
-    /// What it says its holder is.
     pub kind: Kind,
     /// Whether it says that its holder is a service that only reads.
     pub is_observer: bool,
-    /// Its holder's name.
     pub name: String,
-    /// The fingerprint of the authority.
     pub authority: String,
     /// When it expires, in milliseconds since 1970.
     pub expires_ms: u64,
 }
 
 impl Certified {
-    /// Its holder's principal.
     #[must_use]
     pub fn principal(&self) -> String {
         format!("{}:{}", self.kind, self.name)
     }
 }
 
-/// A machine that asks for a certificate.
 #[derive(Debug, Clone)]
 pub struct Applicant<'a> {
-    /// What it wants to be.
     pub kind: Kind,
     /// Its token, and the SHA-256 of the token's secret.
     pub token: Option<(&'a Token, &'a str)>,
-    /// The certificate that it has.
     pub certified: Option<&'a Certified>,
-    /// The host names and addresses that it wants in its certificate.
     pub hosts: &'a [String],
-    /// The IP address from which it asks.
     pub address: &'a str,
     /// Random text that makes its name unique, if it needs one.
     pub suffix: &'a str,
@@ -53,7 +44,6 @@ pub struct Applicant<'a> {
 /// A machine that gets a certificate. The issuer notes the authority and the times in the record.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Admission {
-    /// Its name, without the kind.
     pub name: String,
     pub machine: Machine,
     /// The change of the token that it used.
@@ -67,7 +57,6 @@ impl Admission {
         Self { name, machine: Machine { hosts, ..Machine::new(kind, Account::usual_for(kind)) }, spent: None }
     }
 
-    /// What has to be stored.
     #[must_use]
     pub fn changes(self) -> Vec<Change> {
         let principal = format!("{}:{}", self.machine.kind, self.name);
@@ -109,9 +98,6 @@ impl Directory {
     }
 
     /// Decides whether a machine gets a certificate: by its token, or else by the certificate that it has.
-    ///
-    /// # Errors
-    /// Neither is accepted.
     pub fn admit(&self, applicant: &Applicant<'_>, now_ms: u64) -> Result<Admission, Refusal> {
         let certified = applicant.certified.filter(|certified| certified.kind == applicant.kind);
         let mut admission = match (applicant.token, certified) {

@@ -27,11 +27,8 @@ const ADMINISTRATORS_NAMED: usize = 3;
 pub struct Directory {
     /// What concerns the whole cluster. None: the cluster has no certificate authority yet.
     pub settings: Option<Settings>,
-    /// By name.
     pub accounts: OrdMap<String, Account>,
-    /// By id.
     pub tokens: OrdMap<String, StoredToken>,
-    /// By principal.
     pub machines: OrdMap<String, Machine>,
     administrators: Vec<String>,
 }
@@ -85,13 +82,11 @@ impl Directory {
         self.settings.as_ref().is_none_or(|settings| settings.is_open)
     }
 
-    /// The user of this name.
     #[must_use]
     pub fn user(&self, name: &str) -> Option<Identity> {
         Some(self.identity(Kind::User, name, self.accounts.get(name)?))
     }
 
-    /// The name of a user who may do everything.
     #[must_use]
     pub fn first_administrator(&self) -> Option<&str> {
         self.administrators.first().map(String::as_str)

@@ -4,7 +4,6 @@ use crate::{Kind, Limits, Permissions};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// What concerns the whole cluster.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Settings {
@@ -21,7 +20,6 @@ pub struct Settings {
     pub withdrawn: Vec<(String, String)>,
 }
 
-/// A certificate authority of the cluster's own.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Authority {
     /// Of its public key.
@@ -45,14 +43,12 @@ impl fmt::Debug for Authority {
     }
 }
 
-/// What a user or a machine may do.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Account {
     pub permissions: Permissions,
     /// The Unix user of its tasks that name none. None: `nobody`.
     pub unix_user: Option<String>,
-    /// How much it may ask.
     pub limits: Limits,
 }
 
@@ -61,13 +57,10 @@ pub struct Account {
 pub struct StoredToken {
     /// The SHA-256 of its secret, in hexadecimal.
     pub hash: String,
-    /// What its holder is, or becomes by joining.
     pub kind: Kind,
     /// The user that it identifies, or the name for the machines that join with it. The latter may be empty.
     pub name: String,
-    /// What the machines that join with it may do.
     pub account: Account,
-    /// Who created it.
     pub creator: String,
     /// When, in milliseconds since 1970.
     pub created_ms: u64,
@@ -81,11 +74,9 @@ pub struct StoredToken {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
     pub kind: Kind,
-    /// What it may do.
     pub account: Account,
     /// The id of the token with which it joined. Empty: it needed none.
     pub token: String,
-    /// The host names and addresses in its certificate.
     pub hosts: Vec<String>,
     /// The fingerprint of the authority that signed its latest certificate.
     pub authority: String,
@@ -93,19 +84,15 @@ pub struct Machine {
     pub issued_ms: u64,
     /// When it expires, likewise.
     pub expires_ms: u64,
-    /// Why its certificates are refused, if they are.
     pub revoked: Option<Revocation>,
 }
 
-/// Why a machine's certificates are refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Revocation {
-    /// Its agent was marked gone.
     Gone,
     /// It was withdrawn, or the token with which it joined was.
     Withdrawn,
-    /// The authority that signed its certificate was retired.
     Retired,
 }
 
@@ -123,18 +110,13 @@ impl fmt::Display for Revocation {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Change {
-    /// Of the cluster.
     Settings(Settings),
-    /// Of the user of this name.
     Account(String, Option<Account>),
-    /// Of the token of this id.
     Token(String, Option<StoredToken>),
-    /// Of the machine of this principal.
     Machine(String, Option<Machine>),
 }
 
 impl Change {
-    /// The key under which the record is stored.
     #[must_use]
     pub fn key(&self) -> String {
         match self {
@@ -154,7 +136,6 @@ impl Change {
         }
     }
 
-    /// Reads what was stored.
     pub fn decode(bytes: &[u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(bytes)
     }

@@ -18,12 +18,10 @@ const WITHDRAWN_MAX: usize = 500;
 /// How long an expired token stays, so that its holder is told why it is refused. In milliseconds.
 const EXPIRED_KEPT_MS: u64 = 30 * 24 * 3600 * 1000;
 
-/// A token that is to be created.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct NewToken {
     /// The SHA-256 of its secret, in hexadecimal.
     pub hash: String,
-    /// What its holder is, or becomes by joining.
     pub kind: Kind,
     /// The user, or a name for the machines that join with it.
     pub name: String,
@@ -115,7 +113,6 @@ impl Directory {
         old.map(|(id, _)| Change::Token(id.clone(), None))
     }
 
-    /// The tokens of a user, with their ids.
     pub fn tokens_of<'a>(&'a self, user: &'a str) -> impl Iterator<Item = (&'a String, &'a StoredToken)> {
         self.tokens.iter().filter(move |(_, token)| token.kind == Kind::User && token.name == user)
     }

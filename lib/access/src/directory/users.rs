@@ -9,19 +9,13 @@ const PERMISSIONS_MAX: usize = 256;
 /// What is changed about an account. What is none stays as it is.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct AccountChange {
-    /// Permissions that it gets.
     pub granted: Permissions,
-    /// Permissions that it loses.
     pub denied: Permissions,
     /// The Unix user of its tasks that name none.
     pub unix_user: Option<String>,
-    /// See [`Limits::calls`].
     pub calls: Option<u64>,
-    /// See [`Limits::frameworks`].
     pub frameworks: Option<u64>,
-    /// See [`Limits::streams`].
     pub streams: Option<u64>,
-    /// See [`Limits::bytes`].
     pub bytes: Option<u64>,
 }
 
@@ -102,9 +96,6 @@ impl Directory {
     }
 
     /// Removes a user with their tokens.
-    ///
-    /// # Errors
-    /// As for [`Directory::change_user`].
     pub fn remove_user(&self, caller: &Identity, name: &str) -> Result<Vec<Change>, Refusal> {
         self.managed(caller, name)?;
         self.keep_an_administrator(name)?;

@@ -8,11 +8,9 @@ use std::{fs, io, path::PathBuf};
 /// The most logins that are tried, the latest first.
 const LOGINS_MAX: usize = 16;
 
-/// A user's token for one cluster.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Login {
     pub token: Token,
-    /// Where the cluster is.
     pub addresses: Addresses,
 }
 
@@ -65,7 +63,6 @@ impl Login {
     }
 }
 
-/// The user's logins, the latest first.
 #[must_use]
 pub fn all() -> Vec<Login> {
     files().into_iter().take(LOGINS_MAX).map(|(_, login)| login).collect()

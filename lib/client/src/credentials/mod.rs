@@ -10,7 +10,6 @@ use std::{
     sync::{Arc, PoisonError, RwLock},
 };
 
-/// The variable that names a file with a token.
 pub const FILE_VARIABLE: &str = "PROFFER_TOKEN_FILE";
 
 /// The value of `PROFFER_TOKEN` with which no credential is shown and no TLS is used.
@@ -24,7 +23,6 @@ pub struct Credential {
     origin: Arc<str>,
 }
 
-/// The authentication methods that a client tries, in order.
 #[derive(Debug, Clone, Default)]
 pub struct AuthMethods {
     /// With TLS and each of these.
@@ -60,7 +58,6 @@ impl Credential {
         Self { keyring, token: None, origin: origin.into() }
     }
 
-    /// Its certificate and authorities.
     #[must_use]
     pub fn keyring(&self) -> &Arc<Keyring> {
         &self.keyring
@@ -77,7 +74,6 @@ impl Credential {
         &self.origin
     }
 
-    /// The only method for a client that has this credential.
     #[must_use]
     pub fn auth_methods(&self) -> AuthMethods {
         if self.keyring.is_empty() {
@@ -99,7 +95,6 @@ impl Credential {
 }
 
 impl AuthMethods {
-    /// Without TLS and without a credential.
     #[must_use]
     pub fn plain() -> Self {
         Self { credentials: Vec::new(), may_be_plain: true }
@@ -134,13 +129,11 @@ impl AuthMethods {
     }
 }
 
-/// The credential of the task to which this process belongs.
 #[must_use]
 pub fn of_task() -> Option<Credential> {
     Some(Credential::of_token(variable(token::TASK_VARIABLE)?.parse().ok()?, "with the credential of this task"))
 }
 
-/// Whether a host is this machine by its very name.
 #[must_use]
 pub fn is_loopback(host: &str) -> bool {
     let address = host.trim_matches(['[', ']']).parse::<IpAddr>();

@@ -42,10 +42,8 @@ pub enum Unreachable {
 }
 
 impl Description {
-    /// The header that contains it.
     pub const HEADER: &str = "proffer-instance";
 
-    /// The header's value.
     #[must_use]
     pub fn encode(&self) -> String {
         let leads = self.is_leader.to_string();

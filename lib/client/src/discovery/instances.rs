@@ -24,7 +24,6 @@ const MASTERS_TIMEOUT: Duration = Duration::from_millis(700);
 /// How often an instance is checked while a client waits for it, and how long it may take to answer.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// The framework that a client wants.
 #[derive(Debug, Clone, Default)]
 pub struct Wanted {
     /// `marathon` or `batch`.
@@ -43,7 +42,6 @@ pub struct Wanted {
 }
 
 impl Wanted {
-    /// The framework with the role's name, unless addresses are given.
     #[must_use]
     pub fn usual(role: &'static str, given: Vec<ApiAddress>, default: &str) -> Self {
         Self { role, given, name: role.to_owned(), default: default.parse().ok(), ..Self::default() }
@@ -116,7 +114,6 @@ impl Listing {
 }
 
 impl Instances {
-    /// These instances, and no others.
     #[must_use]
     pub fn at(given: Vec<ApiAddress>) -> Self {
         Self::new(Wanted { given, ..Wanted::default() }, None)
@@ -131,7 +128,6 @@ impl Instances {
         Self { wanted: Arc::new(wanted), masters, state: Arc::default() }
     }
 
-    /// How many instances are known.
     #[must_use]
     pub fn count(&self) -> usize {
         self.candidates(&self.listing(self.masters().as_ref())).len()

@@ -63,7 +63,6 @@ impl fmt::Debug for Discovery {
 }
 
 impl Discovery {
-    /// Starts from these masters, each as `host:port`.
     #[must_use]
     pub fn new(given: Vec<String>, store: Store) -> Self {
         Self { given: given.into(), election: None, credential: None, store, is_strict: false, state: Arc::default() }
@@ -75,7 +74,6 @@ impl Discovery {
         Self { election: Some(election), ..Self::new(vec![name], store) }
     }
 
-    /// The same masters with this credential, over a connection of its own.
     #[must_use]
     pub fn with_credential(&self, credential: Credential) -> Self {
         let state = State { leader: None, ..self.state() };
@@ -181,7 +179,6 @@ impl Discovery {
         reached.or_else(|| Some(self.known()?.cluster))
     }
 
-    /// The masters that the leader has listed.
     #[must_use]
     pub fn masters(&self) -> Vec<String> {
         self.known().map(|known| known.masters).unwrap_or_default()

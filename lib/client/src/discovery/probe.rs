@@ -14,7 +14,6 @@ use tonic::{Code, Status, Streaming, transport::Channel};
 /// How much may be on its way in one stream. Less would stop a busy stream for a round trip.
 const STREAM_WINDOW: u32 = 4 << 20;
 
-/// A connection to the leading master.
 #[derive(Debug, Clone)]
 pub struct Leader {
     /// Where it was reached, as `host:port`.
@@ -30,11 +29,8 @@ pub struct Leader {
 pub(super) enum Reply {
     /// It leads, or is of an earlier release and does not say.
     Leads(Channel, Box<ClusterAddresses>),
-    /// It is a standby, which may know the leader.
     Standby(Option<String>),
-    /// Its certificate is not accepted.
     Rejected(String),
-    /// No master answers there.
     Failed(String),
 }
 

@@ -16,19 +16,16 @@ const PAUSE: Duration = Duration::from_millis(250);
 /// After this time, people are told why they wait.
 const NOTICE_DELAY: Duration = Duration::from_secs(2);
 
-/// No suitable server has answered.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct NotFound {
     /// Each address that was tried, and why it did not do.
     pub failures: Vec<(String, String)>,
     /// How long it is worth trying again. Zero: nothing shows that there is such a server.
     pub retry_for: Duration,
-    /// Whether a server's certificate was not accepted.
     pub is_rejection: bool,
 }
 
 impl NotFound {
-    /// The addresses that were tried.
     #[must_use]
     pub fn addresses(&self) -> String {
         self.failures.iter().map(|(address, _)| address.as_str()).collect::<Vec<_>>().join(", ")
@@ -53,7 +50,6 @@ impl fmt::Display for NotFound {
     }
 }
 
-/// The attempts of one request.
 #[derive(Debug)]
 pub struct Retry {
     begun: Instant,

@@ -42,7 +42,6 @@ struct Inner {
 }
 
 impl Store {
-    /// The store in a server's directory.
     #[must_use]
     pub fn of_server(directory: &Path) -> Self {
         Self::open(Some(directory.join(FILE)), true)
@@ -60,7 +59,6 @@ impl Store {
         Self(Arc::new(Inner { clusters: Mutex::new(of_job().into_iter().collect()), ..Inner::default() }))
     }
 
-    /// A copy that never writes to the file.
     #[must_use]
     pub fn read_only(&self) -> Self {
         let clusters = Mutex::new(lock(&self.0.clusters).clone());

@@ -21,7 +21,6 @@ pub enum Unit {
 }
 
 impl Unit {
-    /// Its text in a certificate.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
@@ -32,7 +31,6 @@ impl Unit {
         }
     }
 
-    /// The kind of its holder's principal.
     #[must_use]
     pub const fn kind(self) -> Kind {
         match self {

@@ -19,9 +19,7 @@ use tokio_rustls::{TlsConnector, client::TlsStream};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
     Master,
-    /// marathon-lite or the batch framework.
     Framework,
-    /// Any part of the cluster.
     Anybody,
 }
 

@@ -38,13 +38,11 @@ impl Keyring {
         self.public.store(public);
     }
 
-    /// The certificate that names this process's role.
     #[must_use]
     pub fn own(&self) -> Option<Arc<CertifiedKey>> {
         self.own.load_full()
     }
 
-    /// Whether it has a certificate to show to clients.
     #[must_use]
     pub fn can_serve(&self) -> bool {
         self.own.load().is_some() || self.public.load().is_some()

@@ -67,7 +67,6 @@ pub fn check(chain: &[CertificateDer<'_>], trusted: &[String]) -> Result<(), Inv
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signed {
     pub details: Details,
-    /// The fingerprint of the authority.
     pub authority: String,
 }
 
@@ -104,7 +103,6 @@ impl Signed {
         Err(invalid)
     }
 
-    /// Checks that it is valid now.
     pub fn check_time(&self) -> Result<(), InvalidCertificate> {
         let Details { begins_ms, expires_ms, .. } = self.details;
         match datetime::now() {

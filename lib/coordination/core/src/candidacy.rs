@@ -11,7 +11,6 @@ use crate::{
 use proto_types::{Epoch, time::Monotonic};
 use std::time::Duration;
 
-/// What a candidacy begins with.
 #[derive(Debug, Clone)]
 pub struct Config {
     pub paths: Paths,
@@ -23,18 +22,13 @@ pub struct Config {
     pub peek: fn(&[u8]) -> Option<Author>,
 }
 
-/// What a candidate reacts to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Input {
     /// The connection is there, for the first time or again.
     Connected,
-    /// The connection broke.
     Disconnected,
-    /// A request is answered.
     Answered(Ticket, Answer),
-    /// A watched node changed.
     Changed(String),
-    /// Time passes.
     Tick,
     /// All is read: begin an epoch with this entry, and show this to those who look for the leader.
     Begin(Sealed, Vec<u8>),
@@ -44,10 +38,8 @@ pub enum Input {
     Prune(u64),
 }
 
-/// What a candidate does.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
-    /// Ask ZooKeeper.
     Ask(Ticket, Request),
     /// It is the first in line.
     Elected,
@@ -55,9 +47,7 @@ pub enum Effect {
     Entry(u64, Vec<u8>),
     /// All is read: [`Input::Begin`] is next.
     Read,
-    /// The epoch stands: it leads.
     Leading,
-    /// The entry with this number is written.
     Written(u64),
     /// It leads, and may not show who it is to those who look for the leader. Said once for each reason.
     Unannounced {
@@ -73,7 +63,6 @@ pub enum Effect {
         /// Why it is not done, and what to do.
         why: String,
     },
-    /// It is over.
     Ended(End),
 }
 
@@ -149,7 +138,6 @@ enum Link {
 }
 
 impl Candidacy {
-    /// A candidate that is not connected yet.
     #[must_use]
     pub fn new(config: Config, now: Monotonic) -> Self {
         Self {

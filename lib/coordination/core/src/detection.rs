@@ -14,12 +14,9 @@ pub struct Leader {
     pub epoch: Epoch,
 }
 
-/// What is found out.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Detected {
-    /// Somebody leads.
     Leader(Leader),
-    /// Nobody does.
     Nobody,
     /// It cannot be found out; why, for people.
     Error(String),
@@ -34,7 +31,6 @@ enum Question {
     When,
 }
 
-/// Follows who leads.
 #[derive(Debug)]
 pub struct Detection {
     paths: Paths,
@@ -73,17 +69,14 @@ impl Detection {
         self.pending.disconnect();
     }
 
-    /// The watched node changed.
     pub fn changed(&mut self, path: &str, now: Monotonic) -> Vec<(Ticket, Request)> {
         if self.connected && path == self.paths.leader() { self.look(now) } else { Vec::new() }
     }
 
-    /// Time passes.
     pub fn tick(&mut self, now: Monotonic) -> Vec<(Ticket, Request)> {
         if self.connected && now >= self.asked + LOOK_AGAIN { self.look(now) } else { Vec::new() }
     }
 
-    /// A request is answered.
     pub fn answered(
         &mut self,
         ticket: Ticket,

@@ -14,24 +14,20 @@ pub struct Lease {
 }
 
 impl Lease {
-    /// A lease for a session that ends after `session_timeout` of silence.
     #[must_use]
     pub fn new(session_timeout: Duration, now: Monotonic) -> Self {
         Self { length: session_timeout * 2 / 3, pause: session_timeout / 6, renewed: now, asked: now }
     }
 
-    /// A request that was sent then is answered.
     pub fn renew(&mut self, sent: Monotonic) {
         self.renewed = self.renewed.max(sent);
     }
 
-    /// Whether the leader has to step down.
     #[must_use]
     pub fn is_over(&self, now: Monotonic) -> bool {
         now >= self.end()
     }
 
-    /// Until when the leader may believe that it leads, unless it is renewed.
     #[must_use]
     pub fn end(&self) -> Monotonic {
         self.renewed + self.length

@@ -12,21 +12,16 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 /// Reads and removals under way at once: enough to hide the way to ZooKeeper and back, few enough not to flood it.
 pub const PIPELINE_MAX: usize = 64;
 
-/// Who wrote an entry.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Author {
-    /// The leader's epoch.
     pub epoch: Epoch,
     /// Drawn at random for each attempt.
     pub nonce: u64,
 }
 
-/// An entry that is to be written.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Sealed {
-    /// Who writes it.
     pub author: Author,
-    /// What is stored.
     pub bytes: Vec<u8>,
 }
 
@@ -43,7 +38,6 @@ pub(crate) struct Log {
     reading: BTreeSet<u64>,
     /// Read, but one before is not.
     early: BTreeMap<u64, Vec<u8>>,
-    /// Where the next entry goes.
     next: u64,
     /// The first entry of this epoch; it fences the epochs before, and stays.
     fence: Option<u64>,
@@ -57,7 +51,6 @@ enum State {
     Reading,
     /// All is read, or the last entry is written.
     Ready,
-    /// This is being written.
     Writing {
         entry: Sealed,
         ask: Ask,

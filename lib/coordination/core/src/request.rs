@@ -1,10 +1,8 @@
 //! What is asked of ZooKeeper, and what it answers.
 
-/// A request, to be named in its answer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Ticket(pub u64);
 
-/// What is asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Request {
     Create {
@@ -22,7 +20,6 @@ pub enum Request {
     Watch {
         path: String,
     },
-    /// The names below a node.
     List {
         path: String,
     },
@@ -31,33 +28,24 @@ pub enum Request {
     },
 }
 
-/// How long a node lives.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// Until it is removed.
     Persistent,
-    /// As long as the session.
     Ephemeral,
     /// As long as the session, with a number that counts up at the end of its name.
     EphemeralSequential,
 }
 
-/// What came of a request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
     /// The node is made, under this path.
     Created(String),
-    /// There is such a node already.
     Taken,
-    /// What the node holds.
     Data(Vec<u8>),
-    /// The node is there.
     Found,
     /// The names below the node, in any order.
     Names(Vec<String>),
-    /// The node is removed.
     Deleted,
-    /// There is no such node.
     Missing,
     /// Nobody knows: the connection broke, or no answer came in time.
     Lost,
@@ -83,13 +71,11 @@ impl Paths {
         Self { root: root.into() }
     }
 
-    /// The path that everything is below.
     #[must_use]
     pub fn root(&self) -> &str {
         &self.root
     }
 
-    /// Where candidates stand in line.
     #[must_use]
     pub fn election(&self) -> String {
         format!("{}/election", self.root)
@@ -100,19 +86,16 @@ impl Paths {
         format!("{}/election/{name}", self.root)
     }
 
-    /// Where the log's entries are.
     #[must_use]
     pub fn log(&self) -> String {
         format!("{}/log", self.root)
     }
 
-    /// An entry of the log.
     #[must_use]
     pub fn entry(&self, index: u64) -> String {
         format!("{}/log/{index:0DIGITS$}", self.root)
     }
 
-    /// Where the leader says who it is.
     #[must_use]
     pub fn leader(&self) -> String {
         format!("{}/leader", self.root)

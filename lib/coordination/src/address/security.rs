@@ -12,7 +12,6 @@ pub(crate) enum Login {
     /// ZooKeeper's scheme `digest`, which needs no settings on the servers.
     #[default]
     Digest,
-    /// SASL with DIGEST-MD5.
     Sasl,
     /// For nodes that were created before the servers demanded SASL.
     Both,

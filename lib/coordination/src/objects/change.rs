@@ -9,7 +9,6 @@ use prost::{DecodeError, Message};
 use proto_types::Epoch;
 use std::sync::Arc;
 
-/// A change of an object store.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ObjectChange {
     pub key: String,

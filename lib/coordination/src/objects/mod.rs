@@ -16,23 +16,19 @@ use std::{
     sync::Arc,
 };
 
-/// The longest key, in bytes.
 pub const KEY_BYTES_MAX: usize = 1024;
 
 /// The largest value, in bytes: a reader holds all of them in memory.
 pub const VALUE_BYTES_MAX: usize = 64 << 20;
 
-/// The objects, as their leader has them.
 pub struct Objects {
     cluster: ClusterId,
     epoch: Epoch,
     objects: BTreeMap<String, Object>,
-    /// The number of the last commit.
     version: u64,
     log: Box<dyn Log<ObjectChange>>,
 }
 
-/// A value and its version.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Object {
     /// The number of the commit that put it. Never used again.
@@ -43,28 +39,21 @@ pub struct Object {
 /// What must hold of an object for a commit to happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
-    /// Nothing.
     Any,
-    /// It is not there.
     Absent,
-    /// It has this version.
     Version(u64),
 }
 
-/// What a commit does to one object.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Operation {
-    /// It gets a value.
     Put {
         key: String,
-        /// What must hold of it before.
         expected: Expected,
         value: Arc<[u8]>,
     },
     /// It goes. One that is not there stays away.
     Delete {
         key: String,
-        /// What must hold of it before.
         expected: Expected,
     },
 }
@@ -121,7 +110,6 @@ impl Objects {
         self.epoch
     }
 
-    /// The object of this key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&Object> {
         self.objects.get(key)

@@ -27,9 +27,7 @@ const SILENCE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_se
 pub(super) enum Event {
     Connected,
     Disconnected,
-    /// The session is over.
     Expired,
-    /// A watched node changed.
     Changed(String),
 }
 

@@ -32,7 +32,6 @@ const RECHECK_TIME: Duration = Duration::from_secs(20);
 /// stands still, or is cut off, does not say that it leads no more.
 const LOOK_AGAIN: Duration = Duration::from_secs(10);
 
-/// Follows who leads, until it is dropped.
 #[derive(Debug)]
 pub struct Detector {
     leader_state: watch::Receiver<LeaderState>,

@@ -10,10 +10,8 @@ use std::sync::{
 };
 use tokio::sync::watch;
 
-/// The known state of the leadership.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct LeaderState {
-    /// The leader, if one is known.
     pub leader: Option<Leader>,
     /// Why it may be otherwise, for people.
     pub error: Option<String>,

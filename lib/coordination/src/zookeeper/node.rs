@@ -30,13 +30,11 @@ pub struct NodeError {
 }
 
 impl Node {
-    /// The node at the path of this address.
     #[must_use]
     pub const fn new(address: Address) -> Self {
         Self { address }
     }
 
-    /// Its address, for people.
     #[must_use]
     pub fn address(&self) -> String {
         self.address.to_string()
@@ -55,7 +53,6 @@ impl Node {
         self.try_to(Action::Write(data)).await.map(drop)
     }
 
-    /// Removes it, if it is there.
     pub async fn remove(&self) -> Result<(), NodeError> {
         self.try_to(Action::Remove).await.map(drop)
     }

@@ -22,7 +22,6 @@ use tokio::sync::watch;
 /// Between attempts to begin a session; the longest, after many failures.
 const RETRY: (Duration, Duration) = (Duration::from_millis(200), Duration::from_secs(2));
 
-/// The log of a cluster in ZooKeeper.
 #[derive(Debug)]
 pub struct ZooKeeper<R = RegistryChange> {
     address: Address,
@@ -42,7 +41,6 @@ enum Failed {
 }
 
 impl ZooKeeper {
-    /// The log of a registry at this address.
     #[must_use]
     pub fn new(address: Address) -> Self {
         Self::at(address)

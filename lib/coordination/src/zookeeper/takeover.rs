@@ -11,7 +11,6 @@ use crate::{
 use coordination_core::Sealed;
 use proto_types::{ClusterId, registry::RegistryChange};
 
-/// A candidate's takeover of the log.
 #[derive(Debug)]
 pub struct Takeover<R: Record = RegistryChange> {
     candidate: Candidate,
@@ -20,7 +19,6 @@ pub struct Takeover<R: Record = RegistryChange> {
 }
 
 impl<R: Record> Takeover<R> {
-    /// The takeover of a candidate that has read nothing yet.
     #[must_use]
     pub fn new(candidate: Candidate) -> Self {
         Self { candidate, replay: Replay::default(), author: None }

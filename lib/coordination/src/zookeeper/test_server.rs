@@ -15,7 +15,6 @@ const SESSION_TIMEOUT_MS: i32 = 10_000;
 
 pub(super) struct Server {
     listener: TcpListener,
-    /// The error code of its answers.
     code: AtomicI32,
 }
 

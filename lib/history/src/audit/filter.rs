@@ -27,11 +27,9 @@ pub struct Filter {
     pub object: Option<String>,
     /// Plain text that the action contains, ignoring the case of ASCII letters.
     pub action: Option<String>,
-    /// Equals the result.
     pub result: Option<String>,
     /// Time and id of the last entry of the previous page.
     pub after: Option<(u64, String)>,
-    /// Reverses the order.
     pub newest_first: bool,
     /// Maximum number of entries. 0 means 1,000.
     pub limit: u32,

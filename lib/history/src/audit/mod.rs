@@ -7,11 +7,8 @@ use serde::{Deserialize, Serialize};
 
 pub use self::filter::Filter;
 
-/// Size limit of [`Entry::message`], in bytes.
 pub const MESSAGE_BYTES_MAX: usize = 2048;
-/// Size limit of [`Entry::object`], in bytes.
 pub const OBJECT_BYTES_MAX: usize = 1024;
-/// Size limit of every other text of an [`Entry`], in bytes.
 pub const TEXT_BYTES_MAX: usize = 256;
 
 /// One action that somebody took or tried.
@@ -27,10 +24,8 @@ pub struct Entry {
     pub server: String,
     /// The caller, for example `user:alice`.
     pub principal: String,
-    /// The caller's network address.
     pub address: String,
     pub action: String,
-    /// The target of the action.
     pub object: String,
     /// `done`, `refused` or `failed`.
     pub result: String,

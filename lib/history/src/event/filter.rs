@@ -25,19 +25,15 @@ pub struct EventFilter {
     pub until_ms: Option<u64>,
     /// The kind is one of these. Empty: any kind.
     pub kinds: Vec<String>,
-    /// The kind is none of these.
     pub without_kinds: Vec<String>,
     /// Plain texts that the summary contains, ignoring the case of ASCII letters.
     pub words: Vec<String>,
-    /// Plain texts that it does not contain.
     pub without_words: Vec<String>,
-    /// Leaves out events that are no failures.
     pub failures_only: bool,
     /// Leaves out events that have nothing to do with somebody.
     pub audience: Option<Audience>,
     /// Time and id of the last event of the previous page.
     pub before: Option<(u64, String)>,
-    /// Maximum number of events.
     pub limit: u32,
 }
 

@@ -34,9 +34,7 @@ const RELOAD_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why there is no new certificate.
 enum Failure {
-    /// Trying again may help.
     Transient(String),
-    /// Somebody has to change something.
     Final(Error),
 }
 
@@ -107,7 +105,6 @@ impl Member {
         }
     }
 
-    /// Whether it should ask for a certificate now.
     #[must_use]
     pub fn is_due(&self) -> bool {
         self.new_token().is_some() || self.is_certificate_due()
@@ -243,13 +240,11 @@ impl Member {
         self.current().given.as_ref().map(|given| given.fingerprints.clone()).unwrap_or_default()
     }
 
-    /// The name in the operator's certificate, if that identifies this role.
     #[must_use]
     pub fn operator_name(&self) -> Option<String> {
         self.current().given.as_ref().filter(|given| given.names_role()).map(|given| given.details.name.clone())
     }
 
-    /// What the operator's certificate says, if there is one.
     #[must_use]
     pub fn operator_certificate(&self) -> Option<certificate::Details> {
         self.current().given.as_ref().map(|given| given.details.clone())

@@ -12,7 +12,6 @@ use std::{
     sync::Arc,
 };
 
-/// The directory, below a role's own, with its credentials.
 pub const DIRECTORY: &str = "security";
 
 const STATE: &str = "membership.json";

@@ -72,7 +72,6 @@ impl Member {
         }
     }
 
-    /// Adds this server's id, version and clock to an announcement.
     #[must_use]
     pub fn stamp(&self, announcement: Announcement) -> Announcement {
         let (now_ms, version) = (datetime::now(), env!("CARGO_PKG_VERSION").to_owned());

@@ -18,7 +18,6 @@ use tokio::{
 };
 use tonic::{Code, Status};
 
-/// The kind of the event that the registry was restored.
 pub const RESTORED: &str = "registry_restored";
 
 /// Between two exchanges of a standby master: so much of the history is only on the leader's disk.
@@ -61,7 +60,6 @@ impl Member {
         self.0.events.record(wire::read_event(event));
     }
 
-    /// Its events. Only a master has those of the whole cluster.
     #[must_use]
     pub fn events(&self) -> &EventLog {
         &self.0.events

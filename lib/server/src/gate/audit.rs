@@ -17,11 +17,8 @@ use tonic::{Code, Status};
 /// A change or a refusal.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
-    /// Who asked.
     pub principal: String,
-    /// From where.
     pub address: String,
-    /// For what.
     pub action: String,
     /// What it concerned. May be empty.
     pub object: String,
@@ -30,19 +27,15 @@ pub struct Event {
     pub message: String,
 }
 
-/// What came of a request.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
-    /// It was carried out.
     Done,
     /// A credential or a permission was missing, or a limit was reached.
     Refused,
-    /// It was allowed, and went wrong.
     Failed,
 }
 
 impl Outcome {
-    /// Its word in the audit log.
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {

@@ -75,25 +75,21 @@ impl Caller {
         extensions.get().cloned().unwrap_or_else(|| Identity::anonymous().into())
     }
 
-    /// A caller who needs no credential.
     #[must_use]
     pub fn unchecked() -> Self {
         Identity::unchecked().into()
     }
 
-    /// The caller's identity, to keep.
     #[must_use]
     pub fn identity(&self) -> Arc<Identity> {
         Arc::clone(&self.0.identity)
     }
 
-    /// The caller's IP address, or its Unix user.
     #[must_use]
     pub fn address(&self) -> &str {
         &self.0.address
     }
 
-    /// Whether the request came over TLS.
     #[must_use]
     pub fn has_tls(&self) -> bool {
         self.0.tls_credentials.is_some()

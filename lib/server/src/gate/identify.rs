@@ -21,7 +21,6 @@ use std::{
 };
 use tokio::sync::watch;
 
-/// What a caller without a credential is told.
 pub const NO_CREDENTIAL: &str = "this cluster needs a credential: log in with `proffer login MASTER`, set PROFFER_TOKEN, or send \
      a token over https as `Authorization: Bearer TOKEN` or as the password; agents, masters and services start with \
      --join TOKEN";
@@ -29,7 +28,6 @@ pub const NO_CREDENTIAL: &str = "this cluster needs a credential: log in with `p
 static UNCHECKED: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::unchecked()));
 static ANONYMOUS: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::anonymous()));
 
-/// What a caller has shown.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Proof {
     Token(Token),
@@ -37,7 +35,6 @@ pub enum Proof {
     Certified(String),
 }
 
-/// The holder of a credential.
 #[derive(Debug, Clone)]
 pub struct Verified {
     pub identity: Arc<Identity>,

@@ -41,13 +41,9 @@ const REFUSED_BYTES_MAX: usize = 16 * 1024;
 /// The longest such object in the audit log.
 const OBJECT_CHARACTERS_MAX: usize = 300;
 
-/// What a gate is made of.
 pub struct Parts {
-    /// The server's certificate, and the authorities that it trusts.
     pub keyring: Arc<Keyring>,
-    /// Says whose a credential is.
     pub verifier: Arc<dyn Verifier>,
-    /// All routes of the server.
     pub table: Table,
     /// Whether callers without a credential may do everything.
     pub is_insecure: bool,

@@ -5,23 +5,17 @@ use access::{Kind, Permission, Permissions};
 use axum::http::Method;
 use std::collections::HashMap;
 
-/// The method of a route that is a gRPC call.
 pub const GRPC: &str = "gRPC";
 
-/// Who may call a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Need {
     /// Everybody, also without a credential.
     Nothing,
     /// Users, services, masters and tasks. The handler checks the object, or shows only what the caller may see.
     Caller,
-    /// Who has the permission `view`.
     View,
-    /// Who has the permission `operate`.
     Operate,
-    /// Who has every permission.
     Administrator,
-    /// Who may run a framework in some role.
     Framework,
     /// Agents, also those that are gone: they have to be told.
     Agent,
@@ -30,14 +24,12 @@ pub enum Need {
     Master,
 }
 
-/// A route of a server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Route {
     /// [`GRPC`], or a method of HTTP. `GET` includes `HEAD`.
     pub method: &'static str,
     /// Its path. A part in braces stands for any one part, and `**` for any number of parts.
     pub path: &'static str,
-    /// Who may call it.
     pub need: Need,
     /// What it changes, as the audit log says it, such as `cancel job`. None: it is only recorded if it is refused.
     pub action: Option<&'static str>,
@@ -62,7 +54,6 @@ impl Route {
         Self { method, path, need, action: None, is_stream: false }
     }
 
-    /// The same route, recorded in the audit log as this action.
     #[must_use]
     pub const fn changes(self, action: &'static str) -> Self {
         Self { action: Some(action), ..self }

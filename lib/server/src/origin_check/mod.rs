@@ -62,7 +62,6 @@ pub struct RequestedPage {
     pub uri: Uri,
     /// The host and port in the request, if it came from another machine without TLS. Others could read a token then.
     pub plain_host: Option<String>,
-    /// See [`proxy::root`].
     pub root: String,
 }
 
@@ -95,7 +94,6 @@ enum Refusal {
 }
 
 impl OriginCheck {
-    /// Accepts this machine's names and those of the options.
     #[must_use]
     pub fn new(options: &HostOptions) -> Self {
         let (mut names, mut origins) = (Names::new(options.allowed_hosts.clone()), Vec::new());
@@ -112,7 +110,6 @@ impl OriginCheck {
         Self(Arc::new(Rules { origins: [self.0.origins.as_slice(), origins].concat(), ..Rules::clone(&self.0) }))
     }
 
-    /// Lets the gate identify callers and check their permissions.
     #[must_use]
     pub fn with_gate(self, gate: Gate) -> Self {
         Self(Arc::new(Rules { gate: Some(gate), ..Rules::clone(&self.0) }))

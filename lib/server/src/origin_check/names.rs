@@ -55,9 +55,7 @@ impl fmt::Display for HostPattern {
 /// All names that are accepted.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Names {
-    /// This machine's names.
     own: Vec<String>,
-    /// Names that an operator added.
     added: Vec<HostPattern>,
 }
 
@@ -90,7 +88,6 @@ impl Names {
     }
 }
 
-/// The host of `HOST`, `HOST:PORT` or `[ADDRESS]:PORT`.
 #[must_use]
 pub fn host_of(authority: &str) -> &str {
     if let Some((address, _)) = authority.strip_prefix('[').and_then(|rest| rest.split_once(']')) {

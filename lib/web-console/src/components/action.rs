@@ -9,7 +9,6 @@ use serde::Serialize;
 pub struct Action {
     label: Text,
     path: String,
-    /// Whether it leads to a page instead of opening a form.
     is_link: bool,
     is_main: bool,
     explanation: Text,
@@ -44,17 +43,14 @@ impl Action {
         Self { confirmation: Text::name(label), ..self }
     }
 
-    /// Shows the command that does the same.
     pub fn command(self, command: impl AsRef<str>) -> Self {
         Self { command: Text::sentence(command), ..self }
     }
 
-    /// Makes it the highlighted button of its page.
     pub fn main(self) -> Self {
         Self { is_main: true, ..self }
     }
 
-    /// Posts this value too.
     pub fn hidden(mut self, name: &'static str, value: impl ToString) -> Self {
         self.hidden.push((name, value.to_string()));
         self

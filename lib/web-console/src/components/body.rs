@@ -35,7 +35,6 @@ pub(crate) enum Shape {
 }
 
 impl Body {
-    /// Says that there is nothing, such as "No tasks run here."
     pub fn nothing(sentence: impl AsRef<str>) -> Self {
         Self(Shape::Nothing { text: Text::sentence(sentence) })
     }
@@ -51,7 +50,6 @@ impl Body {
         Self(Shape::Sentences { sentences: sentences.collect() })
     }
 
-    /// Labels with one value each.
     pub fn facts(facts: impl IntoIterator<Item = (impl AsRef<str>, Cell)>) -> Self {
         Self::listed_facts(facts.into_iter().map(|(label, cell)| (label, vec![cell])))
     }
@@ -62,7 +60,6 @@ impl Body {
         Self(Shape::Facts { facts: facts.map(|(label, cells)| (Text::name(label), cells)).collect() })
     }
 
-    /// Large numbers side by side.
     pub fn figures(figures: impl IntoIterator<Item = Figure>) -> Self {
         Self(Shape::Figures { figures: figures.into_iter().collect() })
     }
@@ -96,7 +93,6 @@ impl Body {
         Self(Shape::Table(Table::new(columns, rows.into_iter().collect(), none, None)))
     }
 
-    /// An action whose form is already open.
     pub fn form(action: Action) -> Self {
         Self(Shape::Form { action })
     }

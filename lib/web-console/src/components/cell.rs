@@ -16,7 +16,6 @@ pub enum Tone {
     Warn,
     /// On its way, such as starting or waiting.
     Busy,
-    /// Working.
     Good,
     /// Over, or switched off.
     Off,
@@ -29,7 +28,6 @@ pub(crate) struct Bar {
     used: u64,
 }
 
-/// A word, link, state or amount.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 #[must_use]
 pub struct Cell {
@@ -79,12 +77,10 @@ impl Cell {
         Self { text: Text::name("—"), style: "faint", ..Self::default() }
     }
 
-    /// A name that leads to a page.
     pub fn link(text: impl AsRef<str>, href: impl Into<String>) -> Self {
         Self::text(text).to(Some(href.into()))
     }
 
-    /// A state with a coloured dot.
     pub fn state(tone: Tone, text: impl AsRef<str>) -> Self {
         Self { tone: Some(tone), ..Self::text(text) }
     }
@@ -118,7 +114,6 @@ impl Cell {
         Self { href: href.filter(|href| is_safe(href)), ..self }
     }
 
-    /// The same with a quieter remark behind it.
     pub fn note(self, note: impl AsRef<str>) -> Self {
         Self { note: Text::name(note), ..self }
     }
@@ -128,7 +123,6 @@ impl Cell {
         Self { bar: Some(Bar::new(asked, used, whole)), ..self }
     }
 
-    /// The same, indented as a branch of a tree.
     pub fn indented(self, depth: usize) -> Self {
         Self { indent: "\u{2003}".repeat(depth.min(10)), ..self }
     }

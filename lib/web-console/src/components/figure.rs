@@ -6,7 +6,6 @@ use super::{
 };
 use serde::Serialize;
 
-/// One large number with its label.
 #[derive(Debug, Clone, Default, Serialize)]
 #[must_use]
 pub struct Figure {
@@ -30,12 +29,10 @@ impl Figure {
         Self { bar: Some(Bar::new(asked, used.unwrap_or(0), whole)), ..figure }
     }
 
-    /// The same, followed by "of" and a whole.
     pub fn of(self, whole: impl ToString) -> Self {
         Self { whole: Text::name(whole.to_string()), ..self }
     }
 
-    /// The same with a line below it.
     pub fn note(self, note: impl AsRef<str>) -> Self {
         Self { note: Text::name(note), ..self }
     }

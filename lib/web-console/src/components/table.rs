@@ -46,7 +46,6 @@ pub(crate) struct Paging {
 }
 
 impl Filter {
-    /// The filter that somebody has typed.
     #[must_use]
     pub fn new(text: &str) -> Self {
         let word = |word: &str| match word.strip_prefix('-').filter(|rest| !rest.is_empty()) {
@@ -56,13 +55,11 @@ impl Filter {
         Self { words: text.split_whitespace().take(WORDS_MAX).map(word).collect() }
     }
 
-    /// Whether it lets everything through.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.words.is_empty()
     }
 
-    /// Whether a row with these texts passes.
     #[must_use]
     pub fn admits(&self, texts: &[&str]) -> bool {
         self.words.iter().all(|(word, is_wanted)| texts.iter().any(|text| contains(text, word)) == *is_wanted)

@@ -26,16 +26,13 @@ const TIMEOUT: Duration = Duration::from_secs(2);
 /// The files of a task's output.
 const STREAMS: [&str; 2] = ["stdout", "stderr"];
 
-/// The pieces of a file.
 pub type Chunks = BoxStream<'static, Result<v1::FileChunk, Status>>;
 
-/// Reads files of sandboxes.
 pub trait Source: Sync {
     /// Starts to read.
     fn read(&self, request: v1::FileRequest) -> impl Future<Output = Result<Chunks, Status>> + Send;
 }
 
-/// The task whose output is wanted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Task {
     pub framework: String,

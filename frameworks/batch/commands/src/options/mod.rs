@@ -30,9 +30,7 @@ pub(crate) struct Given {
 pub(crate) enum Origin {
     /// One of Slurm's commands, a variable of theirs, or an `#SBATCH` line.
     Slurm,
-    /// `proffer job submit`.
     ProfferCommand,
-    /// A `#PROFFER` line.
     ProfferLine,
 }
 
@@ -79,7 +77,6 @@ impl JobOptions {
         self
     }
 
-    /// These options with `--sandbox`.
     #[must_use]
     pub fn in_sandbox(mut self) -> Self {
         self.0.push(Given { name: "sandbox", value: String::new(), origin: Origin::ProfferCommand });

@@ -86,7 +86,6 @@ pub(crate) enum Step {
     Batch,
     /// Slurm's step for adopted processes, which no job has here.
     Extern,
-    /// A call of `srun`.
     Numbered(u32),
 }
 

@@ -31,15 +31,12 @@ use reqwest::Method;
 use serde_json::Value;
 use std::{collections::BTreeSet, path::Path};
 
-/// A job that is ready to be submitted.
 #[derive(Debug)]
 pub struct Submission {
     /// All its options, with those of its script.
     pub options: JobOptions,
     pub(crate) spec: Spec,
-    /// The hosts that its options name.
     hosts: BTreeSet<String>,
-    /// Things that the user should know.
     notes: Vec<String>,
 }
 

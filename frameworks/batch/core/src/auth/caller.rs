@@ -9,7 +9,6 @@ use std::sync::Arc;
 /// The owner of jobs whose submitter names no user.
 pub const ANONYMOUS: &str = "anonymous";
 
-/// Who asks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Caller {
     /// A client that needs no credential, and that nobody has identified. It may do everything.
@@ -20,7 +19,6 @@ pub enum Caller {
     Checked(Arc<Identity>),
 }
 
-/// A user whom the operating system has identified.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct UnixUser {
     pub name: String,
@@ -56,38 +54,32 @@ impl UnixUser {
 }
 
 impl Caller {
-    /// Checks that the caller may list jobs and agents at all.
     pub fn require_lists(&self, view: &View) -> Result<(), Refused> {
         self.checked(view).map_or(Ok(()), Checked::require_lists)
     }
 
-    /// Whether lists show a job to the caller.
     #[must_use]
     pub fn sees(&self, view: &View, job: &Job) -> bool {
         self.checked(view).is_none_or(|checked| checked.sees(job))
     }
 
-    /// Whether the caller sees everybody's jobs.
     #[must_use]
     pub fn sees_all(&self) -> bool {
         let Self::Checked(identity) = self else { return true };
         identity.may(&Permission::View) || identity.may(&Permission::AllJobs)
     }
 
-    /// Whether the caller sees what this user has used.
     #[must_use]
     pub fn sees_user(&self, user: &str) -> bool {
         self.sees_all() || matches!(self, Self::Checked(identity) if crate::owner(identity) == user)
     }
 
-    /// Whether the caller may give this command for a job.
     #[must_use]
     pub fn may_change(&self, view: &View, job: &Job, command: &Command) -> bool {
         let checked = self.checked(view);
         checked.map_or_else(|| self.controls(view, job), |checked| checked.require_change(job, command).is_ok())
     }
 
-    /// Checks that the caller may see a job.
     pub fn require_view(&self, view: &View, job: &Job) -> Result<(), Refused> {
         self.checked(view).map_or(Ok(()), |checked| checked.require_view(job))
     }
@@ -117,7 +109,6 @@ impl Caller {
         self.checked(view).is_some_and(|checked| !checked.controls(job))
     }
 
-    /// Whether the caller gets the key with which to start steps in a job.
     #[must_use]
     pub fn may_start_steps(&self, view: &View, job: &Job) -> bool {
         self.controls(view, job) && self.checked(view).is_none_or(|checked| checked.require_user_of(job).is_ok())

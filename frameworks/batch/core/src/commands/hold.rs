@@ -10,7 +10,6 @@ impl Job {
         self.spec.held || self.held_elements.contains(&index)
     }
 
-    /// Whether anything of the job is held.
     #[must_use]
     pub fn has_holds(&self) -> bool {
         self.spec.held || !self.held_elements.is_empty()

@@ -25,7 +25,6 @@ pub(crate) fn invalid(field: &str, message: impl Into<String>) -> Refused {
 }
 
 impl Job {
-    /// Whether a request to requeue the job would run anything again.
     #[must_use]
     pub fn can_be_requeued(&self) -> bool {
         self.cancelled.is_none() && !self.is_interactive() && self.tally.active + self.tally.over() > 0

@@ -44,7 +44,6 @@ pub struct Update {
 }
 
 impl Update {
-    /// The update that holds or releases elements.
     #[must_use]
     pub fn of_hold(elements: Array, is_held: bool) -> Self {
         let (hold, release) = if is_held { (Some(elements), None) } else { (None, Some(elements)) };

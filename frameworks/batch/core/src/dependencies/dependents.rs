@@ -9,9 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// The state of a dependency, the worst first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum DependencyState {
-    /// It can never be met.
     Never,
-    /// It may still be met.
     Open,
     Met,
 }

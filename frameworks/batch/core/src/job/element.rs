@@ -10,9 +10,7 @@ use utoipa::ToSchema;
 /// One run of a job that was begun at least once, or is over.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 pub struct Element {
-    /// How often it was begun.
     pub attempt: u32,
-    /// How often it failed.
     pub failures: u32,
     #[serde(flatten)]
     pub phase: Phase,
@@ -24,7 +22,6 @@ pub struct Element {
     /// When all its tasks ran, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub running_ms: Option<u64>,
-    /// How the last attempt ended.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<End>,
     /// How the attempt before this one failed; none: it did not.
@@ -48,7 +45,6 @@ pub struct Element {
     pub steps: Vec<StepRecord>,
 }
 
-/// Where an element stands.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case", tag = "phase")]
 pub enum Phase {
@@ -57,7 +53,6 @@ pub enum Phase {
         /// Not before this time, in milliseconds since 1970.
         not_before_ms: u64,
     },
-    /// Its tasks are launched or run.
     Active {
         /// Why it is being ended; none: it is not.
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -79,10 +74,8 @@ pub enum Ending {
     Lost,
 }
 
-/// Where a task is.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Rank {
-    /// The agent's id.
     pub agent: String,
     pub host: String,
     /// The hostname at the launch, if it has changed since. The names of output files contain this one.
@@ -106,7 +99,6 @@ pub struct Rank {
 }
 
 impl Rank {
-    /// What steps can use there.
     #[must_use]
     pub fn capacity(&self) -> Capacity {
         Capacity { tasks: self.slots, cpus: self.cpus.max(self.slots), gpus: self.gpus }
@@ -263,7 +255,6 @@ impl Element {
         }
     }
 
-    /// Whether its tasks are launched or run.
     #[must_use]
     pub const fn is_active(&self) -> bool {
         matches!(self.phase, Phase::Active { .. })

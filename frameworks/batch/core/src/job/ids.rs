@@ -37,12 +37,10 @@ pub struct ElementId {
 pub struct RankId {
     pub element: ElementId,
     pub attempt: u32,
-    /// Which of its tasks.
     pub rank: u32,
 }
 
 impl RankId {
-    /// The id of the task. With an array, its index is in it.
     #[must_use]
     pub fn task(self, has_array: bool) -> TaskId {
         let Self { element: ElementId { job, index }, attempt, rank } = self;

@@ -21,7 +21,6 @@ use utoipa::ToSchema;
 #[derive(Debug, Clone, PartialEq)]
 pub struct Job {
     pub id: JobId,
-    /// Who submitted it.
     pub user: String,
     /// When, in milliseconds since 1970.
     pub submitted_ms: u64,
@@ -42,15 +41,12 @@ pub struct Job {
     pub(crate) ready_when_released: OrdSet<u32>,
     /// Those that were begun at least once, or are over.
     pub elements: OrdMap<u32, Arc<Element>>,
-    /// How many elements stand where.
     pub tally: ElementCounts,
     /// What its running elements have requested.
     pub requested: Requested,
     /// When it was begun first, in milliseconds since 1970; what it waited for counts no more then.
     pub begun_ms: Option<u64>,
-    /// How many attempts failed of elements that are tried again.
     pub failures: u32,
-    /// How the last one of them failed.
     pub last_failure: Option<End>,
     /// The id by which a repeated submission is recognised.
     pub(crate) submission: Option<String>,
@@ -78,10 +74,8 @@ pub struct Cancelled {
     pub at_ms: u64,
 }
 
-/// What tasks have requested.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Requested {
-    /// Thousandths of processors.
     pub cpus_milli: u64,
     pub memory_bytes: u64,
 }
@@ -151,7 +145,6 @@ impl ElementCounts {
 }
 
 impl Job {
-    /// A job that was never begun.
     #[must_use]
     pub fn new(id: JobId, user: String, submitted_ms: u64, spec: Spec) -> Self {
         let shape = Arc::new(Shape::of(&spec));
@@ -271,7 +264,6 @@ impl Job {
         self.cancelled.is_some() || (self.elements.len() >= self.tally.total as usize && self.only_waited == 0)
     }
 
-    /// Whether all of it is over.
     #[must_use]
     pub const fn is_over(&self) -> bool {
         self.tally.over() >= self.tally.total

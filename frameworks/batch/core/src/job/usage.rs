@@ -26,7 +26,6 @@ impl ResourceUsage {
         updates.filter_map(TaskStatus::usage).map(of_task).reduce(Self::plus)
     }
 
-    /// The usage of two tasks together.
     #[must_use]
     pub fn plus(self, other: Self) -> Self {
         Self {

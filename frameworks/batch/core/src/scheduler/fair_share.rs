@@ -31,11 +31,9 @@ pub(crate) struct Usage {
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Shares {
     used: OrdMap<String, Usage>,
-    /// The cost of what runs.
     running: OrdMap<String, f64>,
 }
 
-/// One user's fair share.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Share {
     pub user: String,
@@ -45,9 +43,7 @@ pub struct Share {
     pub used_cpu_seconds: f64,
     /// What their running jobs cost, in processors.
     pub running_cpus: f64,
-    /// The number of their jobs that run.
     pub running_jobs: u32,
-    /// The number of their other jobs that have not ended.
     pub waiting_jobs: u32,
 }
 

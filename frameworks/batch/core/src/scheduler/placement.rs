@@ -44,7 +44,6 @@ pub(crate) struct Demand<'a> {
     /// Whether its tasks need a port on each agent, by which they are started from elsewhere.
     pub(crate) needs_port: bool,
     pub(crate) constraints: &'a [NodeConstraint],
-    /// Hostnames that must be among its agents.
     required_hosts: Option<&'a BTreeSet<String>>,
     has_long_script: bool,
     tasks_by_host: Option<&'a BTreeMap<String, u32>>,

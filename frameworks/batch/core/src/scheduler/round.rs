@@ -65,11 +65,9 @@ pub(crate) struct Round {
 
 /// What became of the turn of a job.
 enum StartResult {
-    /// An element was begun, and there may be more of it.
     Begun,
     /// Nothing more of it may begin now.
     Done,
-    /// There is no place for it.
     Blocked,
 }
 

@@ -31,12 +31,10 @@ pub enum StartEstimate {
     },
 }
 
-/// An agent that takes jobs.
 #[derive(Debug, Clone)]
 pub struct FreeAgent<'a> {
     pub id: AgentId,
     pub info: &'a AgentInfo,
-    /// The resources that no task uses.
     pub free: Quantities,
 }
 
@@ -44,7 +42,6 @@ pub struct FreeAgent<'a> {
 type Ends<'a> = BTreeMap<&'a str, Vec<(u64, Quantities)>>;
 
 impl View {
-    /// What would become of a job with this number and description.
     #[must_use]
     pub fn estimate_start(
         &self,

@@ -9,7 +9,6 @@ const NO_INDEX: u32 = 0xffff_fffe;
 /// The most digits of a padded number.
 const WIDTH_MAX: usize = 10;
 
-/// The values for the placeholders of a pattern.
 #[derive(Debug, Clone, Copy, Default)]
 pub struct Placeholders<'a> {
     /// `%j`.

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use std::collections::{BTreeMap, BTreeSet};
 use utoipa::ToSchema;
 
-/// The name under which Slurm's commands show the cluster.
 pub const CLUSTER: &str = "proffer";
 
 /// The name of the only partition, which contains all agents.

@@ -4,10 +4,8 @@ use crate::{Answer, Batch, Element, ElementId, JobId, Refused, ResourceUsage, co
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-/// Only so many steps of a job are recorded.
 pub const STEPS_MAX: usize = 100;
 
-/// The most characters in the name or in the list of agents of a record.
 pub const STEP_TEXT_MAX: usize = 100;
 
 /// The most characters that are kept of the reason for a failed start.

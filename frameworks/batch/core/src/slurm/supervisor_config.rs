@@ -3,10 +3,8 @@
 use super::{Inherited, Warning};
 use serde::{Deserialize, Serialize};
 
-/// The variable with the [`SupervisorConfig`], as JSON.
 pub const SUPERVISOR_CONFIG: &str = "PROFFER_BRIEFING";
 
-/// The variable with the text of the script.
 pub const SCRIPT: &str = "PROFFER_SCRIPT";
 
 /// The variable with the job's number, if the script is too long for [`SCRIPT`] and must be downloaded.
@@ -16,7 +14,6 @@ pub const SCRIPT_JOB: &str = "PROFFER_SCRIPT_JOB";
 /// the supervisor, and `/bin/sh` does not drop bash's exported functions, such as `module`.
 pub const EXPORTED: &str = "PROFFER_EXPORTED_";
 
-/// The configuration of a supervisor.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SupervisorConfig {
@@ -32,7 +29,6 @@ pub struct SupervisorConfig {
     pub script: Option<Script>,
 }
 
-/// What a job has on one agent.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Capacity {
     /// The number of tasks that were placed there.
@@ -42,7 +38,6 @@ pub struct Capacity {
     pub gpus: u32,
 }
 
-/// How to run a job's script.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Script {
@@ -57,6 +52,5 @@ pub struct Script {
     pub error: Option<String>,
     /// Whether these files keep their contents.
     pub append: bool,
-    /// The submitter's umask and limits.
     pub inherited: Inherited,
 }

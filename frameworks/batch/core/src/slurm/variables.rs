@@ -10,13 +10,11 @@ pub type Variables = BTreeMap<String, String>;
 /// The variable that lists a job's agents as `host:port:tasks`, separated by commas.
 pub const STEP_HOSTS: &str = "PROFFER_STEP_HOSTS";
 
-/// The variable with the key that admits a process to a job's agents.
 pub const STEP_KEY: &str = "PROFFER_STEP_KEY";
 
 /// How a key begins if the job's ports only speak TLS.
 pub const SECURED_KEY: &str = "tls-";
 
-/// The variable that is set if all agents of a job have a supervisor.
 pub const SUPERVISED: &str = "PROFFER_SUPERVISED";
 
 /// The variable with the job's seconds between SIGTERM and SIGKILL.
@@ -28,7 +26,6 @@ pub fn is_credential(name: &str) -> bool {
     [token::VARIABLE, token::TASK_VARIABLE].contains(&name) || (name.starts_with("PROFFER_") && name.ends_with("_JOIN"))
 }
 
-/// Counts per agent as Slurm writes them: `4(x3),2`.
 pub fn repeated(counts: impl IntoIterator<Item = u32>) -> String {
     let counts: Vec<u32> = counts.into_iter().collect();
     let groups = counts.chunk_by(u32::eq).map(|same| match same {

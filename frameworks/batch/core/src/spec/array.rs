@@ -3,7 +3,6 @@
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, num::NonZeroU32, str::FromStr};
 
-/// The most elements that one job may have.
 pub const ELEMENTS_MAX: usize = 100_000;
 
 /// The indices of an array, written as Slurm's users write them: `0-99`, `1,5,7-9`, `0-100:10`, with `%20` for twenty at
@@ -47,7 +46,6 @@ impl Array {
         self.sorted.last().map_or(0, |(part, before)| before + part.count() as u32)
     }
 
-    /// Whether this is one of them.
     #[must_use]
     pub fn has(&self, index: u32) -> bool {
         self.position(index).is_some()
@@ -74,7 +72,6 @@ impl Array {
         if let [part] = self.parts.as_slice() { part.step.get() } else { 1 }
     }
 
-    /// The lowest and the highest index.
     #[must_use]
     pub fn bounds(&self) -> (u32, u32) {
         let lowest = self.sorted.first().map(|(part, _)| part.first);

@@ -4,13 +4,11 @@ use crate::JobId;
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, fmt, str::FromStr};
 
-/// What must have become of another job.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Condition {
     /// All of it has begun, or will never.
     After,
     AfterAny,
-    /// All of it succeeded.
     AfterOk,
     /// It is over, and not all of it succeeded.
     AfterNotOk,
@@ -18,20 +16,17 @@ pub enum Condition {
     AfterCorr,
 }
 
-/// One job that another waits for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Dependency {
     pub job: JobId,
     /// Only this element of its array. Default: the whole job.
     pub index: Option<u32>,
-    /// What must have become of it.
     pub condition: Condition,
     /// With `after`: the minutes that must have passed since its start.
     pub delay_minutes: u32,
 }
 
 impl Dependency {
-    /// A dependency on a whole job.
     #[must_use]
     pub const fn on(job: JobId, condition: Condition) -> Self {
         Self { job, index: None, condition, delay_minutes: 0 }
@@ -98,7 +93,6 @@ impl Dependencies {
         self.jobs.iter().filter(|one| one.condition == Condition::AfterCorr).map(|one| one.job).collect()
     }
 
-    /// Whether nothing is waited for.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.jobs.is_empty() && !self.singleton

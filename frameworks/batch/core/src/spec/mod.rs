@@ -291,7 +291,6 @@ impl Spec {
         Ok(())
     }
 
-    /// What people call it.
     #[must_use]
     pub fn title(&self) -> &str {
         let program = self.command.first().filter(|_| self.script.is_none());
@@ -299,7 +298,6 @@ impl Spec {
         [self.name.as_str(), program.unwrap_or_default()].into_iter().find(|name| !name.is_empty()).unwrap_or("job")
     }
 
-    /// How many tasks one element has.
     #[must_use]
     pub fn tasks(&self) -> u32 {
         let spread = self.nodes.unwrap_or(1).saturating_mul(self.tasks_per_node.unwrap_or(1));
@@ -346,7 +344,6 @@ impl Spec {
         least
     }
 
-    /// What one task gets.
     #[must_use]
     pub fn resources(&self) -> Resources {
         // Checked before: not negative, and not too large.
@@ -382,13 +379,11 @@ impl Spec {
         first + (self.nodes.unwrap_or(1) as usize - 1) * further
     }
 
-    /// After how long it is ended.
     #[must_use]
     pub fn time_limit(&self) -> Option<Duration> {
         self.time_limit_seconds.map(Duration::from_secs)
     }
 
-    /// How long it waits after so many failures.
     #[must_use]
     pub fn retry_delay(&self, failures: u32) -> Duration {
         const MAX: Duration = Duration::from_secs(3600);

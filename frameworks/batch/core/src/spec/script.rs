@@ -2,7 +2,6 @@
 
 use super::{InvalidSpec, Spec};
 
-/// The longest script, in bytes, as in Slurm.
 pub const SCRIPT_BYTES_MAX: usize = 4 << 20;
 
 /// The longest script in a variable. Linux limits a variable to 128 KiB.

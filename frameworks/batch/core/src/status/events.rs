@@ -15,7 +15,6 @@ const RETRY_PAUSE_MS: u64 = 60_000;
 /// The kinds of events, in the order in which they happen.
 const KINDS: [&str; 5] = ["job_submitted", "job_started", "job_retried", "job_requeued", "job_ended"];
 
-/// One thing that happened to a job.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Event {
     /// Its id. A later leader that notices the same thing gives it the same id.
@@ -24,9 +23,7 @@ pub struct Event {
     /// `job_submitted`, `job_started`, `job_retried`, `job_requeued` or `job_ended`.
     pub kind: &'static str,
     pub subject: Subject,
-    /// One line for people.
     pub summary: String,
-    /// Whether something went wrong.
     pub is_failure: bool,
     /// The principal of the job's owner. Empty: nobody in particular.
     pub owner: String,

@@ -103,7 +103,6 @@ pub struct TaskDetail {
 }
 
 impl JobSummary {
-    /// Every state that a job can have.
     pub fn states() -> impl Iterator<Item = &'static str> {
         ["PENDING", "RUNNING", "SCHEDULED"].into_iter().chain(Outcome::ALL.map(Outcome::name))
     }
@@ -149,7 +148,6 @@ impl JobDetail {
 }
 
 impl View {
-    /// A job, as lists show it.
     #[must_use]
     pub fn show(&self, job: &Job, now: Now) -> JobSummary {
         JobSummary {

@@ -7,7 +7,6 @@ use proto_types::{
 };
 
 impl View {
-    /// A job as an object of the cluster.
     #[must_use]
     pub fn subject(&self, job: &Job) -> Subject {
         let name = format!("Job {}", job.id);

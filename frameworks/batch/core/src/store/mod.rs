@@ -16,11 +16,8 @@ use std::{borrow::Cow, fmt};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Key {
     Framework,
-    /// The number of the last job.
     Last,
-    /// Says that the store was just restored.
     Restored,
-    /// What is known about the last restore.
     Restore,
     /// A job, without its elements.
     Job(JobId),
@@ -28,7 +25,6 @@ pub(crate) enum Key {
     Script(JobId),
     /// An element that was begun or is over.
     Element(ElementId),
-    /// What a user used.
     Usage(String),
 }
 

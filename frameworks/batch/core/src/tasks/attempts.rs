@@ -33,7 +33,6 @@ pub(crate) struct Attempt {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum RankState {
-    /// It is on its way.
     Launched,
     /// An earlier leader launched it, and no update has arrived since this one took over.
     Unknown(Monotonic),

@@ -50,7 +50,6 @@ pub(crate) struct ChainHead {
 struct Chain {
     first: ChainHead,
     last: ElementId,
-    /// The number of successors that it should get.
     wanted: u32,
 }
 

@@ -14,7 +14,6 @@ const LIMITS: [(&str, Resource); 4] = [
     ("STACK", Resource::RLIMIT_STACK),
 ];
 
-/// The variables of this process that are valid UTF-8.
 #[must_use]
 pub fn variables() -> Variables {
     std::env::vars_os()
@@ -29,7 +28,6 @@ pub fn unreadable_names() -> Vec<String> {
     unreadable.map(|(name, _)| name.to_string_lossy().into_owned()).collect()
 }
 
-/// The umask and limits of this process.
 #[must_use]
 pub fn own() -> Inherited {
     // The only way to read it is to set it.

@@ -8,7 +8,6 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Operation {
-    /// Run a task with the request's environment.
     Run(Box<Task>),
     /// Reserve cpus and GPUs for a step while the connection lasts. The answer is a `Result<Grant, String>`. The
     /// client ends the step with a `StepResult`.
@@ -18,7 +17,6 @@ pub(crate) enum Operation {
     /// Keep an allocation alive without its holder, until it is cancelled or its time is up.
     Keep,
     Signal(i32, SignalScope),
-    /// Answer with a [`Usage`] for each task.
     Measure,
     /// Add the request's environment to that of the task with this step and rank: see `mpi::open_mpi`.
     #[serde(rename = "lend")]
@@ -62,11 +60,9 @@ impl Task {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(crate) enum Stream {
-    /// To the connection.
     #[default]
     Relay,
     Null,
-    /// To a file on the agent.
     File(String),
 }
 
@@ -82,13 +78,11 @@ pub enum Mpi {
     Pmix,
 }
 
-/// What a step asks for.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct StepRequest {
     pub name: String,
     pub tasks: u32,
-    /// The least and the most agents.
     pub nodes: (u32, u32),
     /// The most tasks on one agent. Default: unlimited.
     pub tasks_per_node: Option<u32>,
@@ -97,9 +91,7 @@ pub struct StepRequest {
     pub gpus_per_task: u32,
     /// GPUs that the tasks on an agent share.
     pub gpus_per_node: u32,
-    /// Positions of agents that must take part.
     pub required: Vec<usize>,
-    /// Positions of agents that must not.
     pub excluded: Vec<usize>,
     /// The exact numbers of tasks by the positions of their agents, in ascending order. Empty: as they fit.
     pub counts: Vec<(usize, u32)>,
@@ -128,13 +120,10 @@ pub(crate) struct Share {
     pub(crate) is_whole: bool,
 }
 
-/// The processes of a job that get a signal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum SignalScope {
-    /// The tasks of all steps.
     Steps,
-    /// The tasks of one step.
     Step(u32),
     /// The script without its children.
     Script,
@@ -142,13 +131,11 @@ pub enum SignalScope {
     All,
 }
 
-/// What one running task has used, together with its children.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Usage {
     /// The step. None for the script and for processes of `mpirun`.
     pub step: Option<u32>,
-    /// The rank in the step.
     pub rank: u32,
     pub pid: i32,
     /// Cpu time in milliseconds.

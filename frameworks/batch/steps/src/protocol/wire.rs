@@ -37,7 +37,6 @@ pub(crate) enum Kind {
     /// Standard input; empty at its end. The supervisor asks for the next frame with an empty one, so that unread input
     /// never holds up a signal.
     Input = 4,
-    /// The number of a signal, as JSON.
     Signal = 5,
     /// The rows and columns of the terminal, as JSON.
     Resize = 6,

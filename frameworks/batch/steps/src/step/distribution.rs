@@ -2,7 +2,6 @@
 
 use crate::protocol::messages::Share;
 
-/// The order of a step's ranks.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Distribution {
     /// All ranks of an agent follow each other.

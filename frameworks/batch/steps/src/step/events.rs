@@ -31,9 +31,7 @@ pub(super) const SIGNALS: [i32; 9] = [
 /// What a running step reacts to while its output is being read.
 #[derive(Debug)]
 pub(super) enum Event {
-    /// A frame from the task of this rank.
     Frame(usize, Frame),
-    /// The connection to the task of this rank has failed.
     Broken(usize, Error),
     /// Standard input; empty at its end.
     Input(Vec<u8>),

@@ -2,14 +2,11 @@
 
 use std::{num::NonZeroU16, str::FromStr};
 
-/// The rule that gives GPUs to the tasks on one agent.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum GpuBinding {
-    /// Each task sees all.
     All,
     /// So many consecutive tasks share one GPU.
     Single(u32),
-    /// Each task has so many.
     PerTask(u32),
     /// The GPU of each task. The list repeats.
     Map(Vec<u32>),

@@ -28,7 +28,6 @@ pub(super) struct Layout<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Route {
     Nowhere,
-    /// To the same stream of this process.
     Own,
     /// To a file that this process opens.
     Local(PathBuf),

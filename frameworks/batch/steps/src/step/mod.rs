@@ -30,12 +30,9 @@ use std::{
     time::Duration,
 };
 
-/// The description of a step.
 #[derive(Debug, Clone, Default)]
 pub struct Step {
-    /// Its tasks, agents, cpus and GPUs.
     pub request: StepRequest,
-    /// The program and its arguments.
     pub command: Vec<String>,
     /// Commands of single ranks, which replace `command`. Empty, or one per task.
     pub commands: Vec<Vec<String>>,
@@ -49,21 +46,16 @@ pub struct Step {
     pub output: Option<String>,
     /// The same for standard error. Default: as `output`.
     pub error: Option<String>,
-    /// Whether output files keep their contents.
     pub append: bool,
     /// Whether each line of output starts with its rank.
     pub label: bool,
-    /// Whether incomplete lines are passed on at once.
     pub unbuffered: bool,
-    /// Whether rank 0 runs in a terminal.
     pub terminal: bool,
-    /// Whether the failure of one task ends the others.
     pub kill_on_bad_exit: bool,
     /// Time that the others have after the first task has exited. Default: unlimited.
     pub wait: Option<Duration>,
     /// The step's own time limit. Default: that of the job.
     pub time_limit: Option<Duration>,
-    /// Which rank goes to which agent.
     pub distribution: Distribution,
     /// Whether each task is bound to its own cores. Default: if the step uses all cores of the job.
     pub bind: Option<bool>,

@@ -29,7 +29,6 @@ pub(super) struct Output {
 
 /// The files of a step. Each is opened once.
 pub(super) struct Files {
-    /// Standard output and standard error of this process.
     own: [Arc<File>; 2],
     opened: BTreeMap<PathBuf, Arc<File>>,
 }

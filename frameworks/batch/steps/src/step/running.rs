@@ -64,17 +64,13 @@ pub(super) struct Running<'a> {
     /// When to end the tasks, or to kill them if they are ending already.
     deadline: Option<Instant>,
     is_ending: bool,
-    /// Whether a signal has asked this process to end.
     is_interrupted: bool,
-    /// The highest exit code so far.
     worst: i32,
     /// The exit code of the failure that ended the step. It says more than those of the tasks that were killed for it.
     cause: Option<i32>,
     /// The usage of the tasks that have ended.
     consumed: Option<ResourceUsage>,
-    /// Whether the kernel has killed a process of a task for lack of memory.
     out_of_memory: bool,
-    /// The signals that have ended tasks.
     fatal_signals: BTreeSet<i32>,
 }
 

@@ -19,14 +19,12 @@ pub(super) struct Writer {
     /// The files of the texts that are not written yet.
     waiting: VecDeque<Arc<File>>,
     is_abandoned: bool,
-    /// Standard error of this process.
     errors: Arc<File>,
 }
 
 struct Text {
     file: Arc<File>,
     bytes: Vec<u8>,
-    /// Whether the step goes on if the text cannot be written.
     is_optional: bool,
 }
 

@@ -56,7 +56,6 @@ struct Supervisor {
     state: Mutex<State>,
     /// Notified when a step starts or ends, and when PMIx variables or an exit code arrive.
     changed: Notify,
-    /// Cancelled by SIGTERM, which the agent sends to all processes of the job.
     ending: CancellationToken,
     connections: TaskTracker,
 }
@@ -123,9 +122,6 @@ pub async fn supervise() -> Result<i32, Error> {
 }
 
 /// Runs shell lines for a job without Slurm's conventions until SIGTERM, and then ends them.
-///
-/// # Errors
-/// The process is no task of such a job.
 pub async fn serve() -> Result<(), Error> {
     let supervisor = Supervisor::start(NodeEnvironment::bare(inherited::variables()))?;
     tokio::spawn(server::listen_on_port(Arc::clone(&supervisor), false));

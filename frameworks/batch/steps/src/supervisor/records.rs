@@ -37,7 +37,6 @@ const FAILURE_ATTEMPTS: u32 = 10;
 #[derive(Debug, Default)]
 pub(super) struct Records {
     steps: BTreeMap<u32, StepRecord>,
-    /// Whether they have changed since the last report began.
     has_changes: bool,
     /// Whether the last report that began has been answered.
     is_answered: bool,

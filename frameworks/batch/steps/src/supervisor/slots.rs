@@ -9,7 +9,6 @@ use std::{cmp::Reverse, collections::BTreeSet};
 pub(super) struct Slots {
     capacities: Vec<Capacity>,
     free: Vec<Free>,
-    /// The number of the next step.
     next: u32,
 }
 

@@ -52,7 +52,6 @@ struct Verdict {
     since: Wall,
 }
 
-/// The result of an examination.
 #[derive(Debug, Default)]
 pub struct Findings {
     /// The problems. All jobs that one of them names have the same owner.
@@ -68,7 +67,6 @@ struct Group<'a> {
     jobs: Vec<&'a Job>,
     cause: Cause,
     since: Wall,
-    /// The number of other jobs that wait for these.
     dependents: u64,
 }
 

@@ -30,11 +30,9 @@ const LISTED_MAX: usize = 1000;
 pub enum RestoreCheck {
     /// The shell will send evidence whenever [`Restore::is_checking`] asks for it. This is a term's first input.
     Begin,
-    /// What the master knows now.
     Evidence(Evidence),
 }
 
-/// What the master knows about the framework.
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Evidence {
     /// Its tasks, also those that have ended.
@@ -45,14 +43,12 @@ pub struct Evidence {
     pub registry_restored: Option<Wall>,
 }
 
-/// A task as the master lists it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct SeenTask {
     pub status: TaskStatus,
     pub host: String,
 }
 
-/// What the framework knows about restores.
 #[derive(Debug, Clone, Default)]
 pub struct Restore {
     record: Arc<Record>,
@@ -96,13 +92,11 @@ struct Hold {
 pub(crate) struct Check {
     /// When the term began. None: the shell sends no evidence.
     began: Option<Wall>,
-    /// Whether evidence has arrived in this term.
     has_evidence: bool,
     /// The last job that this term found in the store.
     pub(crate) last_recovered: Option<JobId>,
     /// Answers that a task is not there. The evidence may tell how the task ended.
     absent: BTreeMap<TaskId, TaskStatus>,
-    /// The record as it is stored.
     stored: Arc<Record>,
 }
 

@@ -24,7 +24,6 @@ impl Restore {
 }
 
 impl View {
-    /// The problem that the queue is held.
     #[must_use]
     pub fn restore_problem(&self) -> Option<Problem> {
         let record = &self.restore.record;
