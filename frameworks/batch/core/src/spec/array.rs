@@ -152,19 +152,7 @@ impl From<u32> for Array {
     }
 }
 
-impl TryFrom<String> for Array {
-    type Error = InvalidArray;
-
-    fn try_from(text: String) -> Result<Self, InvalidArray> {
-        text.parse()
-    }
-}
-
-impl From<Array> for String {
-    fn from(array: Array) -> Self {
-        array.to_string()
-    }
-}
+string_conversions!(Array);
 
 impl fmt::Display for Array {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -85,19 +85,7 @@ fn alternative(text: &str) -> Result<Constraint, InvalidConstraint> {
     Ok(Constraint { selector: selector(name), predicate })
 }
 
-impl TryFrom<String> for NodeConstraint {
-    type Error = InvalidConstraint;
-
-    fn try_from(text: String) -> Result<Self, InvalidConstraint> {
-        text.parse()
-    }
-}
-
-impl From<NodeConstraint> for String {
-    fn from(constraint: NodeConstraint) -> Self {
-        constraint.to_string()
-    }
-}
+string_conversions!(NodeConstraint);
 
 impl fmt::Display for NodeConstraint {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -122,19 +122,7 @@ impl FromStr for Dependencies {
     }
 }
 
-impl TryFrom<String> for Dependencies {
-    type Error = InvalidDependency;
-
-    fn try_from(text: String) -> Result<Self, InvalidDependency> {
-        text.parse()
-    }
-}
-
-impl From<Dependencies> for String {
-    fn from(dependencies: Dependencies) -> Self {
-        dependencies.to_string()
-    }
-}
+string_conversions!(Dependencies);
 
 impl fmt::Display for Dependencies {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

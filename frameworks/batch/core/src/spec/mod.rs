@@ -1,5 +1,24 @@
 //! What a job is, as its user describes it: read from a request, and kept as it is.
 
+/// The conversions with which serde stores a type as the text of its `FromStr` and `Display`.
+macro_rules! string_conversions {
+    ($name:ty) => {
+        impl TryFrom<String> for $name {
+            type Error = <Self as std::str::FromStr>::Err;
+
+            fn try_from(text: String) -> Result<Self, Self::Error> {
+                text.parse()
+            }
+        }
+
+        impl From<$name> for String {
+            fn from(value: $name) -> Self {
+                value.to_string()
+            }
+        }
+    };
+}
+
 mod array;
 mod constraint;
 mod dependency;
