@@ -14,7 +14,7 @@ const SCRIPT: &str = "sha256sum < \"$1\" && gzip -c < \"$1\"";
 const CPUS: f64 = 0.1;
 const MEM: f64 = 16.0;
 /// How many wrong results are told of.
-const COMPLAINTS_MAX: usize = 5;
+const MISMATCHES_MAX: usize = 5;
 
 /// Works on all files, in containers of an image if there is one.
 pub(super) async fn run(master: &MasterAddress, files: &[File], image: Option<&str>) -> Result<Part> {
@@ -32,7 +32,7 @@ pub(super) async fn run(master: &MasterAddress, files: &[File], image: Option<&s
         environment: Environment::new(),
     };
     let mut part = Part::begin(name, files.len());
-    let mut checker = Checker { files, right: 0, complaints: 0 };
+    let mut checker = Checker { files, right: 0, mismatches: 0 };
     framework_map::run(std::slice::from_ref(master), job, &mut checker, std::future::pending()).await?;
     part.end(checker.right == files.len());
     say(&format!("{} of {} results match a local computation", checker.right, files.len()));
@@ -43,7 +43,7 @@ pub(super) async fn run(master: &MasterAddress, files: &[File], image: Option<&s
 struct Checker<'a> {
     files: &'a [File],
     right: usize,
-    complaints: usize,
+    mismatches: usize,
 }
 
 impl Observer for Checker<'_> {
@@ -57,8 +57,8 @@ impl Observer for Checker<'_> {
         match verdict {
             Ok(()) => self.right += 1,
             Err(wrong) => {
-                self.complaints += 1;
-                if self.complaints <= COMPLAINTS_MAX {
+                self.mismatches += 1;
+                if self.mismatches <= MISMATCHES_MAX {
                     say(&format!("{}: {wrong:#}", outcome.input));
                 }
             }

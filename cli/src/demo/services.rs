@@ -71,7 +71,7 @@ pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> 
     say(&format!("scaling to {MANY} instances"));
     let scale = service.change(json!({"instances": MANY}));
     let scaled = service.part("service-scale", MANY, "one", scale).await?;
-    let healed = service.heal().await?;
+    let healed = service.replace_unhealthy().await?;
     say("deploying a new version without downtime");
     let before = service.marathon.get(format!("apps/{APP}")).await?["app"]["version"].take();
     let upgrade = service.change(json!({"env": {"VERSION": "two"}}));
@@ -124,7 +124,7 @@ impl Service {
     }
 
     /// Makes an instance sick and waits until another one is in its place.
-    async fn heal(&self) -> Result<Part> {
+    async fn replace_unhealthy(&self) -> Result<Part> {
         let instances = self.instances().await?;
         let sick = instances.first().context("the service has no instance")?;
         say(&format!("making {} unhealthy", sick.id));

@@ -40,7 +40,7 @@ pub(crate) async fn without(
     };
     let report = report(&mut operator, agents, let_jobs_finish).await?;
     report.print(json)?;
-    Ok(if report.stranded() == 0 { ExitCode::SUCCESS } else { ExitCode::from(proffer_client::exit::FAILED) })
+    Ok(if report.unplaceable() == 0 { ExitCode::SUCCESS } else { ExitCode::from(proffer_client::exit::FAILED) })
 }
 
 /// Before a drain, warns about the tasks that would stop without a running replacement. `when` starts each sentence. A

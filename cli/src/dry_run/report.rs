@@ -25,7 +25,7 @@ pub(super) struct Report {
 
 impl Report {
     /// The number of tasks without a place.
-    pub(super) fn stranded(&self) -> usize {
+    pub(super) fn unplaceable(&self) -> usize {
         self.moves.iter().filter(|one| one.to.is_none()).count()
     }
 
@@ -39,11 +39,11 @@ impl Report {
     /// What an operator should know before the drain starts. `when` starts each sentence about tasks.
     pub(super) fn warnings(&self, when: &str) -> Vec<String> {
         let task = |one: &v1::Move| one.task.as_ref().map(|task| task.id.clone()).unwrap_or_default();
-        let stranded = self.moves.iter().filter(|one| one.to.is_none()).take(NAMED_MAX);
-        let mut lines: Vec<String> = stranded
+        let unplaceable = self.moves.iter().filter(|one| one.to.is_none()).take(NAMED_MAX);
+        let mut lines: Vec<String> = unplaceable
             .map(|one| format!("{when}task {} would stop without a replacement: {}", task(one), one.reason))
             .collect();
-        if let more @ 1.. = self.stranded().saturating_sub(NAMED_MAX) {
+        if let more @ 1.. = self.unplaceable().saturating_sub(NAMED_MAX) {
             let more = count(more as u64, "more task");
             lines.push(format!("{when}{more} would stop without a replacement; `agent drain --dry-run` lists them"));
         }
@@ -76,16 +76,16 @@ impl Report {
         };
         json!({
             "without": self.agents.iter().map(|agent| &agent.id).collect::<Vec<_>>(),
-            "fits": self.stranded() == 0,
+            "fits": self.unplaceable() == 0,
             "moves": self.moves.iter().map(of_move).collect::<Vec<_>>(),
             "notes": self.notes,
         })
     }
 
     fn text(&self) -> String {
-        let (stranded, moving): (Vec<_>, Vec<_>) = self.moves.iter().partition(|one| one.to.is_none());
+        let (unplaceable, moving): (Vec<_>, Vec<_>) = self.moves.iter().partition(|one| one.to.is_none());
         let mut parts = vec![self.summary()];
-        for (column, moves) in [("no place, because", stranded), ("to", moving)] {
+        for (column, moves) in [("no place, because", unplaceable), ("to", moving)] {
             if !moves.is_empty() {
                 let row = |one: &v1::Move| cells(one, one.to.is_some() && self.stops_first(one));
                 parts.push(output::table(&["task", "from", column], moves.into_iter().map(row)));
@@ -105,7 +105,7 @@ impl Report {
             many => format!("these {many} agents"),
         };
         let tasks = count(self.moves.len() as u64, "task");
-        match self.stranded() {
+        match self.unplaceable() {
             0 if self.moves.is_empty() => {
                 format!("The cluster can do without {agents}: no task would have to move.")
             }
@@ -115,8 +115,8 @@ impl Report {
                     format!("The cluster can do without {agents}: {tasks} would move, and {some} would stop first.")
                 }
             },
-            stranded => {
-                format!("The cluster cannot do without {agents}: {stranded} of {tasks} would have no place to go.")
+            unplaceable => {
+                format!("The cluster cannot do without {agents}: {unplaceable} of {tasks} would have no place to go.")
             }
         }
     }

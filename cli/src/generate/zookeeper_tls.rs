@@ -71,7 +71,7 @@ impl File {
     fn read(flag: &'static str, path: &Path) -> Result<Self> {
         let path = std::path::absolute(path).context(flag)?.display().to_string();
         let bytes = fs::read(&path).map_err(|error| usage(format!("{flag} {path}: {error}")))?;
-        let file = Self { flag, path, text: external_tls::pem::tidy(&String::from_utf8_lossy(&bytes)) };
+        let file = Self { flag, path, text: external_tls::pem::normalise(&String::from_utf8_lossy(&bytes)) };
         if file.path.contains(['@', '&']) {
             return Err(file.wrong("a zk:// address cannot name a path with @ or &"));
         }

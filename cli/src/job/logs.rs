@@ -55,7 +55,7 @@ pub(super) async fn run(Options { batch, output, rank, job }: Options) -> Result
 }
 
 /// The mistake, if the job has no such part.
-fn mistaken(detail: &JobDetail, job: &Target) -> Option<String> {
+fn missing_part(detail: &JobDetail, job: &Target) -> Option<String> {
     let (elements, id) = (job.elements.as_ref()?, job.job);
     match &detail.spec.array {
         Some(array) if elements.indices().any(|index| array.has(index)) => None,
@@ -77,7 +77,7 @@ fn find<'a>(detail: &'a JobDetail, job: &Target) -> Result<&'a RunDetail> {
             Err(usage(format!("job {job} has several array elements; name one, such as {}_{}", job.job, run.index)))
         }
         (None, _) => {
-            if let Some(problem) = mistaken(detail, job) {
+            if let Some(problem) = missing_part(detail, job) {
                 return Err(usage(problem));
             }
             let why = detail.job.why.as_ref().map(|why| format!(": {why}")).unwrap_or_default();

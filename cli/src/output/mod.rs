@@ -64,16 +64,16 @@ impl Output {
 
 /// Prints text for people, and the end of its line.
 pub(crate) fn text(text: &str) -> io::Result<()> {
-    raw(&harmless(text))
+    raw(&sanitised(text))
 }
 
 /// Prints a new version of a text: on a terminal in place of the previous one, elsewhere after an empty line.
 pub(crate) fn redraw(text: &str) -> io::Result<()> {
     let lead = if io::stdout().is_terminal() { "\x1b[H\x1b[2J" } else { "\n" };
-    raw(&format!("{lead}{}", harmless(text)))
+    raw(&format!("{lead}{}", sanitised(text)))
 }
 
-fn harmless(text: &str) -> String {
+fn sanitised(text: &str) -> String {
     let lines = text.split('\n').map(|line| match line.char_indices().nth(LINE_MAX) {
         Some(_) => printable::line(line, LINE_MAX),
         None => printable::lines(line),
@@ -163,7 +163,7 @@ mod tests {
         let huge = "x".repeat(10 << 20);
         let shown = table(&["name", "note"], [vec![huge.clone(), "a\n\x1b[2J".to_owned()]].into_iter());
         assert_eq!(shown.lines().nth(1), Some(&*format!("{}…  a␊␛[2J", &huge[..CELL_MAX])));
-        assert_eq!(harmless(&format!("a\tb\x07\n{huge}\n")), format!("a\tb␇\n{}…\n", &huge[..LINE_MAX]));
+        assert_eq!(sanitised(&format!("a\tb\x07\n{huge}\n")), format!("a\tb␇\n{}…\n", &huge[..LINE_MAX]));
     }
 
     #[test]

@@ -9,7 +9,7 @@ use proffer_framework::operator::{Operator, v1};
 const GROUPS: [&str; 7] = ["agent", "app", "deployment", "group", "job", "maintenance", "pod"];
 
 /// Their subcommands that only look.
-const LOOKING: [&str; 5] = ["list", "show", "versions", "wait", "why"];
+const READ_ONLY_SUBCOMMANDS: [&str; 5] = ["list", "show", "versions", "wait", "why"];
 
 /// What a command is about to do, in the words of the audit log. None: it only looks.
 pub(crate) fn purpose(matches: &ArgMatches) -> Option<String> {
@@ -20,7 +20,7 @@ pub(crate) fn purpose(matches: &ArgMatches) -> Option<String> {
         ("exec", _) => "run command in task",
         ("cp", _) => "copy files of task",
         ("teardown", _) => "remove framework",
-        (group, Some((verb, flags))) if GROUPS.contains(&group) && !LOOKING.contains(&verb) => {
+        (group, Some((verb, flags))) if GROUPS.contains(&group) && !READ_ONLY_SUBCOMMANDS.contains(&verb) => {
             // A dry run of an app needs the same permission as the change.
             let is_dry = flags.try_get_one::<bool>("dry_run").is_ok_and(|given| given == Some(&true));
             let only_looks = is_dry && ["agent", "maintenance"].contains(&group);

@@ -10,8 +10,8 @@ use tokio::{
 };
 
 /// The greatest age of the list in which agents that are away are looked for, and the longest wait for it.
-const AWAY_AGE: Duration = Duration::from_secs(2);
-const AWAY_TIMEOUT: Duration = Duration::from_millis(300);
+const UNREACHABLE_LIST_AGE: Duration = Duration::from_secs(2);
+const UNREACHABLE_LIST_TIMEOUT: Duration = Duration::from_millis(300);
 
 /// Asks the master, and remembers the last answer.
 pub(crate) struct Agents(Mutex<Source>);
@@ -47,7 +47,7 @@ impl Agents {
 
     /// The ids of the agents that do not answer the master. Empty if the master does not tell soon.
     pub(crate) async fn away(&self) -> BTreeSet<String> {
-        let Ok(Ok(agents)) = timeout(AWAY_TIMEOUT, Box::pin(self.list(AWAY_AGE))).await else {
+        let Ok(Ok(agents)) = timeout(UNREACHABLE_LIST_TIMEOUT, Box::pin(self.list(UNREACHABLE_LIST_AGE))).await else {
             return BTreeSet::new();
         };
         let records = agents.iter().map(|agent| &agent.record);

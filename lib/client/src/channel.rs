@@ -66,7 +66,7 @@ pub async fn to_master(address: &str, credential: &Credential) -> Result<Channel
     endpoint(address)?.connect_with_connector(connector).await.map_err(failed)
 }
 
-type Stream = TokioIo<Either<TcpStream, tls::Closing<tokio_rustls::client::TlsStream<TcpStream>>>>;
+type Stream = TokioIo<Either<TcpStream, tls::QuietEof<tokio_rustls::client::TlsStream<TcpStream>>>>;
 
 async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<Stream> {
     let host = address.host().unwrap_or_default();
@@ -80,7 +80,7 @@ async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<
     let mut first_error = None;
     for credential in &auth_methods.credentials {
         match Box::pin(tls::connect(connect().await?, host, credential, Expected::Master)).await {
-            Ok(stream) => return Ok(TokioIo::new(Either::Right(tls::Closing(Box::new(stream))))),
+            Ok(stream) => return Ok(TokioIo::new(Either::Right(tls::QuietEof(Box::new(stream))))),
             Err(error) => drop(first_error.get_or_insert(error)),
         }
     }

@@ -60,7 +60,7 @@ impl Answer {
     }
 
     /// Whether the server says that it has not carried out the request, and asks for another attempt.
-    fn invites_retry(&self) -> bool {
+    fn is_retryable(&self) -> bool {
         self.is_outage() && self.headers.contains_key(header::RETRY_AFTER)
     }
 }
@@ -168,9 +168,9 @@ impl Servers {
                     (Err(std::mem::take(&mut unsent).into()), Duration::ZERO)
                 }
                 Ok(server) => match self.attempt(&server, method, &url(&server), body, is_idempotent).await {
-                    Ok(answer) if answer.invites_retry() || is_idempotent && answer.is_outage() => {
+                    Ok(answer) if answer.is_retryable() || is_idempotent && answer.is_outage() => {
                         self.instances.give_up();
-                        is_repeated |= !answer.invites_retry();
+                        is_repeated |= !answer.is_retryable();
                         (Ok(Answer { is_repeated, ..answer }), FAILOVER_TIME)
                     }
                     Ok(answer) => return Ok(Answer { is_repeated, ..answer }),

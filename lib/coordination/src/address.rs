@@ -66,7 +66,7 @@ enum Problem {
 
 impl Address {
     #[must_use]
-    pub fn is_meant_by(text: &str) -> bool {
+    pub fn has_scheme(text: &str) -> bool {
         text.starts_with(SCHEME)
     }
 

@@ -5,14 +5,14 @@ const BYTES_MIN: u64 = 1024 * 1024;
 
 /// How much a log has grown.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Growth {
+pub(crate) struct LogGrowth {
     /// The bytes of the last snapshot.
     snapshot: u64,
     /// The bytes appended since.
     appended: u64,
 }
 
-impl Growth {
+impl LogGrowth {
     pub(crate) fn append(&mut self, bytes: usize) {
         self.appended += bytes as u64;
     }

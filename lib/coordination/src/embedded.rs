@@ -1,9 +1,9 @@
 //! A log in a directory, for one process: redb.
 
 use crate::{
-    Candidate, Damage, Error, IdFile, LeaderLease, LeaderState, Log, ObjectChange, Pending, Record, Store, Term,
+    Candidate, Corruption, Error, IdFile, LeaderLease, LeaderState, Log, ObjectChange, Pending, Record, Store, Term,
     TermError,
-    compaction::Growth,
+    compaction::LogGrowth,
     entry::{Author, CONTENT_BYTES_MAX, Stamp, batches, check, new_cluster, pieces},
     epoch::{first, next_author},
     replay::{Read, Replay},
@@ -76,7 +76,7 @@ impl<R: Record> Store<R> for Embedded<R> {
                 Ok(term) => term,
                 // A corrupt file can make the storage panic where it trusts its own structure.
                 Err(error) if error.is_panic() => {
-                    Err(Error::Damaged { path: file, source: Damage::File(panic_message(error)) })
+                    Err(Error::Damaged { path: file, source: Corruption::File(panic_message(error)) })
                 }
                 Err(_) => Err(Error::Stopped),
             }
@@ -162,12 +162,12 @@ impl<R: Record> Embedded<R> {
     fn storage(&self, error: redb::Error) -> Error {
         let path = self.file.clone();
         match error {
-            redb::Error::Corrupted(what) => Error::Damaged { path, source: Damage::File(what) },
+            redb::Error::Corrupted(what) => Error::Damaged { path, source: Corruption::File(what) },
             source => Error::Storage { path, source: Box::new(source) },
         }
     }
 
-    fn damaged(&self, source: Damage) -> Error {
+    fn damaged(&self, source: Corruption) -> Error {
         Error::Damaged { path: self.file.clone(), source }
     }
 }
@@ -179,7 +179,7 @@ struct EmbeddedLog {
     /// The number of this epoch's first entry.
     beginning: u64,
     next: u64,
-    growth: Growth,
+    growth: LogGrowth,
     ended: bool,
 }
 
@@ -327,7 +327,7 @@ mod tests {
             let Err(Error::Damaged { source, .. }) = store.begin(candidate()).await else {
                 panic!("a newer log was read");
             };
-            assert_eq!(source, Damage::TooNew { entry: 0, format: 9, needed: 8, here: entry::FORMAT });
+            assert_eq!(source, Corruption::TooNew { entry: 0, format: 9, needed: 8, here: entry::FORMAT });
             assert!(source.to_string().contains("Use the newer version of Proffer"));
         }
     }
@@ -347,6 +347,6 @@ mod tests {
     async fn a_corrupt_entry_is_named() {
         let (_directory, store) = holding(vec![7; 20]);
         let Err(error) = store.begin(candidate()).await else { panic!("a corrupt log was read") };
-        assert!(matches!(error, Error::Damaged { source: Damage::Checksum(0), .. }));
+        assert!(matches!(error, Error::Damaged { source: Corruption::Checksum(0), .. }));
     }
 }

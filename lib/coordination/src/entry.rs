@@ -3,8 +3,8 @@
 //! An entry is a CRC-32 of its encoding, then its encoding. The checksum is ours because storage that checks itself
 //! checks rarely, and some of it not at all.
 
-use crate::{Damage, Record, TermError};
-use coordination_core::Sealed;
+use crate::{Corruption, Record, TermError};
+use coordination_core::EncodedEntry;
 use proffer_proto::storage::v1::{EpochBegun, Header, LogEntry, SnapshotPiece, log_entry::Content};
 use prost::Message;
 use proto_types::{ClusterId, Epoch, release};
@@ -52,12 +52,12 @@ impl Stamp {
 
 impl Author {
     #[must_use]
-    pub fn seal(&self, content: Content, stamp: Stamp) -> Sealed {
+    pub fn seal(&self, content: Content, stamp: Stamp) -> EncodedEntry {
         let header = Header { cluster_id: self.cluster.to_string(), format: FORMAT, minimum_reader: MINIMUM_READER };
         let Stamp { nonce, written_ms } = stamp;
         let (epoch, version) = (self.epoch.0, release::VERSION.to_owned());
         let entry = LogEntry { header: Some(header), epoch, nonce, written_ms, version, content: Some(content) };
-        Sealed { author: coordination_core::Author { epoch: self.epoch, nonce }, bytes: seal(&entry) }
+        EncodedEntry { author: coordination_core::Author { epoch: self.epoch, nonce }, bytes: seal(&entry) }
     }
 }
 
@@ -79,17 +79,17 @@ pub(crate) fn seal(entry: &LogEntry) -> Vec<u8> {
 }
 
 /// Reads entry number `index`.
-pub(crate) fn open(index: u64, bytes: &[u8]) -> Result<LogEntry, Damage> {
-    let (checksum, encoding) = bytes.split_first_chunk::<CHECKSUM_BYTES>().ok_or(Damage::Checksum(index))?;
+pub(crate) fn open(index: u64, bytes: &[u8]) -> Result<LogEntry, Corruption> {
+    let (checksum, encoding) = bytes.split_first_chunk::<CHECKSUM_BYTES>().ok_or(Corruption::Checksum(index))?;
     if crc32fast::hash(encoding) != u32::from_le_bytes(*checksum) {
-        return Err(Damage::Checksum(index));
+        return Err(Corruption::Checksum(index));
     }
-    let entry = LogEntry::decode(encoding).map_err(|error| Damage::Decode(index, error))?;
+    let entry = LogEntry::decode(encoding).map_err(|error| Corruption::Decode(index, error))?;
     let header = entry.header.clone().unwrap_or_default();
     if header.minimum_reader > FORMAT {
         let (format, needed) = (header.format, header.minimum_reader);
-        let too_new = Damage::TooNew { entry: index, format, needed, here: FORMAT };
-        return Err(release::Newer::of(&entry.version).map_or(too_new, Damage::Newer));
+        let too_new = Corruption::TooNew { entry: index, format, needed, here: FORMAT };
+        return Err(release::Newer::of(&entry.version).map_or(too_new, Corruption::Newer));
     }
     Ok(entry)
 }

@@ -1,7 +1,7 @@
 //! Chooses the epoch and the first entry of a new leader from the existing log, for every backend.
 
 use crate::{
-    Candidate, Damage, Error, Record,
+    Candidate, Corruption, Error, Record,
     entry::{Author, beginning},
 };
 use proffer_proto::storage::v1::log_entry::Content;
@@ -12,7 +12,7 @@ use std::path::PathBuf;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum UnusableLog {
     #[error("the log cannot be read")]
-    Damaged(#[source] Damage),
+    Damaged(#[source] Corruption),
     /// The log is of another cluster than it should be.
     #[error("the log belongs to cluster {found}, not to {wanted}")]
     WrongCluster { found: ClusterId, wanted: ClusterId },

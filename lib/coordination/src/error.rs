@@ -32,7 +32,7 @@ pub enum Error {
     Damaged {
         path: PathBuf,
         #[source]
-        source: Damage,
+        source: Corruption,
     },
     /// The log is of another cluster than it should be. Nothing was changed.
     #[error("the log in {} belongs to cluster {found}, not to {wanted}", .path.display())]
@@ -70,7 +70,7 @@ impl Error {
 
 /// Why a log cannot be read.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum Damage {
+pub enum Corruption {
     #[error("the file is corrupt: {0}")]
     File(String),
     #[error("entry {0} is corrupt: its checksum is wrong")]
@@ -115,7 +115,7 @@ pub enum TermError {
     Lost(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// Another leader has begun a higher epoch; they were not written.
     #[error("a leader of epoch {0} has taken over")]
-    Deposed(Epoch),
+    Superseded(Epoch),
     /// Agents or schedulers have seen this epoch, and the log has not come so far.
     #[error(
         "agents or schedulers have seen epoch {0}, but the registry has not. It was probably restored from a backup. \

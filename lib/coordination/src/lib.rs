@@ -27,7 +27,7 @@ pub use address::{Address, InvalidAddress};
 pub use coordination_core::Leader;
 pub use embedded::Embedded;
 pub use entry::{FORMAT, MINIMUM_READER};
-pub use error::{Damage, Error, TermError};
+pub use error::{Corruption, Error, TermError};
 pub use id_file::IdFile;
 pub use lease::LeaderLease;
 pub use masters::{InvalidMasters, Masters};

@@ -25,7 +25,7 @@ impl FromStr for Masters {
     type Err = InvalidMasters;
 
     fn from_str(text: &str) -> Result<Self, InvalidMasters> {
-        if Address::is_meant_by(text) {
+        if Address::has_scheme(text) {
             return Ok(Self::Elected(text.parse()?));
         }
         let masters: Vec<String> =

@@ -1,8 +1,8 @@
 //! Reading a log from its beginning, whatever keeps it.
 
 use crate::{
-    Damage, Record,
-    compaction::Growth,
+    Corruption, Record,
+    compaction::LogGrowth,
     entry::{Author, open},
 };
 use proffer_proto::storage::v1::{LogEntry, SnapshotPiece, log_entry::Content};
@@ -13,7 +13,7 @@ use proto_types::{ClusterId, Epoch, registry::RegistryChange, release::Newer};
 pub struct Replay<R: Record = RegistryChange> {
     last: Option<Last>,
     changes: Vec<R>,
-    growth: Growth,
+    growth: LogGrowth,
     /// A snapshot of which not all pieces were read yet.
     partial: Option<Partial>,
     /// A batch of which the last entry was not read yet.
@@ -51,25 +51,32 @@ pub struct Read<R = RegistryChange> {
     pub next: u64,
     /// The changes that rebuild what was written, in order.
     pub changes: Vec<R>,
-    pub(crate) growth: Growth,
+    pub(crate) growth: LogGrowth,
 }
 
 impl<R: Record> Default for Replay<R> {
     fn default() -> Self {
-        Self { last: None, changes: Vec::new(), growth: Growth::default(), partial: None, batch: Vec::new(), gap: None }
+        Self {
+            last: None,
+            changes: Vec::new(),
+            growth: LogGrowth::default(),
+            partial: None,
+            batch: Vec::new(),
+            gap: None,
+        }
     }
 }
 
 impl<R: Record> Replay<R> {
     /// Reads the next entry. Numbers go up; where they leap, what is missing must be in a snapshot that follows.
-    pub fn entry(&mut self, index: u64, bytes: &[u8]) -> Result<(), Damage> {
+    pub fn entry(&mut self, index: u64, bytes: &[u8]) -> Result<(), Corruption> {
         let mut entry = open(index, bytes)?;
         let writer = std::mem::take(&mut entry.version);
         // What a newer release added may look corrupt.
-        self.take(index, entry, bytes.len()).map_err(|damage| Newer::of(&writer).map_or(damage, Damage::Newer))
+        self.take(index, entry, bytes.len()).map_err(|damage| Newer::of(&writer).map_or(damage, Corruption::Newer))
     }
 
-    fn take(&mut self, index: u64, entry: LogEntry, length: usize) -> Result<(), Damage> {
+    fn take(&mut self, index: u64, entry: LogEntry, length: usize) -> Result<(), Corruption> {
         let cluster = entry.header.map(|header| header.cluster_id).unwrap_or_default();
         self.follow(index, &cluster, Epoch(entry.epoch))?;
         match entry.content {
@@ -81,7 +88,7 @@ impl<R: Record> Replay<R> {
             Some(Content::EpochBegun(_)) => self.batch.clear(),
             Some(content) => {
                 let Some((changes, more)) = R::contained(content) else {
-                    return Err(Damage::Order { entry: index, why: "it belongs to another kind of log" });
+                    return Err(Corruption::Order { entry: index, why: "it belongs to another kind of log" });
                 };
                 self.growth.append(length);
                 self.batch.extend(changes);
@@ -92,7 +99,7 @@ impl<R: Record> Replay<R> {
                     }
                 }
             }
-            None => return Err(Damage::Order { entry: index, why: "it has no content" }),
+            None => return Err(Corruption::Order { entry: index, why: "it has no content" }),
         }
         // A leader that died while it wrote a snapshot left some pieces; nothing was compacted for their sake.
         self.partial = None;
@@ -103,15 +110,15 @@ impl<R: Record> Replay<R> {
     ///
     /// # Errors
     /// Entries are missing.
-    pub fn author(&self) -> Result<Option<&Author>, Damage> {
+    pub fn author(&self) -> Result<Option<&Author>, Corruption> {
         if let Some(Gap { entry, why }) = self.gap {
-            return Err(Damage::Order { entry, why });
+            return Err(Corruption::Order { entry, why });
         }
         Ok(self.last.as_ref().map(|last| &last.author))
     }
 
     /// What was read.
-    pub fn finish(self) -> Result<Read<R>, Damage> {
+    pub fn finish(self) -> Result<Read<R>, Corruption> {
         let (author, next) = (self.author()?.cloned(), self.next());
         Ok(Read { author, next, changes: self.changes, growth: self.growth })
     }
@@ -120,18 +127,18 @@ impl<R: Record> Replay<R> {
         self.last.as_ref().map_or(0, |last| last.index + 1)
     }
 
-    fn follow(&mut self, index: u64, cluster: &str, epoch: Epoch) -> Result<(), Damage> {
+    fn follow(&mut self, index: u64, cluster: &str, epoch: Epoch) -> Result<(), Corruption> {
         const MISSING: &str = "entries before it are missing and no snapshot replaces them";
         let Some(last) = &mut self.last else {
             self.gap = (index > 0).then_some(Gap { entry: index, why: MISSING });
             let cluster =
-                ClusterId::new(cluster).map_err(|_| Damage::Order { entry: index, why: "it has no cluster id" })?;
+                ClusterId::new(cluster).map_err(|_| Corruption::Order { entry: index, why: "it has no cluster id" })?;
             self.last = Some(Last { index, epoch, author: Author { cluster, epoch } });
             return Ok(());
         };
         if cluster != last.author.cluster.as_str() {
             let expected = last.author.cluster.clone();
-            return Err(Damage::Mixed { entry: index, found: cluster.to_owned(), expected });
+            return Err(Corruption::Mixed { entry: index, found: cluster.to_owned(), expected });
         }
         if index != last.index + 1 {
             self.gap.get_or_insert(Gap { entry: index, why: MISSING });
@@ -145,7 +152,7 @@ impl<R: Record> Replay<R> {
         Ok(())
     }
 
-    fn piece(&mut self, index: u64, piece: SnapshotPiece) -> Result<(), Damage> {
+    fn piece(&mut self, index: u64, piece: SnapshotPiece) -> Result<(), Corruption> {
         let mut partial = match self.partial.take() {
             _ if piece.index == 0 => Partial { next: 0, count: piece.count, bytes: Vec::new() },
             Some(partial) if piece.index == partial.next && piece.count == partial.count => partial,
@@ -165,7 +172,7 @@ impl<R: Record> Replay<R> {
             self.partial = Some(partial);
             return Ok(());
         }
-        let stored = R::read_snapshot(&partial.bytes).map_err(|error| Damage::Decode(index, error))?;
+        let stored = R::read_snapshot(&partial.bytes).map_err(|error| Corruption::Decode(index, error))?;
         self.changes = restore(index, stored)?;
         self.growth.compact(partial.bytes.len());
         self.gap = None;
@@ -173,8 +180,8 @@ impl<R: Record> Replay<R> {
     }
 }
 
-fn restore<R: Record>(index: u64, stored: Vec<R::Stored>) -> Result<Vec<R>, Damage> {
-    R::restore(stored).map_err(|invalid| Damage::Invalid(index, invalid))
+fn restore<R: Record>(index: u64, stored: Vec<R::Stored>) -> Result<Vec<R>, Corruption> {
+    R::restore(stored).map_err(|invalid| Corruption::Invalid(index, invalid))
 }
 
 #[cfg(test)]
@@ -210,7 +217,7 @@ mod tests {
     }
 
     /// Reads entries with their numbers.
-    fn read(entries: impl IntoIterator<Item = (u64, Vec<u8>)>) -> Result<Vec<RegistryChange>, Damage> {
+    fn read(entries: impl IntoIterator<Item = (u64, Vec<u8>)>) -> Result<Vec<RegistryChange>, Corruption> {
         let mut replay = Replay::<RegistryChange>::default();
         for (index, bytes) in entries {
             replay.entry(index, &bytes)?;
@@ -223,9 +230,9 @@ mod tests {
         (0..).zip(contents.into_iter().map(|content| by(&author(1), content))).collect()
     }
 
-    fn order(result: Result<Vec<RegistryChange>, Damage>, number: u64, words: &str) {
+    fn order(result: Result<Vec<RegistryChange>, Corruption>, number: u64, words: &str) {
         match result {
-            Err(Damage::Order { entry, why }) => assert!(entry == number && why.contains(words), "{entry}: {why}"),
+            Err(Corruption::Order { entry, why }) => assert!(entry == number && why.contains(words), "{entry}: {why}"),
             other => panic!("{other:?} instead of trouble at entry {number}: {words}"),
         }
     }
@@ -293,9 +300,9 @@ mod tests {
         for position in 0..log[1].1.len() {
             let mut damaged = log.clone();
             damaged[1].1[position] ^= 1;
-            assert_eq!(read(damaged), Err(Damage::Checksum(1)), "byte {position}");
+            assert_eq!(read(damaged), Err(Corruption::Checksum(1)), "byte {position}");
         }
-        assert_eq!(read([(0, vec![1, 2, 3])]), Err(Damage::Checksum(0)));
+        assert_eq!(read([(0, vec![1, 2, 3])]), Err(Corruption::Checksum(0)));
     }
 
     #[test]
@@ -305,7 +312,7 @@ mod tests {
             seal(&LogEntry { header: Some(header), epoch: 1, content: Some(begun()), ..LogEntry::default() })
         };
         assert_eq!(read([(0, entry(FORMAT + 5, FORMAT))]), Ok(Vec::new()), "newer, but readable");
-        let refused = Damage::TooNew { entry: 0, format: FORMAT + 5, needed: FORMAT + 1, here: FORMAT };
+        let refused = Corruption::TooNew { entry: 0, format: FORMAT + 5, needed: FORMAT + 1, here: FORMAT };
         assert_eq!(read([(0, entry(FORMAT + 5, FORMAT + 1))]), Err(refused));
     }
 
@@ -320,7 +327,7 @@ mod tests {
         for version in ["", "0.0.1", "0.1.0", "0.2.0", "99.7.0"] {
             assert_eq!(read([(0, own.clone()), (1, of(version, FORMAT, Some(begun())))]), Ok(Vec::new()), "{version}");
         }
-        let refused = Err(Damage::Newer(Newer::of("99.7.0").unwrap()));
+        let refused = Err(Corruption::Newer(Newer::of("99.7.0").unwrap()));
         for last in [of("99.7.0", FORMAT + 1, Some(begun())), of("99.7.0", FORMAT, None)] {
             assert_eq!(read([(0, own.clone()), (1, last)]), refused);
         }
@@ -331,7 +338,7 @@ mod tests {
     fn entries_of_two_clusters_are_refused() {
         let other = Author { cluster: ClusterId::new("d").unwrap(), epoch: Epoch(1) };
         let expected = ClusterId::new("c").unwrap();
-        let mixed = Damage::Mixed { entry: 1, found: "d".to_owned(), expected };
+        let mixed = Corruption::Mixed { entry: 1, found: "d".to_owned(), expected };
         assert_eq!(read([(0, by(&author(1), begun())), (1, by(&other, begun()))]), Err(mixed));
     }
 

@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 
 /// Removes the byte order marks, indentation and other line endings that editors add.
 #[must_use]
-pub fn tidy(text: &str) -> String {
+pub fn normalise(text: &str) -> String {
     let lines =
         text.split(['\r', '\n']).map(|line| line.trim_matches(|one: char| one.is_whitespace() || one == '\u{feff}'));
     lines.filter(|line| !line.is_empty()).flat_map(|line| [line, "\n"]).collect()
@@ -24,10 +24,10 @@ pub(crate) fn name(path: &Path) -> String {
 
 fn read(path: &Path) -> Result<String, Error> {
     if let Some(text) = inline(path) {
-        return Ok(tidy(text));
+        return Ok(normalise(text));
     }
     let bytes = fs::read(path).map_err(|error| Error::Read(name(path), error))?;
-    Ok(tidy(&String::from_utf8_lossy(&bytes)))
+    Ok(normalise(&String::from_utf8_lossy(&bytes)))
 }
 
 pub(crate) fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {

@@ -59,13 +59,13 @@ impl Event {
     /// The id of such an event is the other event's id with this suffix.
     pub const OUTPUT_SUFFIX: &'static str = "/output";
 
-    fn fitted(self) -> Self {
+    fn truncated(self) -> Self {
         let detail = |(name, value)| (fit(name, TEXT_BYTES_MAX), fit(value, OBJECT_BYTES_MAX));
         Self {
             id: fit(self.id, TEXT_BYTES_MAX),
             time_ms: crate::sql::record::signed(self.time_ms).unsigned_abs(),
             kind: fit(self.kind, TEXT_BYTES_MAX),
-            subjects: self.subjects.into_iter().take(SUBJECTS_MAX).map(Subject::fitted).collect(),
+            subjects: self.subjects.into_iter().take(SUBJECTS_MAX).map(Subject::truncated).collect(),
             summary: fit(self.summary, MESSAGE_BYTES_MAX),
             is_failure: self.is_failure,
             principal: fit(self.principal, TEXT_BYTES_MAX),
@@ -77,7 +77,7 @@ impl Event {
 }
 
 impl Subject {
-    fn fitted(self) -> Self {
+    fn truncated(self) -> Self {
         Self {
             kind: fit(self.kind, TEXT_BYTES_MAX),
             id: fit(self.id, OBJECT_BYTES_MAX),

@@ -70,10 +70,10 @@ pub(crate) struct Attempt<R> {
 impl<R> Queue<R> {
     pub(crate) fn close(&self) {
         lock(&self.state).closed = true;
-        self.hurry();
+        self.request_flush();
     }
 
-    fn hurry(&self) {
+    fn request_flush(&self) {
         self.work.notify_one();
         self.urgent.notify_one();
     }
@@ -130,7 +130,7 @@ impl<R: Record> Queue<R> {
         }
         state.deliveries_bytes += bytes;
         state.deliveries.push(Delivery { source, entries, outcome });
-        self.hurry();
+        self.request_flush();
         Some(receiver)
     }
 
@@ -141,7 +141,7 @@ impl<R: Record> Queue<R> {
         };
         let is_over = |progress: &Progress| progress.written >= accepted || progress.last_failed_attempt > attempts;
         if !is_over(&self.progress.borrow()) {
-            self.hurry();
+            self.request_flush();
             self.progress.subscribe().wait_for(is_over).await.ok();
         }
     }

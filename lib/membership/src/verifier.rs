@@ -72,7 +72,7 @@ impl Answers {
     }
 
     /// The last answer, if it may stand in for a new one, and whether there is no need to ask.
-    fn recall(&self, key: &str) -> Option<(Verified, bool)> {
+    fn cached(&self, key: &str) -> Option<(Verified, bool)> {
         let known = self.known();
         let Answer { verified, generation, given } = known.answers.get(key)?.clone();
         let is_task = verified.identity.kind == Kind::Task;
@@ -103,12 +103,12 @@ impl Member {
             Proof::Certified(principal) => (principal.clone(), Credential::Certified(principal.clone())),
         };
         let answers = &self.0.answers;
-        let recalled = match answers.recall(&key) {
+        let cached = match answers.cached(&key) {
             Some((verified, true)) => return Ok(verified),
-            recalled => recalled.map(|(verified, _)| verified),
+            cached => cached.map(|(verified, _)| verified),
         };
         let generation = *answers.generation.borrow();
-        let time_limit = if recalled.is_some() { TIMEOUT_IF_KNOWN } else { TIMEOUT };
+        let time_limit = if cached.is_some() { TIMEOUT_IF_KNOWN } else { TIMEOUT };
         let asked = timeout(time_limit, self.identify_at_leader(credential)).await;
         match asked.unwrap_or_else(|_| Err(Denial::Unavailable("no answer in time".to_owned()))) {
             Err(Denial::Unavailable(why)) => {
@@ -116,7 +116,7 @@ impl Member {
                 if !matches!(proof, Proof::Token(token) if token.kind == Kind::Task) {
                     answers.known().failed = Some(Instant::now());
                 }
-                recalled.ok_or_else(|| Denial::Unavailable(format!("no master can check the credential now: {why}")))
+                cached.ok_or_else(|| Denial::Unavailable(format!("no master can check the credential now: {why}")))
             }
             answered => {
                 let verified = answered.as_ref().ok().cloned();
@@ -135,7 +135,7 @@ impl Member {
         let answer = answer.await.map_err(|status| Denial::Unavailable(status.message().to_owned()))?;
         let identity = answer.identity.ok_or(match answer.holder.is_empty() {
             true => Denial::Unauthenticated(answer.refusal),
-            false => Denial::Lapsed { holder: answer.holder, why: answer.refusal },
+            false => Denial::ExpiredOrWithdrawn { holder: answer.holder, why: answer.refusal },
         })?;
         let identity = wire::read_identity(identity).map_err(|error| Denial::Unavailable(error.to_string()))?;
         Ok(Verified { identity: Arc::new(identity), expires_ms: answer.expires_ms })

@@ -91,7 +91,7 @@ fn edit(term: &Term, call: &Call, name: &str, id: &PathId, fields: &Fields) -> R
         (Edit::UpdateApp { id: id.clone(), body, partial: true, create: false }, Some(Notice::of_app(call, id)))
     };
     let of_pod = |pod: &PodDefinition| {
-        call.caller.does("change pod");
+        call.caller.set_audit_action("change pod");
         (Edit::UpdatePod { id: id.clone(), body: pod.render().into() }, Some(Notice::pod(call, pod_updated)))
     };
     match (name, view.root.pod(id)) {

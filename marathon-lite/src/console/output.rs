@@ -84,7 +84,7 @@ pub(super) async fn follow(
     let app = TaskId::new(task.id.as_str()).ok().and_then(|id| app_of(&id)).filter(|_| is_own);
     let app = app.ok_or_else(|| Failure::not_found("this task does not belong to an app or pod of this server"))?;
     if !view.visibility.opens(&app) {
-        page_request.caller.concerns(&app);
+        page_request.caller.set_audit_object(&app);
         return Err(page_request.caller.refused(page_request.caller.lacks(&format!("deploy:{app}"))).into());
     }
     Ok(output::follow(cluster, &task, page_request).await)

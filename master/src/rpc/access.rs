@@ -163,14 +163,14 @@ impl AccessService for AccessHandler {
         }
         let (name, account) = (if is_own { caller.name() } else { &request.name }, account_change(request.account)?);
         let what = described(format!("{kind} {name}").trim_end(), &account);
-        caller.concerns(&what);
+        caller.set_audit_object(&what);
         let access = self.security.access().await?;
         access.bootstrap(&by).await?;
         let (token, new) = new_token(kind, name, trusted(&access));
         let expires_ms = expiry(request.valid_ms.unwrap_or(if kind == Kind::User { 0 } else { JOIN_VALID_MS }));
         let (hash, new) = (new.hash.clone(), NewToken { account, expires_ms, uses: request.uses, ..new });
         access.change(&by, |directory| directory.create_token(&caller, new, datetime::now())).await?;
-        caller.concerns(format_args!("{} for {what}", token_id(&hash)));
+        caller.set_audit_object(format_args!("{} for {what}", token_id(&hash)));
         // ZooKeeper's password opens the whole registry.
         let is_administrator = !caller.is_unchecked() && caller.permissions.are_all();
         let zookeeper = self.security.policy.zookeeper.as_ref();
@@ -181,7 +181,7 @@ impl AccessService for AccessHandler {
 
     async fn withdraw(&self, request: Request<v1::WithdrawRequest>) -> Answer<v1::WithdrawResponse> {
         let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
-        caller.concerns(&id);
+        caller.set_audit_object(&id);
         let changes = self.security.access().await?.change(&by, |directory| directory.withdraw(&caller, &id)).await?;
         let machines = changes.iter().filter(|change| matches!(change, Change::Machine(..))).count();
         Ok(Response::new(v1::WithdrawResponse { machines: u32::try_from(machines).unwrap_or(u32::MAX) }))
@@ -189,7 +189,7 @@ impl AccessService for AccessHandler {
 
     async fn close_token(&self, request: Request<v1::CloseTokenRequest>) -> Answer<v1::CloseTokenResponse> {
         let ((caller, by), id) = (caller(&request)?, id_of(request.into_inner().id));
-        caller.concerns(&id);
+        caller.set_audit_object(&id);
         let access = self.security.access().await?;
         access.change(&by, |directory| directory.close_token(&caller, &id, datetime::now())).await?;
         let machines = access.directory().machines_of(&id).count();
@@ -199,7 +199,7 @@ impl AccessService for AccessHandler {
     async fn add_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::CreatedToken> {
         let ((caller, by), request) = (caller(&request)?, request.into_inner());
         let (name, account) = (request.name, account_change(request.account)?);
-        caller.concerns(described(&name, &account));
+        caller.set_audit_object(described(&name, &account));
         let access = self.security.access().await?;
         // Nothing is bootstrapped for a request that is wrong.
         Directory::default().add_user(&caller, &name, &account).map_err(refused)?;
@@ -228,7 +228,7 @@ impl AccessService for AccessHandler {
     async fn change_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::Identity> {
         let ((caller, by), request) = (caller(&request)?, request.into_inner());
         let (name, account) = (request.name, account_change(request.account)?);
-        caller.concerns(described(&name, &account));
+        caller.set_audit_object(described(&name, &account));
         let access = self.security.access().await?;
         access.change(&by, |directory| directory.change_user(&caller, &name, &account)).await?;
         Ok(Response::new(access.directory().user(&name).map(|user| wire::identity(&user)).unwrap_or_default()))
@@ -236,7 +236,7 @@ impl AccessService for AccessHandler {
 
     async fn remove_user(&self, request: Request<v1::RemoveUserRequest>) -> Answer<v1::RemoveUserResponse> {
         let ((caller, by), name) = (caller(&request)?, request.into_inner().name);
-        caller.concerns(&name);
+        caller.set_audit_object(&name);
         self.security.access().await?.change(&by, |directory| directory.remove_user(&caller, &name)).await?;
         Ok(Response::new(v1::RemoveUserResponse {}))
     }
@@ -248,16 +248,16 @@ impl AccessService for AccessHandler {
         let ((caller, by), access) = (caller(&request)?, self.security.access().await?);
         match request.into_inner().step.ok_or_else(|| Status::invalid_argument("step: is missing"))? {
             Step::Replace(_) => {
-                caller.concerns("replace");
+                caller.set_audit_object("replace");
                 access.replace_authority(&caller).await?;
             }
             Step::RetireByForce(force) => {
-                caller.concerns(if force { "retire by force" } else { "retire" });
+                caller.set_audit_object(if force { "retire by force" } else { "retire" });
                 access.change(&by, |directory| directory.retire_authorities(&caller, force)).await?;
             }
             Step::RecoverMs(time) => {
                 let until = datetime::now().saturating_add(time);
-                caller.concerns(format_args!("recover until {}", datetime::show(until)));
+                caller.set_audit_object(format_args!("recover until {}", datetime::show(until)));
                 access.change(&by, |directory| directory.recover(&caller, until)).await?;
             }
         }

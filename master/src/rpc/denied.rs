@@ -62,8 +62,8 @@ pub(super) fn would_see(
         return Ok(());
     }
     let name = proffer_client::printable::line(&request.name, NAME_CHARACTERS_MAX);
-    caller.intends(&request.purpose);
-    caller.concerns(&name);
+    caller.set_purpose(&request.purpose);
+    caller.set_audit_object(&name);
     let kind = SubjectKind::named(&request.kind);
     let of_tasks = to_reach(snapshot, &name).filter(|_| kind.is_none_or(|kind| kind == SubjectKind::Task));
     let needed = match (kind, of_tasks) {
@@ -74,7 +74,7 @@ pub(super) fn would_see(
         _ => Permission::View,
     };
     if !caller.has_purpose() {
-        caller.intends("look up");
+        caller.set_purpose("look up");
     }
     let kind = kind.map_or("object", SubjectKind::name);
     Err(Forbidden(format!("there is no {kind} {name} that you may see: {}", caller.lacks(&needed))))

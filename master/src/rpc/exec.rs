@@ -83,7 +83,11 @@ impl ExecHandler {
         let place =
             transfers::locate(&self.handle, principal, [start.framework_id.as_str(), start.task_id.as_str(), ""])
                 .await?;
-        caller.concerns(format!("{}: {}", place.key, proffer_client::printable::line(&what, AUDITED_CHARACTERS_MAX)));
+        caller.set_audit_object(format!(
+            "{}: {}",
+            place.key,
+            proffer_client::printable::line(&what, AUDITED_CHARACTERS_MAX)
+        ));
         let only_user = authorise(&caller, &self.handle.model()?.snapshot(), &place.key)?;
         let rest = inputs.scan((), |(), input| async { input.ok() });
         let rest = rest.map(|input| v1::MasterData { input: Some(input), only_user: None });

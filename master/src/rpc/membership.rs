@@ -94,9 +94,9 @@ impl MembershipService for MembershipHandler {
         let token = request.token.parse::<access::token::Token>().ok();
         let hash = token.map(|token| proffer_client::secrets::hash(token.secret));
         let with = hash.map(|hash| format!(" with token {}", access::directory::token_id(&hash))).unwrap_or_default();
-        caller.concerns(format_args!("{}{with}", request.kind));
+        caller.set_audit_object(format_args!("{}{with}", request.kind));
         let enrolment = access.enrol(&request, &caller).await?;
-        caller.concerns(format_args!("{}{with}", enrolment.principal));
+        caller.set_audit_object(format_args!("{}{with}", enrolment.principal));
         Ok(Response::new(enrolment))
     }
 
@@ -123,7 +123,7 @@ impl MembershipService for MembershipHandler {
                 v1::IdentifyResponse { identity, expires_ms: verified.expires_ms, ..v1::IdentifyResponse::default() }
             }
             Err(Denial::Unavailable(why)) => return Err(Status::failed_precondition(why)),
-            Err(Denial::Lapsed { holder, why }) => {
+            Err(Denial::ExpiredOrWithdrawn { holder, why }) => {
                 v1::IdentifyResponse { refusal: why, holder, ..v1::IdentifyResponse::default() }
             }
             Err(denial) => v1::IdentifyResponse { refusal: denial.to_string(), ..v1::IdentifyResponse::default() },

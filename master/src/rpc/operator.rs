@@ -40,7 +40,7 @@ fn visibility<T>(request: &Request<T>) -> Result<Visibility, Status> {
 /// Who makes a call for which the table of routes has asked for `operate`. The audit log gets its object.
 fn operator<T>(request: &Request<T>, object: impl Fn(&T) -> String) -> Result<Principal, Status> {
     let (caller, principal) = caller(request)?;
-    caller.concerns(object(request.get_ref()));
+    caller.set_audit_object(object(request.get_ref()));
     Ok(principal)
 }
 
@@ -116,10 +116,10 @@ impl OperatorHandler {
         };
         match call {
             _ if is_own => return Ok(()),
-            OperatorCall::ExplainFramework(id) => caller.concerns(id),
-            OperatorCall::ExplainRole(role) => caller.concerns(role),
-            OperatorCall::ExplainTask { task, .. } => caller.concerns(task),
-            OperatorCall::ExplainAgent(id) => caller.concerns(id),
+            OperatorCall::ExplainFramework(id) => caller.set_audit_object(id),
+            OperatorCall::ExplainRole(role) => caller.set_audit_object(role),
+            OperatorCall::ExplainTask { task, .. } => caller.set_audit_object(task),
+            OperatorCall::ExplainAgent(id) => caller.set_audit_object(id),
             _ => {}
         }
         Err(forbidden(caller.lacks(&Permission::View)))
@@ -255,7 +255,7 @@ impl OperatorService for OperatorHandler {
         let (caller, principal) = caller(&request)?;
         let request = request.into_inner();
         let (mut framework, task) = task_name(&request.framework_id, &request.task_id)?;
-        caller.concerns(&task);
+        caller.set_audit_object(&task);
         if !caller.may(&Permission::Operate) {
             let unknown = |status: Status| match status.code() {
                 tonic::Code::NotFound => forbidden(caller.lacks(&Permission::Operate)),
@@ -284,7 +284,7 @@ impl OperatorService for OperatorHandler {
         let (caller, principal) = caller(&request)?;
         let id = FrameworkId::new(request.into_inner().framework_id);
         let id = id.map_err(|error| invalid("framework_id", error))?;
-        caller.concerns(&id);
+        caller.set_audit_object(&id);
         self.handle.inputs().await?;
         authorise(&caller, &self.handle.model()?.snapshot(), Action::Teardown(&id))?;
         self.handle.operate(principal, OperatorCall::TeardownFramework(id)).await?;

@@ -42,7 +42,7 @@ impl SchedulerHandler {
         let mut subscribe = Subscribe::try_from(request.into_inner())?;
         let inputs = self.handle.inputs().await.inspect_err(|_| caller.changes_nothing())?;
         let name = subscribe.framework.name.clone();
-        caller.concerns(&name);
+        caller.set_audit_object(&name);
         let access = self.security.access().await?;
         authorise(&caller, &self.handle.model()?.snapshot(), Action::Schedule(&subscribe.framework, &access))?;
         name_user(&caller, &mut subscribe.framework);
@@ -56,7 +56,7 @@ impl SchedulerHandler {
         // The first answer decides between a stream and an error.
         let first = events.next().await.ok_or_else(gone)??;
         if let Event::Subscribed { framework, session, .. } = &first.event {
-            caller.concerns(format_args!("{name} ({framework}) in session {session}"));
+            caller.set_audit_object(format_args!("{name} ({framework}) in session {session}"));
         }
         let events = stream::iter([Ok(first)]).chain(events);
         Ok(Box::pin(events.map(|event| Ok(v1::Event::from(&*event?)))))
@@ -78,14 +78,16 @@ impl SchedulerHandler {
                 name_users(caller, accept);
             }
             Call::Kill { tasks, .. } => concern_tasks(caller, session, tasks.iter()),
-            Call::Reserve { agent, reservation } => caller.concerns(format_args!("{} on {agent}", reservation.id)),
-            Call::Unreserve { agent, reservation } => caller.concerns(format_args!("{reservation} on {agent}")),
+            Call::Reserve { agent, reservation } => {
+                caller.set_audit_object(format_args!("{} on {agent}", reservation.id))
+            }
+            Call::Unreserve { agent, reservation } => caller.set_audit_object(format_args!("{reservation} on {agent}")),
             Call::UpdateFramework { framework, .. } => {
-                caller.concerns(format_args!("{} in session {session}", framework.name));
+                caller.set_audit_object(format_args!("{} in session {session}", framework.name));
                 authorise(caller, &self.handle.model()?.snapshot(), Action::Describe(framework))?;
                 name_user(caller, framework);
             }
-            Call::Teardown => caller.concerns(format_args!("session {session}")),
+            Call::Teardown => caller.set_audit_object(format_args!("session {session}")),
             _ => {}
         }
         Ok(())
@@ -117,8 +119,8 @@ fn concern_tasks<'a>(caller: &Caller, session: &SessionId, tasks: impl Iterator<
     let named = tasks.by_ref().take(TASKS_NAMED).collect::<Vec<_>>().join(", ");
     match tasks.count() {
         0 if named.is_empty() => caller.changes_nothing(),
-        0 => caller.concerns(format_args!("{named} in session {session}")),
-        more => caller.concerns(format_args!("{named} and {more} more in session {session}")),
+        0 => caller.set_audit_object(format_args!("{named} in session {session}")),
+        more => caller.set_audit_object(format_args!("{named} and {more} more in session {session}")),
     }
 }
 

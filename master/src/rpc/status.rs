@@ -36,7 +36,7 @@ impl StatusService for StatusHandler {
         request: Request<v1::RemoveServerRequest>,
     ) -> Result<Response<v1::RemoveServerResponse>, Status> {
         let ((caller, by), request) = (caller(&request)?, request.into_inner());
-        caller.concerns(&request.address);
+        caller.set_audit_object(&request.address);
         self.0.security.access().await?;
         Ok(Response::new(v1::RemoveServerResponse { servers: self.0.monitor.remove_servers(by, &request).await? }))
     }

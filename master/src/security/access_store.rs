@@ -274,9 +274,10 @@ impl AccessStore {
                 let hash = proffer_client::secrets::hash(&token.secret);
                 directory.identify_user(token, &hash, datetime::now()).map_err(|refusal| {
                     match directory.holder(&hash) {
-                        Some(user) => {
-                            Denial::Lapsed { holder: format!("{}:{user}", Kind::User), why: refusal.to_string() }
-                        }
+                        Some(user) => Denial::ExpiredOrWithdrawn {
+                            holder: format!("{}:{user}", Kind::User),
+                            why: refusal.to_string(),
+                        },
                         None => denied(refusal),
                     }
                 })?
@@ -301,7 +302,7 @@ impl AccessStore {
             None if are_agents_missing => {
                 Err(Denial::Unavailable(format!("the agent of task {key} has not returned yet")))
             }
-            _ => Err(Denial::Lapsed {
+            _ => Err(Denial::ExpiredOrWithdrawn {
                 why: format!("the credential of task {key} has expired, because the task has ended"),
                 holder: Identity::of_task(key).principal.to_string(),
             }),

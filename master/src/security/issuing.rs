@@ -8,7 +8,7 @@ use super::{
 };
 use access::{
     Kind,
-    directory::{Admission, Applicant, Certified},
+    directory::{Admission, CertificateRequester, Certified},
     token::Token,
 };
 use proffer_client::{datetime, secrets, tls::certificate::Unit};
@@ -32,8 +32,14 @@ impl AccessStore {
         let token = token.transpose().map_err(|error| Status::unauthenticated(error.to_string()))?;
         let hash = token.as_ref().map(|token| secrets::hash(&token.secret));
         let token = token.as_ref().zip(hash.as_deref());
-        let applicant =
-            Applicant { kind, token, certified, hosts: &request.hosts, address: caller.address(), suffix: &suffix() };
+        let applicant = CertificateRequester {
+            kind,
+            token,
+            certified,
+            hosts: &request.hosts,
+            address: caller.address(),
+            suffix: &suffix(),
+        };
         self.key()?;
         // Once without waiting, so that strangers do not hold up those who change something.
         self.directory().admit(&applicant, datetime::now()).map_err(refused)?;

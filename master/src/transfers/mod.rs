@@ -96,7 +96,7 @@ impl Transfers {
     ) -> Result<Chunks, Status> {
         let names = [&request.framework_id, &request.task_id, &request.agent_id].map(String::as_str);
         let place = locate(handle, principal, names).await?;
-        caller.concerns(&place.key);
+        caller.set_audit_object(&place.key);
         let allowed = authorise(&caller, &handle.model()?.snapshot(), Action::Read(&place.key));
         if let Err(refusal) = allowed {
             let history = self.history.get().and_then(Weak::upgrade).ok_or(refusal)?;

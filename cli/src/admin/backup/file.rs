@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 use std::io::{self, BufRead, ErrorKind, Read, Write};
 
 /// The first line is this, the format and a line break.
-const MARK: &str = "proffer backup ";
+const MAGIC: &str = "proffer backup ";
 
 /// The format that this version writes, and the highest that it reads.
 const FORMAT: u32 = 1;
@@ -24,7 +24,7 @@ pub(super) struct Writer<W> {
 impl<W: Write> Writer<W> {
     pub(super) fn new(output: W) -> io::Result<Self> {
         let mut writer = Self { output, checksum: Sha256::new() };
-        writer.write(format!("{MARK}{FORMAT}\n").as_bytes())?;
+        writer.write(format!("{MAGIC}{FORMAT}\n").as_bytes())?;
         Ok(writer)
     }
 
@@ -57,7 +57,7 @@ impl<R: BufRead> Reader<R> {
     pub(super) fn new(mut input: R) -> Result<Self> {
         let mut line = Vec::new();
         input.by_ref().take(LINE_MAX).read_until(b'\n', &mut line)?;
-        let format = str::from_utf8(&line).ok().and_then(|line| line.strip_prefix(MARK)?.strip_suffix('\n'));
+        let format = str::from_utf8(&line).ok().and_then(|line| line.strip_prefix(MAGIC)?.strip_suffix('\n'));
         let format: u32 = format
             .and_then(|format| format.parse().ok())
             .context("it is not a file of `proffer backup create`, or its beginning is damaged")?;

@@ -31,7 +31,7 @@ use tokio::time::timeout;
 const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// After this time, the operator is told what the command waits for.
-const SILENCE: Duration = Duration::from_secs(2);
+const NOTICE_DELAY: Duration = Duration::from_secs(2);
 
 /// What `backup restore` takes.
 #[derive(Debug, Args)]
@@ -206,7 +206,7 @@ async fn wait_for<T, E: Into<anyhow::Error>>(
     part: &str,
     mut begun: impl Future<Output = Result<T, E>> + Unpin,
 ) -> Result<T> {
-    let begun = match timeout(SILENCE, &mut begun).await {
+    let begun = match timeout(NOTICE_DELAY, &mut begun).await {
         Ok(begun) => begun,
         Err(_) => {
             eprintln!("proffer: waiting until no server uses {part}");

@@ -52,7 +52,7 @@ struct Screen {
 impl Screen {
     fn show(&mut self, status: &v1::ClusterStatus) -> io::Result<()> {
         let text = text::status(status, proffer_client::datetime::now());
-        let essence = if self.is_redrawn { text.clone() } else { text::status(&steady(status), 0) };
+        let essence = if self.is_redrawn { text.clone() } else { text::status(&without_counters(status), 0) };
         if self.shown.as_ref() == Some(&essence) {
             return Ok(());
         }
@@ -62,7 +62,7 @@ impl Screen {
 }
 
 /// The status without the numbers that change all the time in a working cluster.
-fn steady(status: &v1::ClusterStatus) -> v1::ClusterStatus {
+fn without_counters(status: &v1::ClusterStatus) -> v1::ClusterStatus {
     let cluster = status.cluster.clone().map(|cluster| v1::Cluster { tasks_active: 0, used: Vec::new(), ..cluster });
     v1::ClusterStatus { cluster, used_cpus_milli: None, used_memory_bytes: None, ..status.clone() }
 }

@@ -43,7 +43,9 @@ impl CrashLoops {
         let mut found = None;
         // A run-once app has its own limit of attempts.
         for one in explanations.iter().filter(|one| explanations::is_loop(one) && one["runs"].is_null()) {
-            let Some(id) = one["id"].as_str().filter(|id| parts.iter().any(|part| part.holds_up(id))) else { continue };
+            let Some(id) = one["id"].as_str().filter(|id| parts.iter().any(|part| part.is_waiting_for(id))) else {
+                continue;
+            };
             let since = before.get(id).copied().unwrap_or(now);
             self.since.insert(id.to_owned(), since);
             let restarts = &one["restarts"];

@@ -105,7 +105,7 @@ impl ProgressDisplay {
 
 impl Part {
     /// Whether this is the app or pod, and the deployment waits for its instances.
-    pub(super) fn holds_up(&self, id: &str) -> bool {
+    pub(super) fn is_waiting_for(&self, id: &str) -> bool {
         self.id == id && self.instances > 0 && !self.reasons.is_empty()
     }
 

@@ -129,7 +129,7 @@ pub(crate) async fn wait(
             return Ok(ExitCode::from(INTERRUPTED));
         }
     }
-    run_on(marathon, running).await?;
+    check_running(marathon, running).await?;
     eprintln!("{done}");
     Ok(ExitCode::SUCCESS)
 }
@@ -143,7 +143,7 @@ fn continues(deployment: &str) -> String {
 }
 
 /// An error if any of these does not run as it is to.
-async fn run_on(marathon: &Marathon, apps: &[String]) -> Result<()> {
+async fn check_running(marathon: &Marathon, apps: &[String]) -> Result<()> {
     if !apps.is_empty() {
         sleep(RECHECK_DELAY).await;
     }

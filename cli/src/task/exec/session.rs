@@ -54,7 +54,7 @@ impl Session {
                 // Masters of 0.2 only know this name of `ExecService`.
                 let mut client = TerminalServiceClient::new(channel);
                 let response = if is_command { client.exec(sent).await } else { client.copy(sent).await };
-                Ok(response.map_err(explain_age)?.map(|outputs| (inputs, outputs)))
+                Ok(response.map_err(explain_old_master)?.map(|outputs| (inputs, outputs)))
             }
         });
         let (inputs, outputs) = Box::pin(opened).await?;
@@ -88,7 +88,7 @@ impl Drop for Session {
     }
 }
 
-fn explain_age(status: Status) -> Status {
+fn explain_old_master(status: Status) -> Status {
     match status.code() {
         Code::Unimplemented => Status::failed_precondition(MASTER_TOO_OLD),
         _ => status,

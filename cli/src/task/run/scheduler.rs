@@ -19,14 +19,14 @@ use tokio::{
 };
 
 /// How long it takes until it is asked why nothing starts.
-const FIRST_QUESTION: Duration = Duration::from_secs(2);
+const EXPLAIN_DELAY: Duration = Duration::from_secs(2);
 /// How often it is asked again.
-const NEXT_QUESTIONS: Duration = Duration::from_secs(10);
+const EXPLAIN_INTERVAL: Duration = Duration::from_secs(10);
 /// The tokens of timers.
-const ASK: u64 = 1;
-const LEAVE: u64 = 2;
+const EXPLAIN_TIMER: u64 = 1;
+const TEARDOWN_TIMER: u64 = 2;
 /// How long the teardown may take after the second Ctrl-C; without one the tasks end with the failover timeout.
-const LEAVE_TIMEOUT: Duration = Duration::from_secs(1);
+const TEARDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Exit codes of shells: a signal is this much and its number.
 const SIGNALLED: i32 = 128;
 /// The exit code of what was ended by Ctrl-C.
@@ -52,7 +52,7 @@ pub(super) struct RunScheduler {
     framework: Option<FrameworkId>,
     followers: JoinSet<io::Result<bool>>,
     /// Why what tasks write cannot be shown any more.
-    unshown: Option<io::Error>,
+    output_error: Option<io::Error>,
     /// Whether some of what tasks wrote is missing.
     incomplete: bool,
     explanations: (mpsc::Sender<Explanation>, mpsc::Receiver<Explanation>),
@@ -78,7 +78,7 @@ impl RunScheduler {
             prefixes,
             framework: None,
             followers: JoinSet::new(),
-            unshown: None,
+            output_error: None,
             incomplete: false,
             explanations: mpsc::channel(1),
             explained: String::new(),
@@ -91,7 +91,7 @@ impl RunScheduler {
     /// # Errors
     /// What tasks wrote could not be shown.
     pub(super) fn exit_code(self) -> Result<ExitCode> {
-        if let Some(error) = self.unshown {
+        if let Some(error) = self.output_error {
             return Err(anyhow::Error::new(error).context("cannot show the task's output"));
         }
         if self.interrupted > 0 {
@@ -158,7 +158,7 @@ impl RunScheduler {
         self.interrupted += 1;
         if self.interrupted > 1 {
             context.teardown();
-            return context.after(LEAVE_TIMEOUT, LEAVE);
+            return context.after(TEARDOWN_TIMEOUT, TEARDOWN_TIMER);
         }
         let running = self.running().count();
         if running > 0 {
@@ -177,9 +177,9 @@ impl RunScheduler {
     }
 
     /// Nobody sees what the tasks write: they end, as a program does whose output nobody reads.
-    fn on_unshown(&mut self, context: &mut Context<'_>, error: io::Error) {
-        if self.unshown.is_none() {
-            self.unshown = Some(error);
+    fn on_output_error(&mut self, context: &mut Context<'_>, error: io::Error) {
+        if self.output_error.is_none() {
+            self.output_error = Some(error);
             self.kill_all(context);
         }
     }
@@ -199,7 +199,7 @@ impl RunScheduler {
         while let Some(followed) = self.followers.try_join_next() {
             match followed {
                 Ok(Ok(complete)) => self.incomplete |= !complete,
-                Ok(Err(error)) => self.on_unshown(context, error),
+                Ok(Err(error)) => self.on_output_error(context, error),
                 Err(_) => {}
             }
         }
@@ -239,7 +239,7 @@ impl RunScheduler {
 impl Scheduler for RunScheduler {
     fn subscribed(&mut self, context: &mut Context<'_>, framework: &FrameworkId, _resumed: bool) {
         if self.framework.replace(framework.clone()).is_none() {
-            context.after(FIRST_QUESTION, ASK);
+            context.after(EXPLAIN_DELAY, EXPLAIN_TIMER);
         }
         self.end_if_done(context);
     }
@@ -279,7 +279,7 @@ impl Scheduler for RunScheduler {
     }
 
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
-        if is_passing(rejection.kind) && self.interrupted == 0 && self.unshown.is_none() {
+        if is_passing(rejection.kind) && self.interrupted == 0 && self.output_error.is_none() {
             return self.retry(context, &task);
         }
         let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
@@ -294,11 +294,11 @@ impl Scheduler for RunScheduler {
     }
 
     fn timer(&mut self, context: &mut Context<'_>, token: u64) {
-        if token == LEAVE {
+        if token == TEARDOWN_TIMER {
             context.stop();
         } else if !self.waiting.is_empty() {
             self.ask_why();
-            context.after(NEXT_QUESTIONS, ASK);
+            context.after(EXPLAIN_INTERVAL, EXPLAIN_TIMER);
         }
     }
 

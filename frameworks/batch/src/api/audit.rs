@@ -7,7 +7,7 @@ use proffer_server::gate::Caller;
 
 /// Names a job as the object of a request.
 pub(super) fn concerns(caller: &Caller, job: JobId) {
-    caller.concerns(format!("job {job}"));
+    caller.set_audit_object(format!("job {job}"));
 }
 
 /// Checks that the caller may see a job. A refusal names the job, and the permission for the caller's purpose.

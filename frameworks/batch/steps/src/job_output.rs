@@ -1,6 +1,6 @@
 //! Runs the command of a job that names its output files, and copies the output there.
 
-use crate::{Error, process::oom, supervisor::exit_like};
+use crate::{Error, process::oom, supervisor::exit_with_status};
 use proffer_os::{relay::Relay, signals::UsualSignals};
 use std::{fs::File, io, os::fd::AsFd, process::ExitStatus, time::Duration};
 use tokio::{
@@ -30,7 +30,7 @@ pub async fn run_with_output(command: &[String]) -> Result<i32, Error> {
     if status.success() {
         copied.map_err(Error::here("cannot write the job's output"))?;
     }
-    Ok(exit_like(status))
+    Ok(exit_with_status(status))
 }
 
 async fn run(command: &[String]) -> io::Result<(ExitStatus, io::Result<()>)> {

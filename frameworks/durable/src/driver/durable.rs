@@ -114,7 +114,7 @@ impl<M: Machine> DurableCore<M> {
     }
 
     /// The newest view of which everything is stored, if it is news.
-    pub fn news(&mut self) -> Option<Arc<M::View>> {
+    pub fn take_new_view(&mut self) -> Option<Arc<M::View>> {
         let mut newest = None;
         while !self.is_over
             && let Some((_, view)) = self.views.pop_front_if(|(number, _)| *number <= self.stored)
@@ -198,7 +198,7 @@ mod tests {
 
     async fn durable(directory: &std::path::Path) -> DurableCore<Echo> {
         let store = Embedded::objects(directory.to_owned());
-        let (objects, _tenure) = Objects::begin(&store, Candidate::default()).await.unwrap();
+        let (objects, _lease) = Objects::begin(&store, Candidate::default()).await.unwrap();
         let waker = proffer_framework::Framework::builder("test").build().unwrap().handle();
         DurableCore::new(Echo::default(), objects, waker)
     }
@@ -208,7 +208,7 @@ mod tests {
         let (begun, mut shown) = (Instant::now(), None);
         loop {
             durable.settle(|_, _| {}).unwrap();
-            shown = durable.news().map(|view| *view).or(shown);
+            shown = durable.take_new_view().map(|view| *view).or(shown);
             if let Some(action) = durable.next_action() {
                 return (action, shown);
             }
@@ -222,7 +222,7 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let mut durable = durable(directory.path()).await;
         durable.handle("a".to_owned());
-        assert_eq!((durable.next_action(), durable.news()), (None, None));
+        assert_eq!((durable.next_action(), durable.take_new_view()), (None, None));
         assert_eq!(next(&mut durable).await, (Said("a".to_owned()), Some(1)));
         durable.handle("b".to_owned());
         durable.handle("c".to_owned());
@@ -230,7 +230,7 @@ mod tests {
         assert_eq!(durable.held(), 1);
         durable.close().await;
         let store = Embedded::objects(directory.path().to_owned());
-        let (objects, _tenure) = Objects::begin(&store, Candidate::default()).await.unwrap();
+        let (objects, _lease) = Objects::begin(&store, Candidate::default()).await.unwrap();
         assert_eq!(objects.list("").map(|(key, _)| key).collect::<Vec<_>>(), ["a", "b", "c"]);
     }
 }

@@ -92,7 +92,7 @@ impl<S: Shell> Driver<S> {
             }
             return;
         }
-        if let Some(view) = self.durable.news() {
+        if let Some(view) = self.durable.take_new_view() {
             self.term.publish(view, is_news);
             if is_news {
                 self.changes.send_modify(|count| *count += 1);

@@ -23,7 +23,7 @@ enum Ended {
     /// Somebody asked this instance to lead no more.
     Abdicated,
     /// Another leads, or may.
-    Deposed(TermError),
+    LeadershipLost(TermError),
     /// What had to be stored was not, or nobody knows.
     StoreFailed(CommitError),
     Framework(proffer_framework::Error),
@@ -137,8 +137,8 @@ fn after_end(ended: Ended, elected: bool) -> Result<After, Error> {
             tracing::info!("the term is over, as requested; standing by");
             Ok(After::Pause)
         }
-        Ended::Deposed(fate) => {
-            tracing::warn!(why = %proffer_client::exit::chain(&fate), "the term is over; standing by");
+        Ended::LeadershipLost(error) => {
+            tracing::warn!(why = %proffer_client::exit::chain(&error), "the term is over; standing by");
             Ok(After::StandBy)
         }
         Ended::StoreFailed(error) => {
@@ -193,13 +193,13 @@ async fn work(
         // A process that stood still may be here before it is told that its term is over, so this comes first.
         if !lease.holds() {
             let why = "the lease was not renewed in time: ZooKeeper did not answer, or this process was paused";
-            return Poll::Ready(Ended::Deposed(TermError::Lost(why.into())));
+            return Poll::Ready(Ended::LeadershipLost(TermError::Lost(why.into())));
         }
         if stopped.as_mut().poll(context).is_ready() {
             return Poll::Ready(Ended::Stopped);
         }
-        if let Poll::Ready(fate) = pin!(lease.ended()).poll(context) {
-            return Poll::Ready(Ended::Deposed(fate));
+        if let Poll::Ready(error) = pin!(lease.ended()).poll(context) {
+            return Poll::Ready(Ended::LeadershipLost(error));
         }
         if abdicated.as_mut().poll(context).is_ready() {
             return Poll::Ready(Ended::Abdicated);

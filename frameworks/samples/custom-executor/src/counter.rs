@@ -15,7 +15,7 @@ use std::{
 };
 
 /// A task tests this many numbers before it checks again whether it was cancelled.
-const STRIDE: u64 = 1000;
+const CHUNK_SIZE: u64 = 1000;
 
 /// The executor. It keeps a cancellation flag for each task.
 #[derive(Default)]
@@ -71,7 +71,7 @@ async fn work(reporter: Reporter, id: TaskId, range: Range<u64>, cancelled: Arc<
 fn count(range: Range<u64>, cancelled: &AtomicBool) -> Option<u64> {
     let mut primes = 0;
     for number in range {
-        if number.is_multiple_of(STRIDE) && cancelled.load(Ordering::Relaxed) {
+        if number.is_multiple_of(CHUNK_SIZE) && cancelled.load(Ordering::Relaxed) {
             return None;
         }
         primes += u64::from(is_prime(number));

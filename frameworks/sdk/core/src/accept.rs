@@ -148,12 +148,12 @@ impl Session {
         for task in task_ids(&accept.acceptances).filter(|task| !answered.contains(*task)) {
             self.on_outcome_unknown(task);
         }
-        self.give_back_unused(accept, &refused);
+        self.decline_unused(accept, &refused);
     }
 
     /// Where no task was accepted, the master may hold the offers still, and this session has let go of them: they are
     /// given back, to be offered again at once.
-    fn give_back_unused(&mut self, accept: &Accept, refused: &BTreeSet<TaskId>) {
+    fn decline_unused(&mut self, accept: &Accept, refused: &BTreeSet<TaskId>) {
         for acceptance in &accept.acceptances {
             let mut tasks = task_ids(std::slice::from_ref(acceptance)).peekable();
             if tasks.peek().is_some() && tasks.all(|task| refused.contains(task)) {
@@ -175,7 +175,7 @@ impl Session {
         let Some(wrong) = part.and_then(|part| part.take_out(&mut accept)) else {
             let all: BTreeSet<TaskId> = task_ids(&accept.acceptances).cloned().collect();
             all.iter().for_each(|task| self.on_rejected(task, rejection.clone()));
-            return self.give_back_unused(&accept, &all);
+            return self.decline_unused(&accept, &all);
         };
         for task in wrong {
             self.on_rejected(&task, rejection.clone());

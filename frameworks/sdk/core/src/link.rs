@@ -20,7 +20,7 @@ const BACKOFF: Backoff = Backoff::new(Duration::from_millis(50), Duration::from_
 const HEARTBEATS_MISSED_MAX: u32 = 5;
 
 /// How long a master may take to answer before the scheduler is notified.
-const NOTICE_FIRST: Duration = Duration::from_secs(2);
+const NOTICE_DELAY: Duration = Duration::from_secs(2);
 
 /// How often the scheduler is notified that there still is no subscription.
 const NOTICE_INTERVAL: Duration = Duration::from_secs(15);
@@ -152,7 +152,7 @@ impl Session {
         let master = self.link.target(&self.config.masters);
         self.link.next_stream += 1;
         let stream = StreamId(self.link.next_stream);
-        let notice = self.link.notice_due.unwrap_or_default().max(self.now + NOTICE_FIRST);
+        let notice = self.link.notice_due.unwrap_or_default().max(self.now + NOTICE_DELAY);
         self.link.state = State::Opening { stream, until: self.now + SUBSCRIBE_TIMEOUT, notice };
         let resume = self.subscription.as_ref().filter(|subscription| subscription.resumable);
         let subscribe = Subscribe {

@@ -38,7 +38,7 @@ impl Packing {
         let mut left = self.left.clone();
         let mut taken = Resources::default();
         for resource in needed.iter() {
-            take_over_kinds(&mut left, &mut taken, resource)?;
+            take_from_reservations(&mut left, &mut taken, resource)?;
         }
         self.left = left;
         Some(taken)
@@ -60,7 +60,7 @@ impl Packing {
 }
 
 /// Takes a resource from whatever reservations have it.
-fn take_over_kinds(left: &mut Resources, taken: &mut Resources, needed: &Resource) -> Option<()> {
+fn take_from_reservations(left: &mut Resources, taken: &mut Resources, needed: &Resource) -> Option<()> {
     let mut missing = needed.value.clone();
     let candidates: Vec<Resource> = left
         .iter()

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, VecDeque};
 
 /// Tasks that are over and still remembered, so that a report that comes again is known as such. Fewer would let a
 /// late repetition through to the scheduler as news.
-const OVER_MAX: usize = 20_000;
+const ENDED_TASKS_MAX: usize = 20_000;
 
 /// Tasks of which nothing is known and that the scheduler wants killed. What it wants beyond is asked for once.
 const PENDING_KILLS_MAX: usize = 10_000;
@@ -224,7 +224,7 @@ impl Tasks {
         if task.is_over() && !was_over {
             self.over.push_back(status.task.clone());
         }
-        if self.over.len() > OVER_MAX
+        if self.over.len() > ENDED_TASKS_MAX
             && let Some(oldest) = self.over.pop_front()
         {
             self.by_id.remove(&oldest);

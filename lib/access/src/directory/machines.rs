@@ -30,7 +30,7 @@ impl Certified {
 }
 
 #[derive(Debug, Clone)]
-pub struct Applicant<'a> {
+pub struct CertificateRequester<'a> {
     pub kind: Kind,
     /// Its token, and the SHA-256 of the token's secret.
     pub token: Option<(&'a Token, &'a str)>,
@@ -98,7 +98,7 @@ impl Directory {
     }
 
     /// Decides whether a machine gets a certificate: by its token, or else by the certificate that it has.
-    pub fn admit(&self, applicant: &Applicant<'_>, now_ms: u64) -> Result<Admission, Refusal> {
+    pub fn admit(&self, applicant: &CertificateRequester<'_>, now_ms: u64) -> Result<Admission, Refusal> {
         let certified = applicant.certified.filter(|certified| certified.kind == applicant.kind);
         let mut admission = match (applicant.token, certified) {
             _ if !applicant.kind.is_machine() => {
@@ -118,7 +118,12 @@ impl Directory {
         Ok(admission)
     }
 
-    fn join(&self, new: &Applicant<'_>, token: &StoredToken, old: Option<&Certified>) -> Result<Admission, Refusal> {
+    fn join(
+        &self,
+        new: &CertificateRequester<'_>,
+        token: &StoredToken,
+        old: Option<&Certified>,
+    ) -> Result<Admission, Refusal> {
         if token.kind != new.kind {
             let (given, needed) = (token.kind, new.kind);
             let why = format!(

@@ -11,7 +11,7 @@ mod tests;
 mod tokens;
 mod users;
 
-pub use machines::{Admission, Applicant, Certified};
+pub use machines::{Admission, CertificateRequester, Certified};
 pub use records::{Account, Authority, Change, Machine, Revocation, Settings, StoredToken};
 pub use tokens::{NewToken, token_id};
 pub use users::AccountChange;

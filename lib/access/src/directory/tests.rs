@@ -54,7 +54,7 @@ impl World {
     }
 
     /// Issues a certificate that is valid for one second.
-    fn enrol(&mut self, applicant: &Applicant<'_>, now_ms: u64) -> Result<Certified, String> {
+    fn enrol(&mut self, applicant: &CertificateRequester<'_>, now_ms: u64) -> Result<Certified, String> {
         let mut admission = self.0.admit(applicant, now_ms).map_err(|refusal| refusal.to_string())?;
         let authority = self.0.settings.as_ref().unwrap().signer().unwrap().fingerprint.clone();
         (admission.machine.authority, admission.machine.expires_ms) = (authority.clone(), now_ms + 1000);
@@ -71,7 +71,7 @@ impl World {
     fn join(&mut self, kind: Kind, hash: &str, name: &str, hosts: &[&str]) -> Result<Certified, String> {
         let hosts: Vec<String> = hosts.iter().map(|&host| host.to_owned()).collect();
         self.enrol(
-            &Applicant {
+            &CertificateRequester {
                 kind,
                 token: Some((&token(kind), hash)),
                 certified: None,
@@ -86,7 +86,7 @@ impl World {
     fn renew(&mut self, certified: &Certified, now_ms: u64) -> Result<Certified, String> {
         let kind = certified.kind;
         self.enrol(
-            &Applicant {
+            &CertificateRequester {
                 kind,
                 token: None,
                 certified: Some(certified),
@@ -213,7 +213,7 @@ fn an_expired_certificate_is_renewed_by_a_token_or_during_a_recovery() {
     world.add("ann", "joe", "jobs").unwrap();
     assert!(world.renew(&agent, 5000).unwrap_err().contains("proffer ca recover"));
     let (kind, given) = (Kind::Agent, token(Kind::Agent));
-    let applicant = Applicant {
+    let applicant = CertificateRequester {
         kind,
         token: Some((&given, "h")),
         certified: Some(&agent),
@@ -265,7 +265,7 @@ fn a_machine_that_was_withdrawn_does_not_come_back_by_itself() {
     let (ann, given) = (world.user("ann"), token(Kind::Agent));
     world.run(|directory| directory.withdraw(&ann, "agent:a1")).unwrap();
     let (kind, token, certified) = (Kind::Agent, Some((&given, "h")), Some(&agent));
-    let applicant = Applicant { kind, token, certified, hosts: &[], address: "", suffix: "new" };
+    let applicant = CertificateRequester { kind, token, certified, hosts: &[], address: "", suffix: "new" };
     assert!(world.enrol(&applicant, NOW).unwrap_err().contains("needs a new token"));
 }
 

@@ -90,7 +90,7 @@ impl KnownCluster {
     }
 
     /// Forgets the addresses that now belong to another cluster.
-    pub(super) fn yield_to(&mut self, other: &Self) {
+    pub(super) fn remove_addresses_of(&mut self, other: &Self) {
         self.contacts.retain(|address| !other.has_master(address));
         self.masters.retain(|address| !other.has_master(address));
         for framework in self.frameworks.iter_mut().chain(&mut self.framework_contacts) {

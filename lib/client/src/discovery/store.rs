@@ -118,7 +118,7 @@ fn read(file: &Path) -> Vec<KnownCluster> {
 
 fn put(clusters: &mut Vec<KnownCluster>, known: KnownCluster) {
     clusters.retain(|other| other.cluster != known.cluster);
-    clusters.iter_mut().for_each(|other| other.yield_to(&known));
+    clusters.iter_mut().for_each(|other| other.remove_addresses_of(&known));
     clusters.insert(0, known);
     clusters.truncate(CLUSTERS_MAX);
 }

@@ -2,7 +2,7 @@
 
 use super::PROVIDER;
 use access::{Kind, token::FINGERPRINT_DIGITS};
-use external_tls::{SUPPORTED_KEYS, pem::tidy};
+use external_tls::{SUPPORTED_KEYS, pem::normalise};
 use rustls::{
     pki_types::{CertificateDer, PrivateKeyDer, pem::PemObject},
     sign::CertifiedKey,
@@ -126,7 +126,7 @@ pub fn fingerprint(certificate: &CertificateDer<'_>) -> Option<String> {
 
 /// The certificates in a PEM text, at least one.
 pub fn read(text: &str) -> Result<Vec<CertificateDer<'static>>, Unusable> {
-    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(tidy(text).as_bytes()).collect();
+    let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(normalise(text).as_bytes()).collect();
     match all.map_err(|_| Unusable::Damaged)? {
         all if all.is_empty() => Err(Unusable::NoCertificate),
         all if all.iter().any(|one| details(one).is_none()) => Err(Unusable::Damaged),
@@ -136,7 +136,7 @@ pub fn read(text: &str) -> Result<Vec<CertificateDer<'static>>, Unusable> {
 
 /// Certificates, the holder's first, together with the key in a PEM text.
 pub fn with_key(chain: Vec<CertificateDer<'static>>, text: &str) -> Result<CertifiedKey, Unusable> {
-    let key = PrivateKeyDer::from_pem_slice(tidy(text).as_bytes()).map_err(|_| Unusable::NoKey)?;
+    let key = PrivateKeyDer::from_pem_slice(normalise(text).as_bytes()).map_err(|_| Unusable::NoKey)?;
     let signer = PROVIDER.key_provider.load_private_key(key).map_err(|_| Unusable::UnsupportedKey)?;
     let certified = CertifiedKey::new(chain, signer);
     certified.keys_match().map(|()| certified).map_err(|error| match error {

@@ -5,8 +5,8 @@
 
 pub mod certificate;
 mod client;
-mod closing;
 mod keyring;
+mod quiet_eof;
 mod trust;
 
 pub use client::{Expected, connect, is_rejection};
@@ -15,7 +15,7 @@ pub use rustls::{pki_types::CertificateDer, sign::CertifiedKey};
 pub use trust::{InvalidCertificate, Signed, check};
 
 pub(crate) use client::configuration as client_configuration;
-pub use closing::Closing;
+pub use quiet_eof::QuietEof;
 
 use rustls::crypto::CryptoProvider;
 use std::sync::{Arc, LazyLock};

@@ -1,6 +1,6 @@
 //! The leader says who it is, for those who look for it.
 
-use crate::{Answer, Mode, Request, candidacy::Purpose, pending::PendingRequests, request::Paths};
+use crate::{Answer, Mode, Request, candidacy::RequestKind, pending::PendingRequests, request::Paths};
 
 /// What a leader shows while its session lives.
 #[derive(Debug)]
@@ -26,26 +26,31 @@ impl Announcement {
         Self { data, shown: false, refused: None }
     }
 
-    pub(crate) fn resume(&self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    pub(crate) fn resume(&self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         if !self.shown {
             let (path, data) = (paths.leader(), self.data.clone());
-            pending.ask(Purpose::Announce, Request::Create { path, data, mode: Mode::Ephemeral });
+            pending.ask(RequestKind::Announce, Request::Create { path, data, mode: Mode::Ephemeral });
         }
     }
 
     /// Looks whether it is still shown.
-    pub(crate) fn check(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    pub(crate) fn check(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         self.shown = false;
-        pending.ask(Purpose::Announce, Request::Get { path: paths.leader(), watch: false });
+        pending.ask(RequestKind::Announce, Request::Get { path: paths.leader(), watch: false });
     }
 
-    pub(crate) fn on_answer(&mut self, answer: Answer, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
+    pub(crate) fn on_answer(
+        &mut self,
+        answer: Answer,
+        paths: &Paths,
+        pending: &mut PendingRequests<RequestKind>,
+    ) -> Step {
         match answer {
             Answer::Created(_) => self.is_shown(),
             // Its own, the answer to whose creation was lost, or that of an older leader whose session is still counted.
-            Answer::Taken => pending.ask(Purpose::Announce, Request::Get { path: paths.leader(), watch: false }),
+            Answer::Taken => pending.ask(RequestKind::Announce, Request::Get { path: paths.leader(), watch: false }),
             Answer::Data(data) if data == self.data => self.is_shown(),
-            Answer::Data(_) => pending.ask(Purpose::Announce, Request::Delete { path: paths.leader() }),
+            Answer::Data(_) => pending.ask(RequestKind::Announce, Request::Delete { path: paths.leader() }),
             Answer::Deleted | Answer::Missing => self.resume(paths, pending),
             Answer::Refused(why) if self.refused.as_ref() == Some(&why) => {}
             Answer::Refused(why) => {

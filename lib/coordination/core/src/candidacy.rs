@@ -1,7 +1,7 @@
 //! A candidate's life: it stands in line, reads the log, begins an epoch, writes, and ends with its session.
 
 use crate::{
-    Answer, Author, Lease, Request, Sealed, Ticket,
+    Answer, Author, EncodedEntry, Lease, Request, Ticket,
     announcement::{self, Announcement},
     election::{self, Election},
     log::{self, Log},
@@ -31,9 +31,9 @@ pub enum Input {
     Changed(String),
     Tick,
     /// All is read: begin an epoch with this entry, and show this to those who look for the leader.
-    Begin(Sealed, Vec<u8>),
+    Begin(EncodedEntry, Vec<u8>),
     /// Write an entry. One at a time, once the epoch stands.
-    Write(Sealed),
+    Write(EncodedEntry),
     /// Everything before this entry is in a snapshot behind it.
     Prune(u64),
 }
@@ -76,17 +76,17 @@ const DELAY_REPORT: Duration = Duration::from_secs(60);
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum End {
     #[error("a leader of epoch {0} has taken over")]
-    Deposed(Epoch),
+    Superseded(Epoch),
     /// Another leader has written or removed entries while the log was read.
     #[error("another leader is changing the log")]
-    Overtaken,
+    ConcurrentWriter,
     /// ZooKeeper did not answer for so long that another may lead.
     #[error("ZooKeeper did not answer in time")]
     LeaseOver,
     #[error("ZooKeeper has ended the session")]
     SessionLost,
     #[error("{path} is gone from ZooKeeper")]
-    Wiped { path: String },
+    NodeMissing { path: String },
     /// The last entry that was read or written is gone, although the session lives.
     #[error("the last change is missing in ZooKeeper, which was probably restored from a backup")]
     Restored,
@@ -96,7 +96,7 @@ pub enum End {
 
 /// What a request is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Purpose {
+pub(crate) enum RequestKind {
     /// After the connection broke: is this still the session that stands in line?
     Identity,
     /// After that: is the last entry that was read or written still there?
@@ -113,7 +113,7 @@ pub(crate) enum Purpose {
 #[derive(Debug)]
 pub struct Candidacy {
     paths: Paths,
-    pending: PendingRequests<Purpose>,
+    pending: PendingRequests<RequestKind>,
     election: Election,
     log: Log,
     announcement: Option<Announcement>,
@@ -214,7 +214,7 @@ impl Candidacy {
             Some(name) => {
                 self.link = Link::Unconfirmed;
                 let path = self.paths.candidate(name);
-                self.pending.ask(Purpose::Identity, Request::Watch { path });
+                self.pending.ask(RequestKind::Identity, Request::Watch { path });
             }
             None => self.confirm_session(),
         }
@@ -223,7 +223,7 @@ impl Candidacy {
     /// A backup of ZooKeeper contains the sessions too. A leader that continued after a restore would leave a gap in the log.
     fn look_for_last_entry(&mut self) {
         match self.log.next().checked_sub(1) {
-            Some(last) => self.pending.ask(Purpose::LastEntry, Request::Watch { path: self.paths.entry(last) }),
+            Some(last) => self.pending.ask(RequestKind::LastEntry, Request::Watch { path: self.paths.entry(last) }),
             None => self.confirm_session(),
         }
     }
@@ -245,7 +245,7 @@ impl Candidacy {
         }
     }
 
-    fn write(&mut self, entry: Sealed) {
+    fn write(&mut self, entry: EncodedEntry) {
         self.log.take(entry);
         // Else it is asked for when the connection is back.
         if self.link == Link::Confirmed {
@@ -266,7 +266,7 @@ impl Candidacy {
             && self.lease.wants_request(self.pending.now)
         {
             let path = self.paths.candidate(name);
-            self.pending.ask(Purpose::Lease, Request::Watch { path });
+            self.pending.ask(RequestKind::Lease, Request::Watch { path });
         }
     }
 
@@ -283,37 +283,37 @@ impl Candidacy {
             other => other,
         };
         match purpose {
-            Purpose::Identity => match answer {
+            RequestKind::Identity => match answer {
                 Answer::Found => self.look_for_last_entry(),
                 Answer::Missing => self.end(End::SessionLost),
                 Answer::Refused(why) => self.end(End::Refused { path: self.paths.election(), why }),
                 _ => self.stalled = true,
             },
-            Purpose::LastEntry => match answer {
+            RequestKind::LastEntry => match answer {
                 Answer::Found => self.confirm_session(),
                 Answer::Missing => self.end(End::Restored),
                 Answer::Refused(why) => self.end(End::Refused { path: self.paths.log(), why }),
                 _ => self.stalled = true,
             },
-            Purpose::Lease => self.on_lease(&answer),
-            Purpose::Election => {
+            RequestKind::Lease => self.on_lease(&answer),
+            RequestKind::Election => {
                 let step = self.election.on_answer(answer, &self.paths, &mut self.pending);
                 self.on_election(step);
             }
-            Purpose::List => {
+            RequestKind::List => {
                 let step = self.log.on_list(answer, &self.paths, &mut self.pending);
                 self.on_log(step);
             }
-            Purpose::Entry(index) => {
+            RequestKind::Entry(index) => {
                 let step = self.log.on_entry(index, answer, &self.paths, &mut self.pending);
                 self.on_log(step);
             }
-            Purpose::Write(index) => {
+            RequestKind::Write(index) => {
                 let step = self.log.on_written(index, answer, &self.paths, &mut self.pending);
                 self.on_log(step);
             }
-            Purpose::Prune(index) => self.log.on_removed(index, &answer, &self.paths, &mut self.pending),
-            Purpose::Announce => self.on_announce(answer),
+            RequestKind::Prune(index) => self.log.on_removed(index, &answer, &self.paths, &mut self.pending),
+            RequestKind::Announce => self.on_announce(answer),
         }
     }
 

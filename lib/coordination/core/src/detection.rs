@@ -5,7 +5,7 @@ use proto_types::{Epoch, time::Monotonic};
 use std::time::Duration;
 
 /// A watch may be lost without a word; so it is looked again so often anyway.
-const LOOK_AGAIN: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Leader {
@@ -74,7 +74,7 @@ impl Detection {
     }
 
     pub fn tick(&mut self, now: Monotonic) -> Vec<(Ticket, Request)> {
-        if self.connected && now >= self.asked + LOOK_AGAIN { self.look(now) } else { Vec::new() }
+        if self.connected && now >= self.asked + POLL_INTERVAL { self.look(now) } else { Vec::new() }
     }
 
     pub fn answered(

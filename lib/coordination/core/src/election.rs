@@ -2,7 +2,7 @@
 
 use crate::{
     Answer, Mode, Request,
-    candidacy::{End, Purpose},
+    candidacy::{End, RequestKind},
     pending::PendingRequests,
     request::Paths,
 };
@@ -53,24 +53,29 @@ impl Election {
     }
 
     /// Asks for what it needs next, at the beginning and whenever it is not sure that it would hear of a change.
-    pub(crate) fn resume(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    pub(crate) fn resume(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         match self.state {
             State::Beginning => {
                 self.state = State::Creating;
                 let (path, data) = (paths.candidate(&self.prefix), Vec::new());
-                pending.ask(Purpose::Election, Request::Create { path, data, mode: Mode::EphemeralSequential });
+                pending.ask(RequestKind::Election, Request::Create { path, data, mode: Mode::EphemeralSequential });
             }
             // Its creation was asked for, and the answer did not come: the node may be there.
             State::Creating | State::CreationUnknown => {
                 self.state = State::CreationUnknown;
-                pending.ask(Purpose::Election, Request::List { path: paths.election() });
+                pending.ask(RequestKind::Election, Request::List { path: paths.election() });
             }
             State::Listing | State::Watching(_) => self.list(paths, pending),
             State::Elected => {}
         }
     }
 
-    pub(crate) fn on_answer(&mut self, answer: Answer, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
+    pub(crate) fn on_answer(
+        &mut self,
+        answer: Answer,
+        paths: &Paths,
+        pending: &mut PendingRequests<RequestKind>,
+    ) -> Step {
         match (self.state.clone(), answer) {
             (State::Elected, _) => Step::Nothing,
             (_, Answer::Refused(why)) => Step::Ended(End::Refused { path: paths.election(), why }),
@@ -89,7 +94,7 @@ impl Election {
                 self.list(paths, pending);
                 Step::Nothing
             }
-            (_, Answer::Missing) => Step::Ended(End::Wiped { path: paths.election() }),
+            (_, Answer::Missing) => Step::Ended(End::NodeMissing { path: paths.election() }),
             (State::CreationUnknown | State::Listing, Answer::Names(names)) => {
                 self.find_position(names, paths, pending)
             }
@@ -100,18 +105,23 @@ impl Election {
     }
 
     /// The watched node changed.
-    pub(crate) fn on_changed(&mut self, path: &str, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    pub(crate) fn on_changed(&mut self, path: &str, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         if matches!(&self.state, State::Watching(before) if paths.candidate(before) == path) {
             self.list(paths, pending);
         }
     }
 
-    fn list(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    fn list(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         self.state = State::Listing;
-        pending.ask(Purpose::Election, Request::List { path: paths.election() });
+        pending.ask(RequestKind::Election, Request::List { path: paths.election() });
     }
 
-    fn find_position(&mut self, mut names: Vec<String>, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
+    fn find_position(
+        &mut self,
+        mut names: Vec<String>,
+        paths: &Paths,
+        pending: &mut PendingRequests<RequestKind>,
+    ) -> Step {
         names.retain(|name| sequence(name).is_some());
         names.sort_by_key(|name| sequence(name));
         let Some(place) = names.iter().position(|name| name.starts_with(&self.prefix)) else {
@@ -129,7 +139,7 @@ impl Election {
             return Step::Elected;
         }
         let before = names.swap_remove(place - 1);
-        pending.ask(Purpose::Election, Request::Watch { path: paths.candidate(&before) });
+        pending.ask(RequestKind::Election, Request::Watch { path: paths.candidate(&before) });
         self.state = State::Watching(before);
         Step::Nothing
     }

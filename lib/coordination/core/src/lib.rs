@@ -29,5 +29,5 @@ mod tests;
 pub use candidacy::{Candidacy, Config, Effect, End, Input};
 pub use detection::{Detected, Detection, Leader};
 pub use lease::Lease;
-pub use log::{Author, PIPELINE_MAX, Sealed};
+pub use log::{Author, EncodedEntry, PIPELINE_MAX};
 pub use request::{Answer, Mode, Paths, Request, Ticket};

@@ -2,7 +2,7 @@
 
 use crate::{
     Answer, Mode, Request,
-    candidacy::{End, Purpose},
+    candidacy::{End, RequestKind},
     pending::PendingRequests,
     request::{Paths, index_of},
 };
@@ -20,7 +20,7 @@ pub struct Author {
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Sealed {
+pub struct EncodedEntry {
     pub author: Author,
     pub bytes: Vec<u8>,
 }
@@ -52,7 +52,7 @@ enum State {
     /// All is read, or the last entry is written.
     Ready,
     Writing {
-        entry: Sealed,
+        entry: EncodedEntry,
         ask: Ask,
     },
     /// The first entry stands; is there one behind it that the list did not show?
@@ -96,9 +96,9 @@ impl Log {
     }
 
     /// Asks for what it needs next; what was asked before is not answered any more.
-    pub(crate) fn resume(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    pub(crate) fn resume(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         match &mut self.state {
-            State::Listing | State::Verifying => pending.ask(Purpose::List, Request::List { path: paths.log() }),
+            State::Listing | State::Verifying => pending.ask(RequestKind::List, Request::List { path: paths.log() }),
             State::Reading => {
                 let again = std::mem::take(&mut self.reading);
                 again.into_iter().rev().for_each(|index| self.unread.push_front(index));
@@ -106,7 +106,7 @@ impl Log {
             }
             State::Writing { ask, .. } => {
                 *ask = Ask::Inspect;
-                pending.ask(Purpose::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
+                pending.ask(RequestKind::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
             }
             State::Ready => {}
         }
@@ -116,12 +116,12 @@ impl Log {
     }
 
     /// Takes an entry that is to be written; the first is that of a new epoch.
-    pub(crate) fn take(&mut self, entry: Sealed) {
+    pub(crate) fn take(&mut self, entry: EncodedEntry) {
         self.state = State::Writing { entry, ask: Ask::Create };
     }
 
     /// Removes entries before this one, except the fence.
-    pub(crate) fn prune(&mut self, before: u64, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    pub(crate) fn prune(&mut self, before: u64, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         let old: Vec<u64> = self.present.range(..before).copied().filter(|index| Some(*index) != self.fence).collect();
         for index in old {
             self.present.remove(&index);
@@ -135,14 +135,19 @@ impl Log {
         self.next
     }
 
-    pub(crate) fn on_list(&mut self, answer: Answer, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
+    pub(crate) fn on_list(
+        &mut self,
+        answer: Answer,
+        paths: &Paths,
+        pending: &mut PendingRequests<RequestKind>,
+    ) -> Step {
         if !matches!(self.state, State::Listing | State::Verifying) {
             // It was asked for twice.
             return Step::Nothing;
         }
         let names = match answer {
             Answer::Names(names) => names,
-            Answer::Missing => return Step::Ended(End::Wiped { path: paths.log() }),
+            Answer::Missing => return Step::Ended(End::NodeMissing { path: paths.log() }),
             Answer::Refused(why) => return Step::Ended(End::Refused { path: paths.log(), why }),
             _ => return Step::Stalled,
         };
@@ -150,7 +155,7 @@ impl Log {
         if matches!(self.state, State::Verifying) {
             // The list that was read came from a server that lagged behind: another has led since.
             if listed.last().is_some_and(|last| *last >= self.next) || !listed.contains(&(self.next - 1)) {
-                return Step::Ended(End::Overtaken);
+                return Step::Ended(End::ConcurrentWriter);
             }
             self.state = State::Ready;
             return Step::Written;
@@ -168,7 +173,7 @@ impl Log {
         index: u64,
         answer: Answer,
         paths: &Paths,
-        pending: &mut PendingRequests<Purpose>,
+        pending: &mut PendingRequests<RequestKind>,
     ) -> Step {
         if !self.reading.contains(&index) {
             return Step::Nothing;
@@ -181,7 +186,7 @@ impl Log {
                 self.take_early()
             }
             // A leader removes entries; so there is one, and it is not this candidate.
-            Answer::Missing => Step::Ended(End::Overtaken),
+            Answer::Missing => Step::Ended(End::ConcurrentWriter),
             Answer::Refused(why) => Step::Ended(End::Refused { path: paths.entry(index), why }),
             _ => Step::Stalled,
         }
@@ -192,7 +197,7 @@ impl Log {
         index: u64,
         answer: Answer,
         paths: &Paths,
-        pending: &mut PendingRequests<Purpose>,
+        pending: &mut PendingRequests<RequestKind>,
     ) -> Step {
         let next = self.next;
         let State::Writing { entry, ask } = &mut self.state else { return Step::Nothing };
@@ -204,7 +209,7 @@ impl Log {
             (_, Answer::Created(_)) => self.on_stored(paths, pending),
             (Ask::Create, Answer::Taken) => {
                 *ask = Ask::Inspect;
-                pending.ask(Purpose::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
+                pending.ask(RequestKind::Write(self.next), Request::Get { path: paths.entry(self.next), watch: false });
                 Step::Nothing
             }
             (Ask::Inspect, Answer::Missing) => {
@@ -217,13 +222,13 @@ impl Log {
                 match (self.peek)(&bytes) {
                     Some(author) if author == own => self.on_stored(paths, pending),
                     Some(author) if author.epoch < own.epoch && self.fence.is_none() => {
-                        self.absorb(bytes, paths, pending)
+                        self.add_late_entry(bytes, paths, pending)
                     }
-                    Some(author) => Step::Ended(End::Deposed(author.epoch)),
-                    None => Step::Ended(End::Overtaken),
+                    Some(author) => Step::Ended(End::Superseded(author.epoch)),
+                    None => Step::Ended(End::ConcurrentWriter),
                 }
             }
-            (Ask::Create, Answer::Missing) => Step::Ended(End::Wiped { path: paths.log() }),
+            (Ask::Create, Answer::Missing) => Step::Ended(End::NodeMissing { path: paths.log() }),
             (_, Answer::Refused(why)) => Step::Ended(End::Refused { path: paths.entry(self.next), why }),
             (_, Answer::Lost) => Step::Stalled,
             _ => Step::Nothing,
@@ -235,7 +240,7 @@ impl Log {
         index: u64,
         answer: &Answer,
         paths: &Paths,
-        pending: &mut PendingRequests<Purpose>,
+        pending: &mut PendingRequests<RequestKind>,
     ) {
         if self.removing.remove(&index) && *answer == Answer::Lost {
             self.unwanted.push_back(index);
@@ -245,14 +250,14 @@ impl Log {
     }
 
     /// The entry is written. The first of an epoch counts once it is known to be the last of the log.
-    fn on_stored(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
+    fn on_stored(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) -> Step {
         self.present.insert(self.next);
         let first = self.fence.is_none();
         self.fence = self.fence.or(Some(self.next));
         self.next += 1;
         if first {
             self.state = State::Verifying;
-            pending.ask(Purpose::List, Request::List { path: paths.log() });
+            pending.ask(RequestKind::List, Request::List { path: paths.log() });
             return Step::Nothing;
         }
         self.state = State::Ready;
@@ -260,7 +265,7 @@ impl Log {
     }
 
     /// A leader of an earlier epoch wrote one more than was read.
-    fn absorb(&mut self, bytes: Vec<u8>, paths: &Paths, pending: &mut PendingRequests<Purpose>) -> Step {
+    fn add_late_entry(&mut self, bytes: Vec<u8>, paths: &Paths, pending: &mut PendingRequests<RequestKind>) -> Step {
         let index = self.next;
         self.present.insert(index);
         self.next += 1;
@@ -272,19 +277,19 @@ impl Log {
     }
 
     /// Asks for the entry that was taken.
-    pub(crate) fn create(&self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    pub(crate) fn create(&self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         if let State::Writing { entry, .. } = &self.state {
             let (path, data) = (paths.entry(self.next), entry.bytes.clone());
-            pending.ask(Purpose::Write(self.next), Request::Create { path, data, mode: Mode::Persistent });
+            pending.ask(RequestKind::Write(self.next), Request::Create { path, data, mode: Mode::Persistent });
         }
     }
 
-    fn read_more(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    fn read_more(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         while self.reading.len() < PIPELINE_MAX
             && let Some(index) = self.unread.pop_front()
         {
             self.reading.insert(index);
-            pending.ask(Purpose::Entry(index), Request::Get { path: paths.entry(index), watch: false });
+            pending.ask(RequestKind::Entry(index), Request::Get { path: paths.entry(index), watch: false });
         }
     }
 
@@ -299,12 +304,12 @@ impl Log {
         if entries.is_empty() && !all { Step::Nothing } else { Step::Entries(entries, all) }
     }
 
-    fn remove_more(&mut self, paths: &Paths, pending: &mut PendingRequests<Purpose>) {
+    fn remove_more(&mut self, paths: &Paths, pending: &mut PendingRequests<RequestKind>) {
         while self.removing.len() < PIPELINE_MAX
             && let Some(index) = self.unwanted.pop_front()
         {
             self.removing.insert(index);
-            pending.ask(Purpose::Prune(index), Request::Delete { path: paths.entry(index) });
+            pending.ask(RequestKind::Prune(index), Request::Delete { path: paths.entry(index) });
         }
     }
 }

@@ -16,9 +16,9 @@ fn author(bytes: &[u8]) -> Option<Author> {
     Some(Author { epoch: Epoch(u64::from_le_bytes(*epoch)), nonce: u64::from_le_bytes(*nonce) })
 }
 
-fn sealed(epoch: u64, nonce: u64) -> Sealed {
+fn sealed(epoch: u64, nonce: u64) -> EncodedEntry {
     let bytes = [epoch.to_le_bytes(), nonce.to_le_bytes()].concat();
-    Sealed { author: Author { epoch: Epoch(epoch), nonce }, bytes }
+    EncodedEntry { author: Author { epoch: Epoch(epoch), nonce }, bytes }
 }
 
 /// A tree of nodes; each ephemeral one with the session that it lives with.
@@ -167,7 +167,7 @@ fn the_first_in_line_leads_and_the_next_follows_when_it_goes() {
     assert_eq!(tree.nodes["/p/leader"].0, [8]);
     first.give(Input::Write(sealed(1, 1001)));
     first.settle(&mut tree);
-    assert_eq!(first.ended(), Some(&End::Deposed(Epoch(2))));
+    assert_eq!(first.ended(), Some(&End::Superseded(Epoch(2))));
 }
 
 #[test]
@@ -294,7 +294,7 @@ fn an_entry_of_an_older_leader_is_absorbed_before_the_epoch_stands() {
     assert!(new.told.ends_with(&[Effect::Entry(1, sealed(1, 5).bytes), Effect::Leading]), "{:?}", new.told);
     old.give(Input::Write(sealed(1, 6)));
     old.settle(&mut tree);
-    assert_eq!(old.ended(), Some(&End::Deposed(Epoch(2))));
+    assert_eq!(old.ended(), Some(&End::Superseded(Epoch(2))));
 }
 
 #[test]
@@ -306,7 +306,7 @@ fn of_two_leaders_of_one_epoch_one_stands() {
     second.lead(&mut tree, 1);
     first.give(Input::Begin(sealed(1, 1000), Vec::new()));
     first.settle(&mut tree);
-    assert_eq!(first.ended(), Some(&End::Deposed(Epoch(1))));
+    assert_eq!(first.ended(), Some(&End::Superseded(Epoch(1))));
 }
 
 #[test]
@@ -340,7 +340,7 @@ fn a_late_create_after_compaction_is_not_taken_for_the_end_of_the_log() {
     }
     late.give(Input::Begin(sealed(2, 1000), Vec::new()));
     late.settle(&mut tree);
-    assert_eq!(late.ended(), Some(&End::Overtaken));
+    assert_eq!(late.ended(), Some(&End::ConcurrentWriter));
     // What it left behind is below the log, and the next leader's compaction removes it.
     tree.nodes.retain(|path, _| !path.starts_with("/p/election"));
     let mut next = Member::new(2);

@@ -17,10 +17,10 @@ const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A server that is silent for this part of a session is given up for another one. A lease lasts for two thirds of a
 /// session. The library may choose the same server once more, so two attempts must end within less.
-const SILENCE_PARTS: u32 = 5;
+const READ_TIMEOUT_DIVISOR: u32 = 5;
 
 /// The bounds of this, however long the session is: a server that is busy is silent for a moment too.
-const SILENCE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3));
+const READ_TIMEOUT_BOUNDS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(3));
 
 /// What happens to a session without being asked for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub(super) struct Client {
 impl Client {
     /// Begins a session with one of the servers.
     pub(super) async fn begin(address: &Address, session_timeout: Duration) -> Result<Self, NoSession> {
-        let silence = (session_timeout / SILENCE_PARTS).clamp(SILENCE.0, SILENCE.1);
+        let silence = (session_timeout / READ_TIMEOUT_DIVISOR).clamp(READ_TIMEOUT_BOUNDS.0, READ_TIMEOUT_BOUNDS.1);
         let mut connector = zookeeper_client::Client::connector()
             .with_session_timeout(session_timeout)
             .with_connection_timeout(silence)

@@ -30,7 +30,7 @@ const RECHECK_TIME: Duration = Duration::from_secs(20);
 
 /// Between two looks of those who wait for another leader although nothing makes them doubt the present one: one that
 /// stands still, or is cut off, does not say that it leads no more.
-const LOOK_AGAIN: Duration = Duration::from_secs(10);
+const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 #[derive(Debug)]
 pub struct Detector {
@@ -138,7 +138,7 @@ impl Detector {
     pub async fn other_than(&self, address: &str) -> Leader {
         loop {
             // Callers may start waiting anew after each message, so the time counts from the last look.
-            let due = self.interest.borrow().since + LOOK_AGAIN;
+            let due = self.interest.borrow().since + POLL_INTERVAL;
             tokio::select! {
                 leader = self.replaced(address) => return leader,
                 () = tokio::time::sleep_until(due) => self.look(Duration::ZERO),
@@ -241,12 +241,12 @@ mod tests {
 
     #[tokio::test]
     async fn whoever_waits_for_another_leader_pauses_between_looks() {
-        let long_ago = Instant::now().checked_sub(2 * LOOK_AGAIN).unwrap();
+        let long_ago = Instant::now().checked_sub(2 * POLL_INTERVAL).unwrap();
         for until in [None, Some(long_ago)] {
             let interest = WatchPeriod { since: long_ago, until };
             let detector = Detector::begin("zk://127.0.0.1:1/proffer".parse().unwrap(), interest);
             detector.look(Duration::ZERO);
-            assert!(detector.interest.borrow().since + LOOK_AGAIN > Instant::now(), "{until:?}");
+            assert!(detector.interest.borrow().since + POLL_INTERVAL > Instant::now(), "{until:?}");
         }
     }
 }

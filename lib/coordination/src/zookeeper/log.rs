@@ -3,10 +3,10 @@
 use super::campaign::Campaign;
 use crate::{
     LeaderLease, Log, Pending, Record, TermError,
-    compaction::Growth,
+    compaction::LogGrowth,
     entry::{Author, CONTENT_BYTES_MAX, Stamp, batches, check, pieces},
 };
-use coordination_core::{Effect, End, Input, Sealed};
+use coordination_core::{Effect, EncodedEntry, End, Input};
 use proffer_proto::storage::v1::log_entry::Content;
 use tokio::{
     sync::{mpsc, oneshot},
@@ -16,7 +16,7 @@ use tokio::{
 /// What the task is asked for.
 enum Command {
     /// Write an entry; its number is the answer.
-    Write(Sealed, oneshot::Sender<Result<u64, End>>),
+    Write(EncodedEntry, oneshot::Sender<Result<u64, End>>),
     /// Remove what is before this entry.
     Prune(u64),
 }
@@ -24,7 +24,7 @@ enum Command {
 /// A term's log.
 pub(super) struct ZooKeeperLog {
     author: Author,
-    growth: Growth,
+    growth: LogGrowth,
     commands: mpsc::Sender<Command>,
     task: JoinHandle<()>,
     ended: bool,
@@ -32,7 +32,7 @@ pub(super) struct ZooKeeperLog {
 
 impl ZooKeeperLog {
     /// Serves a term that stands.
-    pub(super) fn begin(campaign: Campaign, author: Author, growth: Growth) -> (Self, LeaderLease) {
+    pub(super) fn begin(campaign: Campaign, author: Author, growth: LogGrowth) -> (Self, LeaderLease) {
         let (commands, incoming) = mpsc::channel(1);
         let (ended, on_end) = oneshot::channel();
         let lease = campaign.lease();
@@ -132,7 +132,7 @@ async fn serve(mut campaign: Campaign, mut commands: mpsc::Receiver<Command>, en
 
 fn term_error(end: End) -> TermError {
     match end {
-        End::Deposed(epoch) => TermError::Deposed(epoch),
+        End::Superseded(epoch) => TermError::Superseded(epoch),
         other => TermError::Lost(Box::new(other)),
     }
 }

@@ -3,12 +3,12 @@
 
 use super::announcement;
 use crate::{
-    Candidate, Damage, Record,
+    Candidate, Corruption, Record,
     entry::{Author, Stamp},
     epoch::{UnusableLog, first, next_author},
     replay::{Read, Replay},
 };
-use coordination_core::Sealed;
+use coordination_core::EncodedEntry;
 use proto_types::{ClusterId, registry::RegistryChange};
 
 #[derive(Debug)]
@@ -31,7 +31,7 @@ impl<R: Record> Takeover<R> {
 
     /// All is read: the first entry of the next epoch, and what its leader shows of itself. A log without entries
     /// becomes that of the cluster `fresh`.
-    pub fn begin(&mut self, fresh: ClusterId, stamp: Stamp) -> Result<(Sealed, Vec<u8>), UnusableLog> {
+    pub fn begin(&mut self, fresh: ClusterId, stamp: Stamp) -> Result<(EncodedEntry, Vec<u8>), UnusableLog> {
         let last = self.replay.author().map_err(UnusableLog::Damaged)?;
         let author = next_author(last, &self.candidate, fresh)?;
         let entry = author.seal(first::<R>(&self.candidate), stamp);
@@ -47,7 +47,7 @@ impl<R: Record> Takeover<R> {
     pub fn finish(self) -> Result<(Author, Read<R>), UnusableLog> {
         let begun = self.author.ok_or_else(|| {
             let why = "the first entry of the current term is missing";
-            UnusableLog::Damaged(Damage::Order { entry: 0, why })
+            UnusableLog::Damaged(Corruption::Order { entry: 0, why })
         });
         Ok((begun?, self.replay.finish().map_err(UnusableLog::Damaged)?))
     }
@@ -122,6 +122,6 @@ mod tests {
 
     #[test]
     fn what_never_began_does_not_stand() {
-        assert!(matches!(takeover(None).finish(), Err(UnusableLog::Damaged(Damage::Order { .. }))));
+        assert!(matches!(takeover(None).finish(), Err(UnusableLog::Damaged(Corruption::Order { .. }))));
     }
 }

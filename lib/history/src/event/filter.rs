@@ -116,7 +116,7 @@ impl EventFilter {
 }
 
 fn subject_conditions(subject: &Subject, parameters: &mut Parameters) -> Vec<String> {
-    let Subject { kind, id, framework, name } = subject.clone().fitted();
+    let Subject { kind, id, framework, name } = subject.clone().truncated();
     let term = if id.is_empty() { format!("={}", name.to_ascii_lowercase()) } else { format!("#{id}") };
     let mut conditions = vec![format!("s.term = {} AND e.id = s.id", parameters.text(&term))];
     if !kind.is_empty() {

@@ -134,7 +134,7 @@ impl Record for Event {
     }
 
     fn normalized(self) -> Self {
-        self.fitted()
+        self.truncated()
     }
 
     fn bytes(&self) -> usize {

@@ -10,7 +10,7 @@ use std::{
 };
 
 /// In this header a standby names the holder of a certificate whose request it passes on to the leader.
-pub(super) const VOUCHED: HeaderName = HeaderName::from_static("proffer-vouched-for");
+pub(super) const FORWARDED_CALLER: HeaderName = HeaderName::from_static("proffer-vouched-for");
 
 /// Who sent a request. Handlers check permissions through its [`Identity`], and tell it what the audit log should say.
 /// Cheap to clone.
@@ -108,17 +108,17 @@ impl Caller {
     }
 
     /// Names the object of the request in the audit log. Without this, it is the path of the request.
-    pub fn concerns(&self, object: impl ToString) {
+    pub fn set_audit_object(&self, object: impl ToString) {
         self.note().object = Some(object.to_string());
     }
 
     /// Records the request as this action, whatever its route says.
-    pub fn does(&self, action: &'static str) {
+    pub fn set_audit_action(&self, action: &'static str) {
         self.note().action = Some(action);
     }
 
     /// Notes the [purpose](proffer_client::purpose) that the caller has stated. A text that is none is ignored.
-    pub fn intends(&self, purpose: &str) {
+    pub fn set_purpose(&self, purpose: &str) {
         if proffer_client::purpose::is_valid(purpose) {
             self.note().purpose = Some(purpose.to_owned());
         }
@@ -151,11 +151,11 @@ impl Caller {
     /// them, or the caller would act as this server.
     pub fn pass_on(&self, headers: &mut HeaderMap) -> bool {
         self.changes_nothing();
-        headers.remove(VOUCHED);
+        headers.remove(FORWARDED_CALLER);
         headers.remove(header::AUTHORIZATION);
         let (name, text) = match &self.0.proof {
             Some(Proof::Token(token)) => (header::AUTHORIZATION, format!("Bearer {}", token.reveal())),
-            Some(Proof::Certified(principal)) => (VOUCHED, principal.clone()),
+            Some(Proof::Certified(principal)) => (FORWARDED_CALLER, principal.clone()),
             None => return false,
         };
         HeaderValue::try_from(text).map(|value| headers.insert(name, value)).is_ok()

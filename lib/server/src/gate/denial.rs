@@ -16,7 +16,7 @@ pub enum Denial {
     Unauthenticated(String),
     /// The token was withdrawn or has expired, and it is known whose it was.
     #[error("{why}")]
-    Lapsed {
+    ExpiredOrWithdrawn {
         /// The principal to whom it was given.
         holder: String,
         /// Why it is refused.
@@ -43,7 +43,7 @@ impl Denial {
     pub(super) fn response(self, is_call: bool) -> Response {
         let message = self.to_string();
         let (code, status) = match self {
-            Self::Unauthenticated(_) | Self::Lapsed { .. } | Self::Gone(_) => {
+            Self::Unauthenticated(_) | Self::ExpiredOrWithdrawn { .. } | Self::Gone(_) => {
                 (StatusCode::UNAUTHORIZED, Status::unauthenticated(&message))
             }
             Self::Forbidden(_) => (StatusCode::FORBIDDEN, Status::permission_denied(&message)),

@@ -2,7 +2,7 @@
 
 use super::{
     Caller, Denial, Gate,
-    caller::{CallerInfo, VOUCHED},
+    caller::{CallerInfo, FORWARDED_CALLER},
 };
 use crate::{
     handshake::TlsCredentials,
@@ -94,14 +94,14 @@ impl Gate {
         };
         match &denial {
             Some(Denial::Gone(why)) => known.gone = Some(why.clone()),
-            Some(Denial::Lapsed { holder, .. }) => known.holder = Some(holder.clone()),
+            Some(Denial::ExpiredOrWithdrawn { holder, .. }) => known.holder = Some(holder.clone()),
             _ => {}
         }
         let caller = Caller(Arc::new(known));
         if let Some(purpose) =
             request.headers.get(proffer_client::purpose::HEADER).and_then(|value| value.to_str().ok())
         {
-            caller.intends(purpose);
+            caller.set_purpose(purpose);
         }
         (caller, denial)
     }
@@ -126,12 +126,12 @@ impl Gate {
             Some(standby) => Some(verifier.verify(&Proof::Certified(standby.principal()), is_call).await?.identity),
             None => None,
         };
-        let vouched = standby.as_ref().and_then(|_| headers.get(VOUCHED)?.to_str().ok());
+        let vouched = standby.as_ref().and_then(|_| headers.get(FORWARDED_CALLER)?.to_str().ok());
         let proof = vouched.map_or(proof, |principal| Proof::Certified(principal.to_owned()));
         let verified = verifier.verify(&proof, is_call).await?;
         if let Some(standby) = standby {
             if vouched.is_some() {
-                may_vouch(&standby, &verified.identity).map_err(|why| Denial::Forbidden(why.0))?;
+                check_forwarded_caller(&standby, &verified.identity).map_err(|why| Denial::Forbidden(why.0))?;
             }
             let last = headers.get_all("x-forwarded-for").iter().next_back();
             if let Some(first) = last.and_then(|value| value.to_str().ok()?.parse::<IpAddr>().ok()) {
@@ -144,7 +144,7 @@ impl Gate {
 }
 
 /// Checks that a standby gains nothing by naming another caller.
-fn may_vouch(standby: &Identity, other: &Identity) -> Result<(), Forbidden> {
+fn check_forwarded_caller(standby: &Identity, other: &Identity) -> Result<(), Forbidden> {
     if other.kind != Kind::Service {
         return Err(Forbidden(format!(
             "{} cannot pass on requests of {}; ask the leader",

@@ -83,7 +83,7 @@ impl Gate {
     async fn name_object(&self, caller: &Caller, path: &str, body: Body) {
         let read = tokio::time::timeout(REFUSED_BODY_TIMEOUT, axum::body::to_bytes(body, REFUSED_BYTES_MAX)).await;
         if let Some(object) = read.ok().and_then(Result::ok).and_then(|body| (self.0.parts.table.object)(path, &body)) {
-            caller.concerns(proffer_client::printable::line(&object, OBJECT_CHARACTERS_MAX));
+            caller.set_audit_object(proffer_client::printable::line(&object, OBJECT_CHARACTERS_MAX));
         }
     }
 }
@@ -106,7 +106,7 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
     let usage = match admitted {
         Ok(usage) => usage,
         Err(denial) => {
-            let is_final = matches!(denial, Denial::Forbidden(_) | Denial::Lapsed { .. });
+            let is_final = matches!(denial, Denial::Forbidden(_) | Denial::ExpiredOrWithdrawn { .. });
             if is_final && !is_stream && route.is_some_and(|route| route.action.is_some()) {
                 gate.name_object(&caller, parts.uri.path(), body).await;
             }

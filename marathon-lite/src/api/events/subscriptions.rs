@@ -37,7 +37,7 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     let url = call.query.first("callbackUrl").ok_or_else(|| {
         Failure::new(StatusCode::BAD_REQUEST, "callbackUrl: required, as in ?callbackUrl=http://host:port/path")
     })?;
-    call.caller.concerns(proffer_client::passwords::hide_in_address(url));
+    call.caller.set_audit_object(proffer_client::passwords::hide_in_address(url));
     let changed = if added { term.subscribe(url).await } else { term.unsubscribe(url).await };
     changed.map_err(|refusal| match refusal {
         Refusal::Wrong(message) => Failure::new(StatusCode::BAD_REQUEST, message),

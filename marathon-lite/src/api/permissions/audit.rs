@@ -24,17 +24,17 @@ pub(crate) fn describe(caller: &Caller, command: &Command) {
         Command::KillInstances { instances, wipe, .. } => {
             concern(caller, instances.iter().filter_map(app_of).collect());
             if *wipe {
-                caller.does("kill tasks and wipe their data");
+                caller.set_audit_action("kill tasks and wipe their data");
             }
         }
-        Command::TakenOut { task, .. } => caller.concerns(task),
+        Command::TakenOut { task, .. } => caller.set_audit_object(task),
         Command::EndDeployment { id, revert } => {
-            caller.concerns(id);
+            caller.set_audit_object(id);
             if !revert {
-                caller.does("cancel deployment");
+                caller.set_audit_action("cancel deployment");
             }
         }
-        Command::ResetDelay(id) => caller.concerns(id),
+        Command::ResetDelay(id) => caller.set_audit_object(id),
     }
 }
 
@@ -42,7 +42,7 @@ fn concern(caller: &Caller, ids: BTreeSet<PathId>) {
     let listed = ids.iter().take(IDS_MAX).map(PathId::as_str).collect::<Vec<_>>().join(", ");
     match ids.len() {
         0 => {}
-        1..=IDS_MAX => caller.concerns(listed),
-        count => caller.concerns(format!("{listed} and {} more", count - IDS_MAX)),
+        1..=IDS_MAX => caller.set_audit_object(listed),
+        count => caller.set_audit_object(format!("{listed} and {} more", count - IDS_MAX)),
     }
 }

@@ -105,7 +105,7 @@ impl Call {
     }
 
     fn unseen(&self, id: &PathId) -> Failure {
-        self.caller.concerns(id);
+        self.caller.set_audit_object(id);
         let needed = if self.caller.has_purpose() { Permission::Deploy(id.to_string()) } else { Permission::View };
         self.refuse(self.caller.lacks(&needed))
     }
@@ -116,7 +116,7 @@ impl Call {
     /// # Errors
     /// A 403, whether it exists or not.
     pub(crate) fn changeable(&self, id: PathId) -> Result<PathId, Failure> {
-        self.caller.concerns(&id);
+        self.caller.set_audit_object(&id);
         deploys(&self.caller, &id).map(|()| id).map_err(|forbidden| self.refuse(forbidden))
     }
 

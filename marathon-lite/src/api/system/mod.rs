@@ -64,8 +64,8 @@ pub(crate) async fn leader(api: &Api, term: &Term, call: &Call) -> Answered {
             };
             let orders = BackupRequest { backup: path("backup")?, restore: path("restore")? };
             if orders != BackupRequest::default() {
-                call.caller.does(if orders.restore.is_some() { "restore backup" } else { "write backup" });
-                call.caller.concerns(&call.uri);
+                call.caller.set_audit_action(if orders.restore.is_some() { "restore backup" } else { "write backup" });
+                call.caller.set_audit_object(&call.uri);
                 // The files are anywhere on the leader's machine, and a backup may hold apps that run as root.
                 call.caller.require_all(&Permissions::all()).map_err(|forbidden| call.refuse(forbidden))?;
                 term.request_backup(&orders).await?;

@@ -2,7 +2,7 @@
 
 use super::{Checker, invariants::Invariant};
 use coordination::entry::author;
-use coordination_core::{Answer, Author, Paths, Request, Sealed};
+use coordination_core::{Answer, Author, EncodedEntry, Paths, Request};
 use proffer_proto::storage::v1;
 use proto_types::{Epoch, registry::RegistryChange};
 use std::{
@@ -81,7 +81,7 @@ impl Checker {
     }
 
     /// A campaign is about to write this entry.
-    pub fn log_sealed(&mut self, campaign: u64, entry: &Sealed, meaning: Meaning) {
+    pub fn log_sealed(&mut self, campaign: u64, entry: &EncodedEntry, meaning: Meaning) {
         self.log.sealed.insert(entry.author.nonce, (campaign, meaning));
     }
 

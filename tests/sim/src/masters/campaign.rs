@@ -250,7 +250,7 @@ impl World {
             Effect::Delayed { path, why } => {
                 self.kernel.note(format_args!("{index} waits for ZooKeeper at {path}: {why}"));
             }
-            Effect::Ended(End::Deposed(_)) if self.sabotages(Switch::HigherEpochIgnored) => {
+            Effect::Ended(End::Superseded(_)) if self.sabotages(Switch::HigherEpochIgnored) => {
                 self.believe_written(index);
             }
             Effect::Ended(end) => self.end_campaign(index, &end.to_string()),

@@ -3,7 +3,7 @@
 use super::{MasterState, TermLog};
 use crate::{checker::Meaning, kernel::hosts::MasterIndex, sabotage::Switch, world::World};
 use coordination::entry::{Author, batches, pieces};
-use coordination_core::{Input, Request, Sealed};
+use coordination_core::{EncodedEntry, Input, Request};
 use proffer_proto::storage::v1::log_entry::Content;
 use proto_types::registry::RegistryChange;
 use std::{collections::VecDeque, rc::Rc};
@@ -35,7 +35,7 @@ struct Job {
     /// Where its first entry is.
     first: Option<u64>,
     /// The entry that is being written.
-    writing: Option<(Sealed, Meaning)>,
+    writing: Option<(EncodedEntry, Meaning)>,
 }
 
 impl Writer {

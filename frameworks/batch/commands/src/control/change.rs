@@ -34,7 +34,7 @@ pub(super) async fn apply(client: &BatchClient, words: &[String], change: &Chang
     let mut code = 0;
     for id in listed(client, words).await? {
         let parts = entry::find(client, &id.target).await?;
-        let done = match obstacle(&id, &parts, change) {
+        let done = match refusal_reason(&id, &parts, change) {
             Some(why) => Err(Failure::Other(why.to_owned())),
             None => send(client, &id, &parts, change).await,
         };
@@ -66,7 +66,7 @@ async fn listed(client: &BatchClient, words: &[String]) -> Result<Vec<Id>, Failu
 }
 
 /// Why the change is not possible.
-fn obstacle(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static str> {
+fn refusal_reason(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static str> {
     let Some(first) = parts.first().filter(|_| id.step.is_none()) else { return Some(INVALID_JOB) };
     let requeues = matches!(change, Change::Requeue | Change::RequeueHold);
     let (changes_job, is_part) =

@@ -56,9 +56,9 @@ const FIELDS: &[Field<Measured>] = &[
     ("MaxVMSize", 10, |step| step.units.kib(step.most(VIRTUAL))),
     ("MaxVMSizeNode", 14, |step| step.largest(VIRTUAL).0),
     ("MaxVMSizeTask", 14, |step| step.largest(VIRTUAL).1.rank.to_string()),
-    ("MinCPU", 10, |step| clock(step.idlest().1.cpu_ms / 1000)),
-    ("MinCPUNode", 10, |step| step.idlest().0),
-    ("MinCPUTask", 10, |step| step.idlest().1.rank.to_string()),
+    ("MinCPU", 10, |step| clock(step.least_cpu().1.cpu_ms / 1000)),
+    ("MinCPUNode", 10, |step| step.least_cpu().0),
+    ("MinCPUTask", 10, |step| step.least_cpu().1.rank.to_string()),
     ("Nodelist", 20, Measured::host_list),
     ("NTasks", 8, |step| step.tasks.len().to_string()),
     ("Pids", 20, |step| step.tasks.iter().map(|(_, task)| task.pid.to_string()).collect::<Vec<_>>().join(",")),
@@ -84,7 +84,7 @@ impl Measured {
         self.tasks.iter().max_by_key(|(_, task)| measure(task)).cloned().unwrap_or_default()
     }
 
-    fn idlest(&self) -> (String, Usage) {
+    fn least_cpu(&self) -> (String, Usage) {
         self.tasks.iter().min_by_key(|(_, task)| task.cpu_ms).cloned().unwrap_or_default()
     }
 

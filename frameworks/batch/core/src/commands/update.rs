@@ -85,7 +85,7 @@ impl Batch {
             return self.hold(id, Some(&elements), is_held);
         }
         let job = self.known_job(id)?;
-        if let Some(why) = obstacle(&job, &update) {
+        if let Some(why) = refusal_reason(&job, &update) {
             return Err(Refused::Conflict(why.to_owned()));
         }
         if let Some(dependencies) = &mut update.dependency {
@@ -140,7 +140,7 @@ impl Batch {
 }
 
 /// Why a job cannot be changed like this. The first words are Slurm's.
-fn obstacle(job: &Job, update: &Update) -> Option<&'static str> {
+fn refusal_reason(job: &Job, update: &Update) -> Option<&'static str> {
     let runs = || job.elements.values().any(|element| element.phase == Phase::Active { ending: None });
     if job.is_over() {
         Some("Job has already finished")

@@ -47,7 +47,7 @@ impl Dependents {
 
 impl Job {
     /// The dependency that keeps the job from starting. Dependencies don't count once it has started.
-    pub(crate) fn obstacle(&self) -> Option<(DependencyState, Dependency)> {
+    pub(crate) fn unmet_dependency(&self) -> Option<(DependencyState, Dependency)> {
         let decisive = if self.spec.dependency.any { self.dependencies.get_max() } else { self.dependencies.get_min() };
         let unmet = decisive.copied().filter(|(state, _)| *state != DependencyState::Met);
         let singleton = self.predecessor.map(|job| (DependencyState::Open, Dependency::on(job, Condition::AfterAny)));

@@ -99,7 +99,7 @@ impl Batch {
             return;
         }
         if let Some((DependencyState::Never, dependency)) =
-            job.obstacle().filter(|_| !job.is_over() && !job.survives_invalid_dependency())
+            job.unmet_dependency().filter(|_| !job.is_over() && !job.survives_invalid_dependency())
         {
             self.cancel_job(id, &self.never_met(dependency));
         }
@@ -119,6 +119,10 @@ impl Job {
     #[must_use]
     pub fn may_start(&self, now_ms: u64) -> bool {
         let is_due = self.spec.begin_ms.is_none_or(|begin| begin <= now_ms) && self.spec.schedule.is_none();
-        is_due && !self.spec.held && !self.ready.is_empty() && self.free_array_slots() > 0 && self.obstacle().is_none()
+        is_due
+            && !self.spec.held
+            && !self.ready.is_empty()
+            && self.free_array_slots() > 0
+            && self.unmet_dependency().is_none()
     }
 }

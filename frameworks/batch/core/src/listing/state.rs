@@ -112,7 +112,7 @@ impl Reason {
     /// Why a waiting element may not start. None if it only lacks resources.
     pub(super) fn of_waiting(job: &Job, index: u32, element: Option<&Element>, now_ms: u64) -> Option<Self> {
         let retry_ms = element.and_then(retry_ms);
-        Some(match job.obstacle() {
+        Some(match job.unmet_dependency() {
             _ if job.is_held(index) => Self::JobHeldUser,
             Some((DependencyState::Never, _)) => Self::DependencyNeverSatisfied,
             Some(_) => Self::Dependency,

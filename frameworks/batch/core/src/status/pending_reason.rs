@@ -27,7 +27,7 @@ impl View {
             let wait = span_ms(next.saturating_sub(now.wall.0));
             return Some(format!("it runs again in {wait}{}{last}", at.unwrap_or_default()));
         }
-        if let Some((state, dependency)) = job.obstacle() {
+        if let Some((state, dependency)) = job.unmet_dependency() {
             if state == DependencyState::Never {
                 return Some(format!(
                     "{dependency} can never be met; change it with `scontrol update`, or cancel the job"

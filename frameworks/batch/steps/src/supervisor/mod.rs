@@ -118,7 +118,7 @@ pub async fn supervise() -> Result<i32, Error> {
         supervisor.connections.wait().await;
     }
     Box::pin(supervisor.report_steps()).await;
-    Ok(exit_like(status))
+    Ok(exit_with_status(status))
 }
 
 /// Runs shell lines for a job without Slurm's conventions until SIGTERM, and then ends them.
@@ -220,7 +220,7 @@ impl Supervisor {
 }
 
 /// Ends this process by the signal in `status`, so that the agent reports it. Returns the exit code otherwise.
-pub(crate) fn exit_like(status: ExitStatus) -> i32 {
+pub(crate) fn exit_with_status(status: ExitStatus) -> i32 {
     if let Some(signal) = status.signal().and_then(|number| Signal::try_from(number).ok()) {
         let _ = nix::sys::prctl::set_dumpable(false);
         // SAFETY: the default action runs no code of this program.

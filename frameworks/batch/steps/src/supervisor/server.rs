@@ -151,7 +151,7 @@ async fn reserve(supervisor: &Supervisor, mut link: Link, request: &StepRequest)
     supervisor.change(|state| {
         state.records.end(grant.step, result);
         if !request.overlap {
-            state.slots.give_back(&grant);
+            state.slots.release(&grant);
         }
     });
     written

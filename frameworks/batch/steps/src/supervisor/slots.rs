@@ -63,7 +63,7 @@ impl Slots {
     }
 
     /// Frees the slots of a step that did not overlap.
-    pub(super) fn give_back(&mut self, grant: &Grant) {
+    pub(super) fn release(&mut self, grant: &Grant) {
         for share in &grant.shares {
             self.free[share.node].cpus.extend(&share.cpus);
             self.free[share.node].gpus.extend(&share.gpus);
@@ -159,7 +159,7 @@ mod tests {
         assert_eq!((slots.take(&one), slots.take(&request(3, 2))), (Ok(None), Ok(None)));
         assert!(slots.take(&StepRequest { overlap: true, ..request(4, 2) }).unwrap().is_some());
         assert_eq!(slots.take(&request(2, 2)).unwrap().unwrap().shares[0].cpus, [2, 3, 4, 5]);
-        slots.give_back(&second);
+        slots.release(&second);
         assert_eq!(slots.take(&one).unwrap().unwrap().shares, second.shares);
     }
 }

@@ -93,7 +93,7 @@ impl ProblemChecker {
                     }
                     (Some(cause), _) => (cause.clone(), verdict.map_or(Wall(0), |one| one.since), None),
                     (None, Some(other)) => (Cause::WaitsForSchedule(other), Wall(0), Some(other)),
-                    (None, None) => match job.obstacle() {
+                    (None, None) => match job.unmet_dependency() {
                         Some((DependencyState::Never, one)) => (Cause::Unmet(one.job), Wall(0), Some(one.job)),
                         _ => continue,
                     },
@@ -132,15 +132,15 @@ impl ProblemChecker {
 
 /// The scheduled job whose success this job waits for. A scheduled job only submits others, so it never succeeds.
 fn awaited_schedule(view: &View, job: &Job) -> Option<JobId> {
-    let dependency = job.sole_obstacle()?;
+    let dependency = job.blocking_dependency()?;
     let is_scheduled = view.jobs.get(&dependency.job)?.spec.schedule.is_some();
     (is_scheduled && dependency.condition == Condition::AfterOk).then_some(dependency.job)
 }
 
 impl Job {
     /// The dependency that keeps the job from starting, unless another one may do in its place.
-    fn sole_obstacle(&self) -> Option<Dependency> {
-        let (_, dependency) = self.obstacle()?;
+    fn blocking_dependency(&self) -> Option<Dependency> {
+        let (_, dependency) = self.unmet_dependency()?;
         (!self.spec.dependency.any || self.spec.dependency.jobs.len() == 1).then_some(dependency)
     }
 }
@@ -150,7 +150,7 @@ fn count_dependents(groups: &mut [Group<'_>], waiting: &[&Job]) {
     let members = groups.iter().enumerate().flat_map(|(at, group)| group.jobs.iter().map(move |job| (job.id, at)));
     let mut blocked: BTreeMap<JobId, usize> = members.collect();
     for job in waiting {
-        let group = job.sole_obstacle().and_then(|dependency| blocked.get(&dependency.job).copied());
+        let group = job.blocking_dependency().and_then(|dependency| blocked.get(&dependency.job).copied());
         if let Some(at) = group.filter(|_| !blocked.contains_key(&job.id)) {
             blocked.insert(job.id, at);
             groups[at].dependents += 1;

@@ -12,9 +12,9 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
 /// A TLS stream for HTTP/2.
 #[derive(Debug)]
-pub struct Closing<S>(pub Box<S>);
+pub struct QuietEof<S>(pub Box<S>);
 
-impl<S: AsyncRead + Unpin> AsyncRead for Closing<S> {
+impl<S: AsyncRead + Unpin> AsyncRead for QuietEof<S> {
     fn poll_read(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
@@ -27,7 +27,7 @@ impl<S: AsyncRead + Unpin> AsyncRead for Closing<S> {
     }
 }
 
-impl<S: AsyncWrite + Unpin> AsyncWrite for Closing<S> {
+impl<S: AsyncWrite + Unpin> AsyncWrite for QuietEof<S> {
     fn poll_write(mut self: Pin<&mut Self>, context: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(&mut self.0).poll_write(context, bytes)
     }
