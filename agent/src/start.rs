@@ -15,8 +15,8 @@ use crate::{
     http::{self, console},
     journal::JournalError,
     link::{Connector, data::DataStreams, gone::Gone, join::Joining},
-    model::Model,
     options::Options,
+    read_model::Model,
     resources::{
         cores::{self, Claim},
         cpu_shares, detect, disk,

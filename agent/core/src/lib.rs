@@ -20,13 +20,13 @@
 //! obeyed, the launch before the executor has it, the update before anybody receives it; and a master receives nothing
 //! that a crash of the machine could undo ([`Durability`]).
 
-pub mod check;
 pub mod config;
 pub mod effect;
 mod effect_queue;
 mod executors;
 mod frameworks;
 pub mod input;
+pub mod invariants;
 pub mod journal;
 mod link;
 pub mod message_size;
@@ -39,12 +39,12 @@ mod timers;
 #[cfg(test)]
 mod tests;
 
-pub use check::Violation;
 pub use config::Config;
 pub use effect::{
     AgentView, Body, Change, Closed, Effect, ExecutorCloseReason, ExecutorView, LogIndex, Recipient, TaskView,
 };
 pub use input::{ConnectionId, Input, LinkId};
+pub use invariants::Violation;
 pub use journal::durability::Durability;
 pub use journal::fact::Fact;
 pub use journal::recover::Recovered;

@@ -10,7 +10,7 @@ use crate::{
     gc::sandboxes::EndedSandbox,
     journal::{Journal, JournalError},
     link::{LinkHandle, gone::Gone},
-    model::Model,
+    read_model::Model,
 };
 use agent_core::{
     Agent, Body, Change, ConnectionId, Durability, Effect, ExecutorCloseReason, Input, LinkId, LogIndex, config::TICK,

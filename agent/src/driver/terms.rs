@@ -7,7 +7,7 @@ use crate::{
     gc::sandboxes::EndedSandbox,
     journal::{Journal, JournalError},
     link::gone::Gone,
-    model::Model,
+    read_model::Model,
 };
 use agent_core::{Agent, Config, Durability, Effect, Input, Recovered};
 use agent_executor::layout::Layout;

@@ -3,7 +3,7 @@
 mod relay;
 mod session_limits;
 
-use crate::model::Model;
+use crate::read_model::Model;
 use agent_executor::{
     docker::Engine,
     exec::{ExecSession, start_in_container, start_in_process},

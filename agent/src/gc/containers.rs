@@ -3,7 +3,7 @@
 
 use crate::{
     executors::process::{PROCESS, Process},
-    model::Model,
+    read_model::Model,
 };
 use agent_executor::{
     docker::{Engine, Error},

@@ -1,7 +1,7 @@
 //! Prometheus metrics, computed from the read model for each request.
 
 use crate::{
-    model::Model,
+    read_model::Model,
     usage::{Amounts, Current},
 };
 use proffer_proto::v1;

@@ -3,7 +3,7 @@
 pub(crate) mod console;
 mod metrics;
 
-use crate::{model::Model, usage::Usages};
+use crate::{read_model::Model, usage::Usages};
 use axum::{
     Json, Router,
     extract::State,

@@ -3,7 +3,7 @@
 use crate::{
     completed_tasks::CompletedTasks,
     exec::Sessions,
-    model::Model,
+    read_model::Model,
     sandbox::{executor_files, files},
 };
 use agent_executor::{docker::Engine, layout::Layout};

@@ -3,7 +3,7 @@
 //! Runtimes convert a container's shares to a weight on scales of their own. Under systemd, containers are also siblings of
 //! the whole scope with the process tasks, so the scope needs the sum of their weights.
 
-use crate::model::{Model, ModelData};
+use crate::read_model::{Model, ModelData};
 use agent_executor::cgroup::{Hierarchy, container_cgroup, cpu_weight};
 use proto_types::{ResourceName, Resources};
 use std::{fs, path::Path, time::Duration};

@@ -1,7 +1,7 @@
 //! Finds the files of custom executors' tasks. A file that is not in the task's sandbox is looked up in the executor's.
 
 use super::files::FOLLOW_INTERVAL;
-use crate::{completed_tasks::CompletedTasks, executors::PREVIOUS, model::Model};
+use crate::{completed_tasks::CompletedTasks, executors::PREVIOUS, read_model::Model};
 use agent_executor::layout::Layout;
 use proto_types::{
     ExecutorId, TaskKey, TaskState, TaskStatus,

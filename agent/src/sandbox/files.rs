@@ -1,7 +1,7 @@
 //! Lists, reads and follows the files of a sandbox. No path leads out of the sandbox, not even through a link.
 
 use super::output;
-use crate::model::Model;
+use crate::read_model::Model;
 use agent_executor::host::safe_path::{self, Found};
 use proffer_proto::v1::{AgentData, FileChunk, FileEntry, agent_data::Data};
 use proto_types::files::{FileAction, FileRequest};

@@ -1,7 +1,7 @@
 //! Reads a task's output across all rotated files, from the oldest byte that is retained.
 
 use super::files::{CHUNK_BYTES, FOLLOW_INTERVAL, ReadError, blocking, send_chunk};
-use crate::model::Model;
+use crate::read_model::Model;
 use agent_executor::{
     host::safe_path,
     output::segments::{self, Piece},

@@ -17,7 +17,7 @@ mod walk;
 
 pub(crate) use current::{Amounts, Current};
 
-use crate::{model::Model, resources::disk::Disk};
+use crate::{read_model::Model, resources::disk::Disk};
 use agent_core::TaskView;
 use agent_executor::{docker::Engine, isolation::Isolation, layout::Layout};
 use membership::Member;

@@ -5,13 +5,13 @@
 
 pub mod directory;
 mod identity;
-mod limits;
 mod permission;
 mod permissions;
+mod rate_limits;
 pub mod tasks;
 pub mod token;
 
 pub use identity::{Forbidden, Identity, Kind, NOBODY};
-pub use limits::Limits;
 pub use permission::{InvalidPermission, InvalidScope, Permission};
 pub use permissions::Permissions;
+pub use rate_limits::Limits;

@@ -3,12 +3,12 @@
 //! **Architecture invariant:** no other crate binds a port, so every request passes the same checks.
 
 pub mod advertise;
-mod call_limit;
 pub mod configuration;
 pub mod gate;
 mod handshake;
 pub mod listen;
 pub mod metrics;
+mod open_calls;
 pub mod openapi;
 pub mod origin_check;
 pub mod serve;

@@ -1,10 +1,10 @@
 //! gRPC and HTTP on one listener, until asked to stop.
 
 use crate::{
-    call_limit::{HTTP2_STREAMS_MAX, Limited},
     gate::{self, Caller},
     handshake::{Acceptor, FIRST_BYTE, TlsCredentials},
     listen::{Connection, Listener},
+    open_calls::{HTTP2_STREAMS_MAX, Limited},
     origin_check::{self, ArrivedAt, OriginCheck},
     shutdown::CancellationToken,
     unix_authority::AuthorityRewriter,

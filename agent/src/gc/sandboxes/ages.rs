@@ -1,7 +1,7 @@
 //! The sandboxes of tasks by age, so that a collection touches only those that are due.
 
 use super::{directories, modified, remove};
-use crate::model::Model;
+use crate::read_model::Model;
 use agent_executor::layout::Layout;
 use proto_types::{FrameworkId, TaskKey};
 use std::{

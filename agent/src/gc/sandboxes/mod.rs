@@ -3,7 +3,7 @@
 mod ages;
 mod secrets;
 
-use crate::{completed_tasks::CompletedTasks, model::Model, sandbox::executor_files};
+use crate::{completed_tasks::CompletedTasks, read_model::Model, sandbox::executor_files};
 use agent_executor::{
     layout::Layout,
     sandbox::volumes::{MEMBERS, leads_to},

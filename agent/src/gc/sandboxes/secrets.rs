@@ -1,7 +1,7 @@
 //! Secret files are removed as soon as their tasks have ended, long before the sandboxes.
 
 use super::{directories, remove};
-use crate::model::Model;
+use crate::read_model::Model;
 use agent_executor::layout::Layout;
 use proto_types::TaskKey;
 

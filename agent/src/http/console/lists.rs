@@ -1,7 +1,7 @@
 //! The agent's tasks and executors, with their usage.
 
 use crate::{
-    model::Model,
+    read_model::Model,
     usage::{Amounts, Current},
 };
 use agent_core::{ExecutorView, TaskView};

@@ -3,7 +3,7 @@
 mod lists;
 mod overview;
 
-use crate::{model::Model, usage::Usages};
+use crate::{read_model::Model, usage::Usages};
 use axum::{Router, extract::State, response::Response, routing::get};
 use membership::Member;
 use proffer_server::gate::{Need, Route};

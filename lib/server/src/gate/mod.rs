@@ -10,7 +10,7 @@ mod caller;
 mod denial;
 mod failures;
 mod identify;
-mod rate_limits;
+mod rate_limiter;
 mod routes;
 mod streams;
 
@@ -30,7 +30,7 @@ use axum::{
 };
 use failures::Failures;
 use proffer_client::tls::Keyring;
-use rate_limits::RateLimiter;
+use rate_limiter::RateLimiter;
 use routes::Index;
 use std::{fmt, sync::Arc, time::Duration};
 

@@ -1,6 +1,6 @@
 //! Ends the streams of a caller who loses a permission or their credential.
 
-use super::{Caller, Denial, Gate, rate_limits::Usage};
+use super::{Caller, Denial, Gate, rate_limiter::Usage};
 use access::Kind;
 use axum::{body::Body, http::HeaderMap, response::Response};
 use bytes::Bytes;

@@ -1,6 +1,6 @@
 //! Finds the first framework in the ranking that gets an offer of an agent, and remembers why earlier ones don't.
 
-use super::{Allocator, Headroom, WhyNot, offerable, refusals::Refusals, waiting::Waiting};
+use super::{Allocator, Headroom, WhyNot, offerable, skipped_frameworks::Refusals, waiting::Waiting};
 use crate::{
     Master,
     agents::Agent,

@@ -9,7 +9,7 @@ pub(crate) mod teardown;
 use crate::{
     effect::{FrameworkView, LogIndex, TaskView},
     input::ConnectionId,
-    offers::{expiry::ExpiryBackoff, verdicts::VerdictCache},
+    offers::{expiry_backoff::ExpiryBackoff, verdicts::VerdictCache},
     state::{
         collections::{Map, Set, Table, Touched},
         timers::TimerKey,

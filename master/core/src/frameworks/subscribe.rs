@@ -5,7 +5,8 @@ use super::{
     session::{BufferedEvent, Session},
 };
 use crate::{
-    Body, ConnectionId, Master, frameworks::FailoverTimeout, offers::expiry::ExpiryBackoff, state::timers::Timer,
+    Body, ConnectionId, Master, frameworks::FailoverTimeout, offers::expiry_backoff::ExpiryBackoff,
+    state::timers::Timer,
 };
 use proto_types::{
     Epoch, FrameworkId, FrameworkInfo, Principal, Role,

@@ -1,7 +1,7 @@
 //! The table of outstanding offers. The submodules handle accepted and expired offers; the allocator makes them.
 
 pub(crate) mod accept;
-pub(crate) mod expiry;
+pub(crate) mod expiry_backoff;
 pub(crate) mod plan;
 pub(crate) mod verdicts;
 

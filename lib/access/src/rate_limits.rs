@@ -1,4 +1,4 @@
-//! How much one principal may ask of a server.
+//! The rate limits of one principal: how much it may ask of a server.
 
 use serde::{Deserialize, Serialize};
 
