@@ -14,7 +14,8 @@ echo "opens [$(for n in 0 1 2; do (true </dev/nvidia$n) 2>/dev/null && printf $n
 END
 
 service master master --dir /tmp/master
-service agent agent --dir /tmp/agent --hostname localhost --isolation cgroups --resources 'cpus:2;mem:1024'
+# Without --resources, because systemd 252 spoils a semicolon in a transient unit when it reloads.
+service agent agent --dir /tmp/agent --hostname localhost --isolation cgroups
 check "status names the missing device file" prints /dev/nvidia3 proffer status
 
 service holder run --name holder --cpus 0.1 --mem 64 --gpus 1 -- sh -c 'while :; do sh /tmp/look >/tmp/new; mv /tmp/new /tmp/held; sleep 1; done'
@@ -25,11 +26,11 @@ systemctl daemon-reload
 systemctl restart agent
 service batch batch --dir /tmp/batch
 proffer slurm link /tmp/bin >/dev/null
-check "a job runs" /tmp/bin/sbatch -W --mem 64 --gpus 2 -o /tmp/job.log --wrap 'sh /tmp/look'
+check "a job runs" timeout 150 /tmp/bin/sbatch -W --mem 64 --gpus 2 -o /tmp/job.log --wrap 'sh /tmp/look'
 once "it opens the other two, and counts them from 0" grep -F 'opens [12] cuda [0,1] slurm [1,2]' /tmp/job.log
 rm /tmp/held
 check "the first task looks again" test -s /tmp/held
 once "its restriction outlasts a restart of the agent" grep -F 'opens [0] cuda [0]' /tmp/held
 
-check "the next job runs" /tmp/bin/sbatch -W --mem 64 -o /tmp/job.log --wrap 'sh /tmp/look'
+check "the next job runs" timeout 150 /tmp/bin/sbatch -W --mem 64 -o /tmp/job.log --wrap 'sh /tmp/look'
 once "it does not inherit the GPUs of the last one" grep -F 'opens [] cuda []' /tmp/job.log
