@@ -25,6 +25,7 @@ mod error;
 pub mod executor;
 mod handle;
 mod identity;
+mod invalid_task;
 pub mod operator;
 mod scheduler;
 mod task;
@@ -37,8 +38,9 @@ pub use context::Context;
 pub use error::{Error, ErrorChain, Unanswered};
 pub use framework_core::{Packing, usable};
 pub use handle::Handle;
+pub use invalid_task::InvalidTask;
 pub use scheduler::Scheduler;
-pub use task::{InvalidTask, TaskBuilder, task};
+pub use task::{TaskBuilder, task};
 
 pub use proto_types::{
     AgentId, AgentInfo, ClusterId, DirectoryId, ExecutorId, Filters, FrameworkId, KillPolicy, Offer, OfferId,

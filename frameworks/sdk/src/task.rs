@@ -1,65 +1,16 @@
 //! Describing tasks.
 
+use crate::invalid_task::{InvalidTask, implausible_amount};
 use proto_types::{
     KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId, TaskInfo,
     container::{Container, Docker, EngineOption, Mount, Network, PortMapping, Protocol},
     health::{HealthCheck, Probe},
-    ids::InvalidId,
     ipc::PrivateIpc,
     resources::{Kind, Ranges, Resource, Value},
     successors::SUCCESSOR_OF,
     task::{Command, Discovery, JOB_LABEL, OWNER_LABEL, PATH_LABEL, Uri},
 };
 use std::{collections::BTreeMap, time::Duration};
-
-/// Why a task's description is invalid.
-#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum InvalidTask {
-    /// The id is invalid.
-    #[error("task id {id:?}")]
-    Id {
-        /// The id.
-        id: String,
-        /// What is wrong with it.
-        #[source]
-        source: InvalidId,
-    },
-    /// An amount is negative, not a number, too large or implausibly small. If `value` is empty, the task has no
-    /// command.
-    #[error("{}", unusable(.name, .value))]
-    Amount {
-        /// The name of the resource or field.
-        name: &'static str,
-        /// The amount, and what is wrong with it if that is not obvious.
-        value: String,
-    },
-    /// A port range ends before it begins.
-    #[error("ports: {0}")]
-    Ports(#[from] proto_types::resources::InvalidRange),
-}
-
-fn unusable(name: &str, value: &str) -> String {
-    if value.is_empty() {
-        return format!(
-            "{name}: missing; a task needs a command, a container, or data or labels for your own executor"
-        );
-    }
-    format!("{name}: {value} is not an amount")
-}
-
-/// The first amount that nobody can mean.
-fn mistake(resources: &Resources) -> Option<InvalidTask> {
-    resources.iter().find_map(|resource| {
-        let Value::Scalar(amount) = resource.value else { return None };
-        resource.kind.name.mistaken(amount)?;
-        let (name, why) = match resource.kind.name {
-            ResourceName::Mem => ("mem", "less than 1 MiB"),
-            ResourceName::Disk => ("disk", "less than 1 MiB"),
-            _ => ("gpus", "not a whole number"),
-        };
-        Some(InvalidTask::Amount { name, value: format!("{amount} ({why})") })
-    })
-}
 
 /// Builds the description of a task.
 #[derive(Debug, Clone)]
@@ -383,7 +334,7 @@ impl TaskBuilder {
             return Err(trouble);
         }
         let id = TaskId::new(&self.id).map_err(|source| InvalidTask::Id { id: self.id.clone(), source })?;
-        if let Some(mistake) = mistake(&self.resources) {
+        if let Some(mistake) = implausible_amount(&self.resources) {
             return Err(mistake);
         }
         let shm_size = self.private_ipc.as_ref().map(|ipc| ipc.shm_size);

@@ -1,0 +1,52 @@
+//! The errors of a task's description.
+
+use proto_types::{ResourceName, Resources, ids::InvalidId, resources::Value};
+
+/// Why a task's description is invalid.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum InvalidTask {
+    /// The id is invalid.
+    #[error("task id {id:?}")]
+    Id {
+        /// The id.
+        id: String,
+        /// What is wrong with it.
+        #[source]
+        source: InvalidId,
+    },
+    /// An amount is negative, not a number, too large or implausibly small. If `value` is empty, the task has no
+    /// command.
+    #[error("{}", unusable(.name, .value))]
+    Amount {
+        /// The name of the resource or field.
+        name: &'static str,
+        /// The amount, and what is wrong with it if that is not obvious.
+        value: String,
+    },
+    /// A port range ends before it begins.
+    #[error("ports: {0}")]
+    Ports(#[from] proto_types::resources::InvalidRange),
+}
+
+fn unusable(name: &str, value: &str) -> String {
+    if value.is_empty() {
+        return format!(
+            "{name}: missing; a task needs a command, a container, or data or labels for your own executor"
+        );
+    }
+    format!("{name}: {value} is not an amount")
+}
+
+/// The first amount that nobody can mean.
+pub(crate) fn implausible_amount(resources: &Resources) -> Option<InvalidTask> {
+    resources.iter().find_map(|resource| {
+        let Value::Scalar(amount) = resource.value else { return None };
+        resource.kind.name.mistaken(amount)?;
+        let (name, why) = match resource.kind.name {
+            ResourceName::Mem => ("mem", "less than 1 MiB"),
+            ResourceName::Disk => ("disk", "less than 1 MiB"),
+            _ => ("gpus", "not a whole number"),
+        };
+        Some(InvalidTask::Amount { name, value: format!("{amount} ({why})") })
+    })
+}
