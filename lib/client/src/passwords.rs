@@ -1,6 +1,6 @@
 //! Passwords in addresses, such as `zk://user:password@host/path`, and where nobody should see them.
 
-use std::{fs, ops::Range, ptr};
+use std::{env, fs, ops::Range, ptr};
 
 /// Replacement for passwords.
 const HIDDEN: &str = "***";
@@ -49,6 +49,11 @@ pub fn hide_in_address(address: &str) -> String {
 /// Removes passwords from this process's argument list, which every user of the machine may read, for example with `ps`.
 /// Call it after the arguments were read, and before there are other threads.
 pub fn hide_in_arguments() {
+    // Most commands have none, and need not read `/proc`.
+    if !env::args_os().any(|argument| argument.to_str().is_some_and(|text| secrets_of_argument(text).next().is_some()))
+    {
+        return;
+    }
     let Some(arguments) = argument_list() else { return };
     let (start, length) = (ptr::with_exposed_provenance_mut::<u8>(arguments.start), arguments.len());
     // SAFETY: the kernel says that this is where the arguments of this process are, and what stands there was read through
@@ -64,9 +69,13 @@ pub fn hide_in_arguments() {
 fn hide_in_list(list: &mut [u8]) {
     for argument in list.split_mut(|byte| *byte == 0) {
         let Ok(text) = std::str::from_utf8(argument) else { continue };
-        let found: Vec<Range<usize>> = passwords(text, |_| false).chain(secrets_of_tokens(text)).collect();
+        let found: Vec<Range<usize>> = secrets_of_argument(text).collect();
         found.into_iter().for_each(|password| argument[password].fill(b'*'));
     }
+}
+
+fn secrets_of_argument(text: &str) -> impl Iterator<Item = Range<usize>> {
+    passwords(text, |_| false).chain(secrets_of_tokens(text))
 }
 
 /// The addresses in memory of the first byte of the arguments and of the one after the last.
