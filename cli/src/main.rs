@@ -22,7 +22,7 @@ mod services;
 mod task;
 mod up;
 
-use arguments::{Cli, Command};
+use arguments::{Cli, Command, Lazy};
 use clap::FromArgMatches;
 use failure::Usage;
 use std::{ffi::OsString, process::ExitCode};
@@ -50,19 +50,20 @@ fn main() -> ExitCode {
         unsafe { generate::forget_settings() };
     }
     proffer_client::passwords::hide_in_arguments();
-    let arguments = match proffer_server::configuration::layer(&arguments::command(), arguments) {
+    let command = arguments::command_for(&arguments);
+    let arguments = match proffer_server::configuration::layer(&command, arguments) {
         Ok(arguments) => arguments,
         Err(error) => return proffer_client::exit::usage(&error),
     };
-    let cli = match arguments::command()
+    let cli = match command
         .try_get_matches_from(arguments)
         .inspect(|matches| proffer_client::purpose::state(&security::purpose(matches).unwrap_or_default()))
-        .and_then(|matches| Cli::from_arg_matches(&matches))
+        .and_then(|mut matches| Cli::from_arg_matches_mut(&mut matches))
     {
         Ok(cli) => cli,
         Err(error) => return failure::of_arguments(&error),
     };
-    if let Command::Launcher(role) = &cli.command {
+    if let Command::Launcher(Lazy(role)) = &cli.command {
         // A launcher forks, which only a process of one thread may do.
         return daemons::launcher(role);
     }
@@ -93,60 +94,60 @@ fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
 
 async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
     match cli.command {
-        Command::Master(options) => daemons::master(options).await,
-        Command::Agent(role) => daemons::agent(role).await,
-        Command::Marathon(role) => daemons::marathon(role).await,
-        Command::Batch(role) => daemons::batch(role).await,
-        Command::HaproxyGen(role) => daemons::haproxy_gen(role).await,
-        Command::Dns(role) => daemons::dns(role).await,
-        Command::Executor(role) => daemons::executor(role).await,
-        Command::Launcher(role) => Ok(daemons::launcher(&role)),
-        Command::Demo(options) => demo::run(options).await,
-        Command::Up(options) => up::run(options).await,
-        Command::Run(options) => task::run::run(options).await,
-        Command::Map(options) => task::map::run(options).await,
-        Command::Job(options) => job::run(*options).await,
-        Command::Slurm(action) => job::slurm::run(action),
+        Command::Master(Lazy(options)) => daemons::master(options).await,
+        Command::Agent(Lazy(role)) => daemons::agent(role).await,
+        Command::Marathon(Lazy(role)) => daemons::marathon(role).await,
+        Command::Batch(Lazy(role)) => daemons::batch(role).await,
+        Command::HaproxyGen(Lazy(role)) => daemons::haproxy_gen(role).await,
+        Command::Dns(Lazy(role)) => daemons::dns(role).await,
+        Command::Executor(Lazy(role)) => daemons::executor(role).await,
+        Command::Launcher(Lazy(role)) => Ok(daemons::launcher(&role)),
+        Command::Demo(Lazy(options)) => demo::run(options).await,
+        Command::Up(Lazy(options)) => up::run(options).await,
+        Command::Run(Lazy(options)) => task::run::run(options).await,
+        Command::Map(Lazy(options)) => task::map::run(options).await,
+        Command::Job(Lazy(options)) => job::run(*options).await,
+        Command::Slurm(Lazy(action)) => job::slurm::run(action),
         Command::JobSupervisor => job::code(batch_steps::supervise().await),
         Command::JobScript => job::code(batch_steps::print_script().await.map(|()| 0)),
         Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::run_placeholder(step, &nodes).await),
         Command::JobOutput { command } => job::code(batch_steps::run_with_output(&command).await),
         Command::StepServer => Ok(daemons::step_server().await),
-        Command::StepShell(options) => job::code(batch_steps::shell(&options.arguments).await),
-        Command::Apply(options) => services::apply::run(options).await,
-        Command::App(options) => services::app::run(*options).await,
-        Command::Group(options) => services::group::run(*options).await,
-        Command::Pod(options) => services::pod::run(options).await,
-        Command::Deployment(options) => services::deployment::run(options).await,
+        Command::StepShell(Lazy(options)) => job::code(batch_steps::shell(&options.arguments).await),
+        Command::Apply(Lazy(options)) => services::apply::run(options).await,
+        Command::App(Lazy(options)) => services::app::run(*options).await,
+        Command::Group(Lazy(options)) => services::group::run(*options).await,
+        Command::Pod(Lazy(options)) => services::pod::run(options).await,
+        Command::Deployment(Lazy(options)) => services::deployment::run(options).await,
         Command::DemoService => demo::serve().await,
-        Command::Top(options) => inspect::top::run(options).await,
-        Command::History(options) => inspect::history::run(options).await,
-        Command::Exec(options) => task::exec::run(options).await,
-        Command::Cp(options) => task::cp::run(options).await,
-        Command::Agents(options) => inspect::lists::agents::run(options).await,
-        Command::Frameworks(options) => inspect::lists::frameworks::run(options).await,
-        Command::Tasks(options) => inspect::lists::tasks::run(options).await,
-        Command::Offers(options) => inspect::lists::offers::run(options).await,
-        Command::Roles(options) => inspect::lists::roles::run(options).await,
-        Command::Logs(options) => task::logs::run(options).await,
-        Command::Files(options) => task::files::run(options).await,
-        Command::Kill(options) => task::kill::run(options).await,
-        Command::Why(options) => inspect::why::run(options).await,
-        Command::Role(options) => admin::role::run(options).await,
-        Command::Maintenance(options) => admin::maintenance::run(options).await,
-        Command::Backup(action) => admin::backup::run(*action).await,
-        Command::Teardown(options) => admin::teardown::run(options).await,
-        Command::Server(action) => admin::server::run(action).await,
-        Command::Status(options) => inspect::status::run(options).await,
-        Command::Token(action) => security::token::run(action).await,
-        Command::User(action) => security::user::run(*action).await,
-        Command::Login(options) => security::login::login(options).await,
+        Command::Top(Lazy(options)) => inspect::top::run(options).await,
+        Command::History(Lazy(options)) => inspect::history::run(options).await,
+        Command::Exec(Lazy(options)) => task::exec::run(options).await,
+        Command::Cp(Lazy(options)) => task::cp::run(options).await,
+        Command::Agents(Lazy(options)) => inspect::lists::agents::run(options).await,
+        Command::Frameworks(Lazy(options)) => inspect::lists::frameworks::run(options).await,
+        Command::Tasks(Lazy(options)) => inspect::lists::tasks::run(options).await,
+        Command::Offers(Lazy(options)) => inspect::lists::offers::run(options).await,
+        Command::Roles(Lazy(options)) => inspect::lists::roles::run(options).await,
+        Command::Logs(Lazy(options)) => task::logs::run(options).await,
+        Command::Files(Lazy(options)) => task::files::run(options).await,
+        Command::Kill(Lazy(options)) => task::kill::run(options).await,
+        Command::Why(Lazy(options)) => inspect::why::run(options).await,
+        Command::Role(Lazy(options)) => admin::role::run(options).await,
+        Command::Maintenance(Lazy(options)) => admin::maintenance::run(options).await,
+        Command::Backup(Lazy(action)) => admin::backup::run(*action).await,
+        Command::Teardown(Lazy(options)) => admin::teardown::run(options).await,
+        Command::Server(Lazy(action)) => admin::server::run(action).await,
+        Command::Status(Lazy(options)) => inspect::status::run(options).await,
+        Command::Token(Lazy(action)) => security::token::run(action).await,
+        Command::User(Lazy(action)) => security::user::run(*action).await,
+        Command::Login(Lazy(options)) => security::login::login(options).await,
         Command::Logout => security::login::logout(),
-        Command::Whoami(options) => security::login::who_am_i(options).await,
-        Command::Ca(action) => security::ca::run(action).await,
-        Command::Audit(options) => security::audit::run(options).await,
-        Command::Completions(options) => Ok(generate::completions::run(&options)),
-        Command::Generate(action) => generate::run(action),
+        Command::Whoami(Lazy(options)) => security::login::who_am_i(options).await,
+        Command::Ca(Lazy(action)) => security::ca::run(action).await,
+        Command::Audit(Lazy(options)) => security::audit::run(options).await,
+        Command::Completions(Lazy(options)) => Ok(generate::completions::run(&options)),
+        Command::Generate(Lazy(action)) => generate::run(action),
     }
 }
 

@@ -14,6 +14,7 @@ pub(crate) use batch_commands::Refusal;
 pub(crate) use show::describe_at as describe;
 pub(crate) use target::Target;
 
+use crate::arguments::Lazy;
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use std::process::ExitCode;
@@ -28,27 +29,27 @@ pub(crate) struct Options {
 #[derive(Debug, Subcommand)]
 enum Action {
     /// Submit a command or script, and print the job's number.
-    Submit(Box<submit::Options>),
+    Submit(Lazy<Box<submit::Options>>),
     /// List waiting and running jobs.
-    List(list::Options),
+    List(Lazy<list::Options>),
     /// Show a job's state, location and reason for waiting.
-    Show(show::Options),
+    Show(Lazy<show::Options>),
     /// Print a job's output.
-    Logs(logs::Options),
+    Logs(Lazy<logs::Options>),
     /// Wait until a job has ended, and exit with its exit code.
-    Wait(wait::Options),
+    Wait(Lazy<wait::Options>),
     /// Cancel jobs or parts of them.
-    Cancel(change::Targets),
+    Cancel(Lazy<change::Targets>),
     /// Hold jobs: start no more of their tasks.
-    Hold(change::Targets),
+    Hold(Lazy<change::Targets>),
     /// Release held jobs.
-    Release(change::Targets),
+    Release(Lazy<change::Targets>),
     /// Run jobs or parts of them again, whether they are running or have ended.
-    Requeue(change::Targets),
+    Requeue(Lazy<change::Targets>),
     /// Change a job's priority.
-    Priority(change::Priority),
+    Priority(Lazy<change::Priority>),
     /// Inside a job: run a command once per task.
-    Step(StepOptions),
+    Step(Lazy<StepOptions>),
 }
 
 /// What `job step` takes.
@@ -62,17 +63,17 @@ struct StepOptions {
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     match options.action {
-        Action::Submit(options) => submit::run(*options).await,
-        Action::List(options) => list::run(options).await,
-        Action::Show(options) => show::run(options).await,
-        Action::Logs(options) => logs::run(options).await,
-        Action::Wait(options) => wait::run(options).await,
-        Action::Cancel(targets) => change::cancel(targets).await,
-        Action::Hold(targets) => change::hold(targets).await,
-        Action::Release(targets) => change::release(targets).await,
-        Action::Requeue(targets) => change::requeue(targets).await,
-        Action::Priority(options) => change::prioritise(options).await,
-        Action::Step(options) => code(batch_steps::run_all(&options.command.join(" ")).await),
+        Action::Submit(Lazy(options)) => submit::run(*options).await,
+        Action::List(Lazy(options)) => list::run(options).await,
+        Action::Show(Lazy(options)) => show::run(options).await,
+        Action::Logs(Lazy(options)) => logs::run(options).await,
+        Action::Wait(Lazy(options)) => wait::run(options).await,
+        Action::Cancel(Lazy(targets)) => change::cancel(targets).await,
+        Action::Hold(Lazy(targets)) => change::hold(targets).await,
+        Action::Release(Lazy(targets)) => change::release(targets).await,
+        Action::Requeue(Lazy(targets)) => change::requeue(targets).await,
+        Action::Priority(Lazy(options)) => change::prioritise(options).await,
+        Action::Step(Lazy(options)) => code(batch_steps::run_all(&options.command.join(" ")).await),
     }
 }
 

@@ -1,5 +1,9 @@
 //! The commands of the command line.
 
+mod lazy;
+
+pub(crate) use lazy::Lazy;
+
 use crate::{
     admin::{backup, maintenance, role, server, teardown},
     daemons, demo,
@@ -11,6 +15,7 @@ use crate::{
     up,
 };
 use clap::{CommandFactory, Parser, Subcommand};
+use std::ffi::OsString;
 
 /// A cluster manager for services, batch jobs and your own schedulers.
 #[derive(Debug, Parser)]
@@ -23,104 +28,104 @@ pub(crate) struct Cli {
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
     /// Start a demo cluster, run example workloads and check their results.
-    Demo(demo::Options),
+    Demo(Lazy<demo::Options>),
     /// Run a whole cluster on this machine until Ctrl-C.
-    Up(up::Options),
+    Up(Lazy<up::Options>),
     /// Run a command on the cluster and show its output.
-    Run(Box<run::Options>),
+    Run(Lazy<Box<run::Options>>),
     /// Run a command once per input, in parallel.
-    Map(map::Options),
+    Map(Lazy<map::Options>),
     /// Submit and manage batch jobs.
-    Job(Box<job::Options>),
+    Job(Lazy<Box<job::Options>>),
     /// Set up Slurm's commands: sbatch, srun, squeue and others.
     #[command(subcommand)]
-    Slurm(slurm::Action),
+    Slurm(Lazy<slurm::Action>),
     /// Make running services match the files.
-    Apply(services::apply::Options),
+    Apply(Lazy<services::apply::Options>),
     /// Deploy and manage services.
-    App(Box<services::app::Options>),
+    App(Lazy<Box<services::app::Options>>),
     /// Manage groups of services.
-    Group(Box<services::group::Options>),
+    Group(Lazy<Box<services::group::Options>>),
     /// Manage pods: containers that run together.
-    Pod(services::pod::Options),
+    Pod(Lazy<services::pod::Options>),
     /// List, follow and roll back deployments.
-    Deployment(services::deployment::Options),
+    Deployment(Lazy<services::deployment::Options>),
     /// Show the state of the cluster and its current problems.
-    Status(status::Options),
+    Status(Lazy<status::Options>),
     /// Show the measured resource usage of tasks and agents.
-    Top(top::Options),
+    Top(Lazy<top::Options>),
     /// Show what happened to a task, app, agent or job.
-    History(history::Options),
+    History(Lazy<history::Options>),
     /// List the agents.
-    Agents(lists::ListOptions),
+    Agents(Lazy<lists::ListOptions>),
     /// List the frameworks.
-    Frameworks(lists::frameworks::Options),
+    Frameworks(Lazy<lists::frameworks::Options>),
     /// List the tasks.
-    Tasks(lists::tasks::Options),
+    Tasks(Lazy<lists::tasks::Options>),
     /// List the offers that frameworks have not answered yet.
-    Offers(lists::ListOptions),
+    Offers(Lazy<lists::ListOptions>),
     /// List the roles.
-    Roles(lists::ListOptions),
+    Roles(Lazy<lists::ListOptions>),
     /// Print a task's output.
-    Logs(logs::Options),
+    Logs(Lazy<logs::Options>),
     /// List the files in a task's sandbox, or print one.
-    Files(files::Options),
+    Files(Lazy<files::Options>),
     /// Run a command or open a terminal inside a running task.
-    Exec(exec::Options),
+    Exec(Lazy<exec::Options>),
     /// Copy files to or from a running task.
-    Cp(cp::Options),
+    Cp(Lazy<cp::Options>),
     /// Kill a task.
-    Kill(kill::Options),
+    Kill(Lazy<kill::Options>),
     /// Explain the state of an agent, framework, task, role, app or job.
-    Why(why::Options),
+    Why(Lazy<why::Options>),
     /// Set a role's weight, limit and guarantee.
-    Role(role::Options),
+    Role(Lazy<role::Options>),
     /// Plan maintenance of agents.
-    Maintenance(maintenance::Options),
+    Maintenance(Lazy<maintenance::Options>),
     /// Back up the cluster, and restore it.
     #[command(subcommand)]
-    Backup(Box<backup::Action>),
+    Backup(Lazy<Box<backup::Action>>),
     /// Remove a framework permanently and kill its tasks.
-    Teardown(teardown::Options),
+    Teardown(Lazy<teardown::Options>),
     /// List the cluster's servers, or remove those that will not return.
     #[command(subcommand)]
-    Server(server::Action),
+    Server(Lazy<server::Action>),
     /// Create and withdraw tokens for agents, masters, services and users.
     #[command(subcommand)]
-    Token(security::token::Action),
+    Token(Lazy<security::token::Action>),
     /// Manage users and their permissions.
     #[command(subcommand)]
-    User(Box<security::user::Action>),
+    User(Lazy<Box<security::user::Action>>),
     /// Log in to a cluster: store your token for later commands.
-    Login(security::login::Options),
+    Login(Lazy<security::login::Options>),
     /// Remove your latest login.
     Logout,
     /// Show your user name and permissions.
-    Whoami(security::login::WhoAmI),
+    Whoami(Lazy<security::login::WhoAmI>),
     /// Show, replace or recover the cluster's certificate authority.
     #[command(subcommand)]
-    Ca(security::ca::Action),
+    Ca(Lazy<security::ca::Action>),
     /// Show the audit log of changes and refused requests.
-    Audit(security::audit::Options),
+    Audit(Lazy<security::audit::Options>),
     /// Run a master.
-    Master(Box<daemons::MasterRole>),
+    Master(Lazy<Box<daemons::MasterRole>>),
     /// Run an agent, or manage agents: drain, reactivate, reserve and more.
-    Agent(Box<daemons::AgentRole>),
+    Agent(Lazy<Box<daemons::AgentRole>>),
     /// Run marathon-lite, which keeps services running (Marathon's REST API).
-    Marathon(Box<daemons::MarathonRole>),
+    Marathon(Lazy<Box<daemons::MarathonRole>>),
     /// Run the batch framework, which runs jobs.
-    Batch(Box<daemons::BatchRole>),
+    Batch(Lazy<Box<daemons::BatchRole>>),
     /// Route traffic to services through HAProxy.
     #[command(after_long_help = haproxy_gen::LABELS)]
-    HaproxyGen(Box<daemons::HaproxyGenRole>),
+    HaproxyGen(Lazy<Box<daemons::HaproxyGenRole>>),
     /// Serve DNS names for services, agents and masters.
-    Dns(Box<daemons::DnsRole>),
+    Dns(Lazy<Box<daemons::DnsRole>>),
     /// Run tasks for an agent; agents start this.
     #[command(hide = true)]
-    Executor(daemons::ExecutorRole),
+    Executor(Lazy<daemons::ExecutorRole>),
     /// Start processes for an executor; executors start this.
     #[command(hide = true)]
-    Launcher(daemons::LauncherRole),
+    Launcher(Lazy<daemons::LauncherRole>),
     /// Run a job of sbatch, srun or salloc on one agent; agents start this.
     #[command(hide = true)]
     JobSupervisor,
@@ -147,15 +152,15 @@ pub(crate) enum Command {
     StepServer,
     /// Start a process on another agent of a job; `mpirun` starts this.
     #[command(hide = true)]
-    StepShell(daemons::StepShell),
+    StepShell(Lazy<daemons::StepShell>),
     /// Serve the demonstration's web pages; its instances run this.
     #[command(hide = true)]
     DemoService,
     /// Print shell completions.
-    Completions(completions::Options),
+    Completions(Lazy<completions::Options>),
     /// Generate ZooKeeper's configuration, man pages, example configuration files or the command reference.
     #[command(subcommand)]
-    Generate(generate::Action),
+    Generate(Lazy<generate::Action>),
 }
 
 /// The roles, and the prefixes of their variables.
@@ -176,6 +181,11 @@ pub(crate) fn command() -> clap::Command {
         .fold(command, |command, (role, prefix)| proffer_server::configuration::with_variables(command, role, prefix))
 }
 
+/// As much of [`command`] as it takes to read these arguments, and to explain what is wrong with them.
+pub(crate) fn command_for(arguments: &[OsString]) -> clap::Command {
+    lazy::only_named(arguments, command)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -183,6 +193,39 @@ mod tests {
     #[test]
     fn the_command_line_is_consistent() {
         command().debug_assert();
+    }
+
+    /// Every way to call a command or one of its subcommands.
+    fn calls(command: &clap::Command, words: &[&str]) -> Vec<Vec<OsString>> {
+        let mut all = vec![words.iter().map(OsString::from).collect()];
+        for child in command.get_subcommands() {
+            for name in child.get_all_aliases().chain([child.get_name()]) {
+                all.extend(calls(child, &[words, &[name]].concat()));
+            }
+        }
+        all
+    }
+
+    #[test]
+    fn help_and_errors_are_those_of_the_whole_command_line() {
+        let whole = command();
+        for call in calls(&whole, &["proffer"]) {
+            for flag in ["--help", "--maste"] {
+                let line = [&call[..], &[OsString::from(flag)]].concat();
+                let said =
+                    |command: clap::Command| command.try_get_matches_from(&line).err().map(|why| why.to_string());
+                assert_eq!(said(command_for(&line)), said(whole.clone()), "{line:?}");
+            }
+        }
+    }
+
+    #[test]
+    fn commands_that_are_not_named_are_not_defined() {
+        let command = command_for(&["proffer", "status"].map(OsString::from));
+        let has_content = |child: &&clap::Command| child.has_subcommands() || child.get_arguments().next().is_some();
+        let defined: Vec<_> = command.get_subcommands().filter(has_content).map(clap::Command::get_name).collect();
+        // The fields of a variant are always defined.
+        assert_eq!(defined, ["status", "job-output", "step-placeholder"]);
     }
 
     #[test]
