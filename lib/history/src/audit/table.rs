@@ -2,12 +2,9 @@
 
 use std::time::Duration;
 
-use serde_json::{Value, json};
-
 use super::{Entry, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_MAX};
 use crate::sql::{
-    dialect::Dialect,
-    record::{Record, Row, RowError, fit, signed},
+    record::{Field, Record, Row, RowError, fit, signed},
     schema::{Migration, Schema},
 };
 
@@ -44,26 +41,29 @@ impl Record for Entry {
     const SCHEMA: Schema = Schema { table: "history_store", migrations: MIGRATIONS };
     const TABLE: &'static str = "audit";
     const COLUMNS: &'static str = "id, time_ms, server, principal, address, action, object, result, message, reporter";
+    const STORED_COLUMNS: &'static str =
+        "id, time_ms, server, principal, address, action, object, result, message, reporter, principal_name";
     const TRANSACTION_PAUSE: Duration = Duration::from_millis(50);
     const SIZE: &'static str = "SELECT entries FROM audit_size";
     const USUAL_SIZE: u64 = 1;
     const GROWTH: Option<&'static str> = Some("UPDATE audit_size SET entries = entries + $1");
     const EVICTION_ORDER: &'static str = "SELECT position FROM audit WHERE position <= $1 ORDER BY position LIMIT $2";
 
-    fn insertion(_: Dialect, rows: &str) -> String {
+    fn postgres_insertion(rows: &str) -> String {
         format!(
-            "INSERT INTO audit ({}, principal_name, source)
+            "INSERT INTO audit ({}, source)
              SELECT value->>0, CAST(value->>1 AS BIGINT), value->>2, value->>3, value->>4, value->>5, value->>6,
                     value->>7, value->>8, value->>9, value->>10, $1
              FROM {rows} ON CONFLICT (id) DO NOTHING",
-            Self::COLUMNS
+            Self::STORED_COLUMNS
         )
     }
 
-    fn to_row(&self) -> Value {
+    fn to_row(&self) -> Vec<Field<'_>> {
         let Self { id, time_ms, server, principal, address, action, object, result, message, reporter } = self;
-        let principal_name = principal.split_once(':').map(|(_, name)| name);
-        json!([id, time_ms, server, principal, address, action, object, result, message, reporter, principal_name])
+        let principal_name = principal.split_once(':').map_or(Field::Null, |(_, name)| Field::Text(name.into()));
+        let texts = [server, principal, address, action, object, result, message, reporter].map(Field::from);
+        [id.into(), Field::Number(signed(*time_ms))].into_iter().chain(texts).chain([principal_name]).collect()
     }
 
     fn from_row(row: &impl Row) -> Result<Self, RowError> {

@@ -9,12 +9,10 @@
 use std::time::Duration;
 
 use serde::de::DeserializeOwned;
-use serde_json::{Value, json};
 
 use super::{Event, Subject};
 use crate::sql::{
-    dialect::Dialect,
-    record::{Record, Row, RowError, Shares},
+    record::{Field, Record, Row, RowError, Shares, signed},
     schema::{Migration, Schema},
 };
 
@@ -77,7 +75,7 @@ impl Record for Event {
     const EVICTION_ORDER: &'static str = "SELECT position FROM events WHERE +position <= $1 ORDER BY time_ms LIMIT $2";
     const SHARES: Option<Shares> = Some(super::shares::SHARES);
 
-    fn insertion(dialect: Dialect, rows: &str) -> String {
+    fn postgres_insertion(rows: &str) -> String {
         let insertion = format!(
             "INSERT INTO events ({}, source)
              SELECT value->>0, CAST(value->>1 AS BIGINT), value->>2, CAST(value->>3 AS BIGINT), value->>4, value->>5,
@@ -85,9 +83,6 @@ impl Record for Event {
              FROM {rows} ON CONFLICT (id) DO NOTHING",
             Self::COLUMNS
         );
-        if dialect == Dialect::Sqlite {
-            return insertion;
-        }
         format!(
             r#"WITH added AS ({insertion} RETURNING id, time_ms, CAST(subjects AS jsonb) AS subjects)
             INSERT INTO event_subjects
@@ -100,12 +95,15 @@ impl Record for Event {
         )
     }
 
-    fn to_row(&self) -> Value {
+    fn to_row(&self) -> Vec<Field<'_>> {
         let Self { id, time_ms, kind, subjects, summary, is_failure, principal, owner, details, output } = self;
         let subjects: Vec<_> = subjects.iter().map(Subject::texts).collect();
         let [subjects, details] = [serde_json::to_string(&subjects), serde_json::to_string(details)];
-        let (subjects, details) = (subjects.unwrap_or_default(), details.unwrap_or_default());
-        json!([id, time_ms, kind, u8::from(*is_failure), principal, owner, summary, subjects, details, output])
+        let [subjects, details] = [subjects, details].map(|json| Field::Text(json.unwrap_or_default().into()));
+        let [time_ms, is_failure] = [signed(*time_ms), i64::from(*is_failure)].map(Field::Number);
+        let [id, kind, principal, owner, summary, output] =
+            [id, kind, principal, owner, summary, output].map(Field::from);
+        vec![id, time_ms, kind, is_failure, principal, owner, summary, subjects, details, output]
     }
 
     fn from_row(row: &impl Row) -> Result<Self, RowError> {

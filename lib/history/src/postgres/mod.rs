@@ -24,7 +24,7 @@ use self::{
 use crate::{
     Error,
     sql::{
-        dialect::{self, Dialect, REMOVAL_STEP},
+        dialect::{Dialect, REMOVAL_STEP},
         record::{Record, Row, RowError, signed},
         schema::{self, Schema},
         search::{Parameter, Parameters, Search},
@@ -59,9 +59,9 @@ impl<R: Record> Postgres<R> {
     pub(crate) async fn receive(&self, source: &str, entries: Vec<R>, oldest_ms: u64) -> Result<String, Error> {
         let connection = self.begin().await?;
         let client = &connection.client;
-        if let Some(rows) = dialect::rows(&entries, oldest_ms) {
+        if let Some(rows) = rows(&entries, oldest_ms) {
             // Several processes insert the same entries at once. A common order prevents deadlocks.
-            let statement = R::insertion(Dialect::Postgres, "jsonb_array_elements(CAST($2 AS jsonb)) ORDER BY 1");
+            let statement = R::postgres_insertion("jsonb_array_elements(CAST($2 AS jsonb)) ORDER BY 1");
             let values = [Parameter::Text(source.to_owned()), Parameter::Text(rows)];
             limited(STATEMENT_TIMEOUT, client.execute_typed(&statement, &typed(&values))).await?;
         }
@@ -192,4 +192,10 @@ fn limited<'a, T: 'a>(limit: Duration, work: impl Future<Output = Answer<T>> + S
 
 fn no_answer(limit: Duration) -> String {
     format!("no answer within {} seconds", limit.as_secs())
+}
+
+/// The entries that are not older than `oldest_ms`, if any. As one JSON parameter, any number fits one statement.
+fn rows<R: Record>(entries: &[R], oldest_ms: u64) -> Option<String> {
+    let rows: Vec<_> = entries.iter().filter(|entry| entry.time_ms() >= oldest_ms).map(R::to_row).collect();
+    (!rows.is_empty()).then(|| serde_json::to_string(&rows).expect("numbers and texts are valid JSON"))
 }

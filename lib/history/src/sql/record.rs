@@ -1,11 +1,14 @@
 //! What the log needs to know about the records that it stores, and the limits that all records share.
 
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::{
+    borrow::Cow,
+    time::{Duration, SystemTime, UNIX_EPOCH},
+};
 
-use serde_json::Value;
+use serde::{Serialize, Serializer};
 use sqlx::any::AnyRow;
 
-use super::{dialect::Dialect, schema::Schema};
+use super::schema::Schema;
 
 /// Why a column cannot be read.
 #[derive(Debug, thiserror::Error)]
@@ -35,6 +38,29 @@ impl Row for AnyRow {
     }
 }
 
+/// The value of one column, on its way to either database.
+pub(crate) enum Field<'a> {
+    Number(i64),
+    Text(Cow<'a, str>),
+    Null,
+}
+
+impl<'a> From<&'a String> for Field<'a> {
+    fn from(text: &'a String) -> Self {
+        Self::Text(text.into())
+    }
+}
+
+impl Serialize for Field<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::Number(number) => serializer.serialize_i64(*number),
+            Self::Text(text) => serializer.serialize_str(text),
+            Self::Null => serializer.serialize_none(),
+        }
+    }
+}
+
 /// The statements that limit each object's share of a full file.
 pub(crate) struct Shares {
     /// Creates the index for the selection. It is no step of the schema, because earlier releases refuse a newer schema,
@@ -54,6 +80,8 @@ pub(crate) trait Record: Clone + Default + Send + Sync + 'static {
     const TABLE: &'static str;
     /// The columns that [`Record::from_row`] reads.
     const COLUMNS: &'static str;
+    /// The columns of [`Record::to_row`].
+    const STORED_COLUMNS: &'static str = Self::COLUMNS;
     /// Every transaction waits for the disk, so records share transactions.
     const TRANSACTION_PAUSE: Duration;
     /// Selects the size of the local file, in the unit of [`Settings::size_max`](crate::Settings::size_max).
@@ -67,11 +95,11 @@ pub(crate) trait Record: Clone + Default + Send + Sync + 'static {
     /// None: objects have no shares.
     const SHARES: Option<Shares> = None;
 
-    /// Inserts new records with the source `$1`. `rows` is a table whose column `value` has their [`Record::to_row`].
-    fn insertion(dialect: Dialect, rows: &str) -> String;
+    /// Inserts new records with the source `$1`. `rows` is a table whose column `value` has their [`Record::to_row`]
+    /// as JSON.
+    fn postgres_insertion(rows: &str) -> String;
 
-    /// The record as a JSON array.
-    fn to_row(&self) -> Value;
+    fn to_row(&self) -> Vec<Field<'_>>;
 
     fn from_row(row: &impl Row) -> Result<Self, RowError>;
 
