@@ -8,6 +8,7 @@ use proptest::{
 use proto_types::{
     Resource, ResourceName, Resources, Role, Scalar,
     resources::{Kind, Limits, Quantities, Ranges, Reservation, Value},
+    weight::Weigh,
 };
 
 const SCALARS: [&str; 4] = ["cpus", "mem", "disk", "licences"];
@@ -75,6 +76,21 @@ fn check(bag: &Resources) -> Result<(), TestCaseError> {
     let all: Vec<_> = bag.iter().collect();
     prop_assert!(all.iter().all(|resource| !resource.value.is_empty()), "{}", bag);
     prop_assert!(all.windows(2).all(|two| two[0].kind < two[1].kind), "{}", bag);
+    // A bag remembers its sums. They must agree with its list after every change.
+    let sums = |counts: fn(&Resource) -> bool| -> Quantities {
+        let amount = |one: &Resource| if let Value::Scalar(amount) = one.value { amount } else { Scalar::ZERO };
+        bag.iter().filter(|one| counts(one)).map(|one| (one.kind.name.clone(), amount(one))).collect()
+    };
+    let mut unreserved = Quantities::default();
+    unreserved.add_unreserved(bag);
+    prop_assert_eq!(unreserved, sums(|one| one.kind.reservation.is_none()));
+    prop_assert_eq!(bag.quantities(), sums(|_| true));
+    for name in SCALARS.map(ResourceName::new) {
+        prop_assert_eq!(bag.scalar(&name), sums(|_| true).get(&name));
+    }
+    prop_assert_eq!(bag.weight(), bag.iter().map(Weigh::weight).sum::<usize>());
+    prop_assert_eq!(bag.has_reservations(), bag.iter().any(|one| one.kind.reservation.is_some()));
+    prop_assert_eq!(bag.is_empty(), all.is_empty());
     Ok(())
 }
 
@@ -85,6 +101,11 @@ proptest! {
         check(&bag)?;
         check(&sum(&bag, &other))?;
         check(&bag.minus(&other))?;
+        let mut rest = bag.clone();
+        for wanted in other.iter() {
+            rest.take(wanted);
+            check(&rest)?;
+        }
         let backwards: Resources = all.into_iter().rev().collect();
         prop_assert_eq!(bag, backwards, "order means nothing");
     }

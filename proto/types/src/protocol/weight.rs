@@ -24,6 +24,9 @@ pub const BATCH_MAX: usize = 512 * 1024;
 /// Of a range: two numbers.
 const RANGE: usize = 24;
 
+/// Of a resource, without its ranges or items.
+const RESOURCE: usize = 2 * BASE;
+
 /// Something that goes over the wire.
 pub trait Weigh {
     /// Its bytes, about.
@@ -94,13 +97,16 @@ impl Weigh for Attributes {
 
 impl Weigh for Resources {
     fn weight(&self) -> usize {
-        self.iter().map(Weigh::weight).sum()
+        match self.sums() {
+            Some(sums) => RESOURCE * self.iter().len() + RANGE * sums.ranges,
+            None => self.iter().map(Weigh::weight).sum(),
+        }
     }
 }
 
 impl Weigh for Resource {
     fn weight(&self) -> usize {
-        2 * BASE
+        RESOURCE
             + match &self.value {
                 Value::Scalar(_) => 0,
                 Value::Ranges(ranges) => ranges.weight(),

@@ -1,6 +1,9 @@
 //! Adding, taking away and comparing bags of resources.
 
-use super::{Kind, Limits, Quantities, Ranges, Resource, ResourceName, Resources, Scalar, Value};
+use super::{
+    Kind, Limits, Quantities, Ranges, Resource, ResourceName, Resources, Scalar, Value,
+    sums::{Sums, place},
+};
 use crate::Role;
 
 /// What was missing for a subtraction.
@@ -27,9 +30,25 @@ impl Resources {
         self.0.is_empty()
     }
 
+    /// Whether anything is reserved for a role.
+    #[must_use]
+    #[inline]
+    pub fn has_reservations(&self) -> bool {
+        self.sums().is_none() && self.iter().any(|resource| resource.kind.reservation.is_some())
+    }
+
+    #[inline]
+    pub(crate) fn sums(&self) -> Option<&Sums> {
+        self.0.sums()
+    }
+
     /// How much there is under this name, over all reservations.
     #[must_use]
+    #[inline]
     pub fn scalar(&self, name: &ResourceName) -> Scalar {
+        if let Some(sums) = self.sums() {
+            return place(name).map_or(Scalar::ZERO, |place| sums.amounts[place]);
+        }
         self.0
             .iter()
             .filter(|resource| resource.kind.name == *name)
@@ -60,7 +79,7 @@ impl Resources {
     /// The part that a framework of this role may use.
     #[must_use]
     pub fn usable_by(&self, role: &Role) -> Self {
-        if self.iter().all(|resource| resource.kind.usable_by(role)) {
+        if self.sums().is_some() || self.iter().all(|resource| resource.kind.usable_by(role)) {
             return self.clone();
         }
         Self(self.0.iter().filter(|resource| resource.kind.usable_by(role)).cloned().collect())
@@ -98,10 +117,10 @@ impl Resources {
         if resource.value.is_empty() {
             return;
         }
-        match self.position(&resource) {
-            Ok(index) => add_owned_value(&mut self.0.edit()[index].value, resource.value),
-            Err(index) => self.0.edit().insert(index, resource),
-        }
+        self.0.edit(|list| match position(list, &resource) {
+            Ok(index) => add_owned_value(&mut list[index].value, resource.value),
+            Err(index) => list.insert(index, resource),
+        });
     }
 
     /// Adds all of `other`.
@@ -109,12 +128,17 @@ impl Resources {
         if self.is_empty() {
             return self.clone_from(other);
         }
-        for resource in other.iter() {
-            match self.position(resource) {
-                Ok(index) => add_value(&mut self.0.edit()[index].value, &resource.value),
-                Err(index) => self.0.edit().insert(index, resource.clone()),
-            }
+        if other.is_empty() {
+            return;
         }
+        self.0.edit(|list| {
+            for resource in other.iter() {
+                match position(list, resource) {
+                    Ok(index) => add_value(&mut list[index].value, &resource.value),
+                    Err(index) => list.insert(index, resource.clone()),
+                }
+            }
+        });
     }
 
     /// Whether all of `other` is here.
@@ -124,7 +148,7 @@ impl Resources {
     }
 
     fn contains_resource(&self, resource: &Resource) -> bool {
-        self.position(resource).is_ok_and(|index| contains_value(&self.0[index].value, &resource.value))
+        position(&self.0, resource).is_ok_and(|index| contains_value(&self.0[index].value, &resource.value))
     }
 
     /// Takes all of `other` away.
@@ -135,19 +159,15 @@ impl Resources {
         if let Some(missing) = other.0.iter().find(|resource| !self.contains_resource(resource)) {
             return Err(self.insufficient(missing));
         }
-        self.remove(other);
+        self.saturating_subtract(other);
         Ok(())
     }
 
     /// Takes out what there is of one resource, up to `wanted`.
     pub fn take(&mut self, wanted: &Resource) -> Option<Resource> {
-        let index = self.position(wanted).ok()?;
-        let mine = &mut self.0.edit()[index].value;
-        let value = common_value(mine, &wanted.value);
-        subtract_value(mine, &value);
-        if mine.is_empty() {
-            self.0.edit().remove(index);
-        }
+        let index = position(&self.0, wanted).ok()?;
+        let value = common_value(&self.0[index].value, &wanted.value);
+        self.0.edit(|list| subtract_at(list, index, &value));
         Some(Resource { kind: wanted.kind.clone(), value }).filter(|taken| !taken.value.is_empty())
     }
 
@@ -158,19 +178,22 @@ impl Resources {
             return Self::default();
         }
         let mut left = self.clone();
-        left.remove(other);
+        left.saturating_subtract(other);
         left
     }
 
     /// Takes away as much of `other` as there is.
-    fn remove(&mut self, other: &Self) {
-        for resource in other.iter() {
-            let Ok(index) = self.position(resource) else { continue };
-            let list = self.0.edit();
-            subtract_value(&mut list[index].value, &resource.value);
-            if list[index].value.is_empty() {
-                list.remove(index);
-            }
+    pub fn saturating_subtract(&mut self, other: &Self) {
+        if self.0.is_copy_of(&other.0) {
+            *self = Self::default();
+        } else if !self.is_empty() && !other.is_empty() {
+            self.0.edit(|list| {
+                for resource in other.iter() {
+                    if let Ok(index) = position(list, resource) {
+                        subtract_at(list, index, &resource.value);
+                    }
+                }
+            });
         }
     }
 
@@ -201,17 +224,11 @@ impl Resources {
     }
 
     fn insufficient(&self, missing: &Resource) -> Insufficient {
-        let available = match self.position(missing) {
+        let available = match position(&self.0, missing) {
             Ok(index) => self.0[index].to_string(),
             Err(_) => format!("no {}", missing.kind.name),
         };
         Insufficient { needed: Self::from_iter([missing.clone()]), available }
-    }
-
-    fn position(&self, resource: &Resource) -> Result<usize, usize> {
-        self.0.binary_search_by(|mine| {
-            mine.kind.cmp(&resource.kind).then_with(|| discriminant(&mine.value).cmp(&discriminant(&resource.value)))
-        })
     }
 }
 
@@ -222,6 +239,20 @@ impl FromIterator<Resource> for Resources {
             bag.add_resource(resource);
         }
         bag
+    }
+}
+
+/// Where the list has the resource's kind, or where that belongs.
+fn position(list: &[Resource], resource: &Resource) -> Result<usize, usize> {
+    list.binary_search_by(|mine| {
+        mine.kind.cmp(&resource.kind).then_with(|| discriminant(&mine.value).cmp(&discriminant(&resource.value)))
+    })
+}
+
+fn subtract_at(list: &mut Vec<Resource>, index: usize, value: &Value) {
+    subtract_value(&mut list[index].value, value);
+    if list[index].value.is_empty() {
+        list.remove(index);
     }
 }
 

@@ -9,6 +9,7 @@ mod ranges;
 mod rules;
 mod scalar;
 mod shared;
+mod sums;
 mod text;
 
 pub use algebra::Insufficient;

@@ -1,6 +1,6 @@
 //! Plain sums by name, for shares, quotas and minimums.
 
-use super::{Resource, ResourceName, Resources, Scalar, Value};
+use super::{Resource, ResourceName, Resources, Scalar, Value, sums::place};
 use std::{fmt, sync::Arc};
 
 /// Amounts by name, whatever they are reserved for. Sorted, each name once, no zeroes.
@@ -10,18 +10,6 @@ pub struct Quantities {
     usual: [(ResourceName, Scalar); 4],
     /// The other names, sorted and without zeroes. None instead of an empty list.
     others: Option<Arc<Vec<(ResourceName, Scalar)>>>,
-}
-
-/// The place of a name in [`Quantities::usual`].
-#[inline]
-fn place(name: &ResourceName) -> Option<usize> {
-    match name {
-        ResourceName::Cpus => Some(0),
-        ResourceName::Mem => Some(1),
-        ResourceName::Disk => Some(2),
-        ResourceName::Gpus => Some(3),
-        ResourceName::Ports | ResourceName::Custom(_) => None,
-    }
 }
 
 impl Quantities {
@@ -68,30 +56,47 @@ impl Quantities {
     }
 
     /// Adds the scalars of `resources`.
+    #[inline]
     pub fn add(&mut self, resources: &Resources) {
-        for (name, amount) in scalars(resources) {
-            self.change(name, |mine| mine + amount);
-        }
+        self.combine(resources, |_| true, |mine, amount| mine + amount);
     }
 
     /// Takes the scalars of `resources` away, down to zero.
+    #[inline]
     pub fn subtract(&mut self, resources: &Resources) {
-        for (name, amount) in scalars(resources) {
-            self.change(name, |mine| mine.saturating_sub(amount));
-        }
+        self.combine(resources, |_| true, Scalar::saturating_sub);
     }
 
     /// Adds the scalars of `resources` that are for everybody.
+    #[inline]
     pub fn add_unreserved(&mut self, resources: &Resources) {
-        for (name, amount) in unreserved(resources) {
-            self.change(name, |mine| mine + amount);
-        }
+        self.combine(resources, is_unreserved, |mine, amount| mine + amount);
     }
 
     /// Takes the scalars of `resources` that are for everybody away, down to zero.
+    #[inline]
     pub fn subtract_unreserved(&mut self, resources: &Resources) {
-        for (name, amount) in unreserved(resources) {
-            self.change(name, |mine| mine.saturating_sub(amount));
+        self.combine(resources, is_unreserved, Scalar::saturating_sub);
+    }
+
+    /// Combines each amount with the scalars of its name that count. Unreserved ones must count.
+    #[inline]
+    fn combine(
+        &mut self,
+        resources: &Resources,
+        counts: impl Fn(&Resource) -> bool,
+        combine: impl Fn(Scalar, Scalar) -> Scalar,
+    ) {
+        if let Some(sums) = resources.sums() {
+            for ((_, mine), amount) in self.usual.iter_mut().zip(sums.amounts) {
+                *mine = combine(*mine, amount);
+            }
+            return;
+        }
+        for resource in resources.iter().filter(|resource| counts(resource)) {
+            if let Value::Scalar(amount) = resource.value {
+                self.change(&resource.kind.name, |mine| combine(mine, amount));
+            }
         }
     }
 
@@ -183,19 +188,8 @@ impl fmt::Display for Quantities {
     }
 }
 
-fn scalars(resources: &Resources) -> impl Iterator<Item = (&ResourceName, Scalar)> {
-    resources.iter().filter_map(scalar)
-}
-
-fn unreserved(resources: &Resources) -> impl Iterator<Item = (&ResourceName, Scalar)> {
-    resources.iter().filter(|resource| resource.kind.reservation.is_none()).filter_map(scalar)
-}
-
-fn scalar(resource: &Resource) -> Option<(&ResourceName, Scalar)> {
-    match &resource.value {
-        Value::Scalar(amount) => Some((&resource.kind.name, *amount)),
-        _ => None,
-    }
+fn is_unreserved(resource: &Resource) -> bool {
+    resource.kind.reservation.is_none()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! The list inside a bag of resources. Copies share it until one of them changes.
 
-use super::Resource;
+use super::{Resource, sums::Sums};
 use std::{
     fmt,
     hash::{Hash, Hasher},
@@ -10,12 +10,35 @@ use std::{
 
 /// A list that is copied on write. The same bag is often in an agent's account, an offer, an event and a filter.
 #[derive(Clone, Default)]
-pub(super) struct Shared(Option<Arc<Vec<Resource>>>);
+pub(super) struct Shared(Option<Arc<List>>);
+
+/// Never empty.
+#[derive(Clone, Default)]
+struct List {
+    resources: Vec<Resource>,
+    sums: Option<Sums>,
+}
 
 impl Shared {
-    /// The list, to be changed.
-    pub(super) fn edit(&mut self) -> &mut Vec<Resource> {
-        Arc::make_mut(self.0.get_or_insert_default())
+    pub(super) fn edit<T>(&mut self, change: impl FnOnce(&mut Vec<Resource>) -> T) -> T {
+        let list = Arc::make_mut(self.0.get_or_insert_default());
+        let result = change(&mut list.resources);
+        if list.resources.is_empty() {
+            self.0 = None;
+        } else {
+            list.sums = Sums::of(&list.resources);
+        }
+        result
+    }
+
+    #[inline]
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.is_none()
+    }
+
+    #[inline]
+    pub(super) fn sums(&self) -> Option<&Sums> {
+        self.0.as_deref().map_or(Some(&Sums::EMPTY), |list| list.sums.as_ref())
     }
 
     /// Whether both use the same memory, so that they are equal without a comparison.
@@ -30,14 +53,14 @@ impl Deref for Shared {
 
     #[inline]
     fn deref(&self) -> &[Resource] {
-        self.0.as_deref().map_or(&[], Vec::as_slice)
+        self.0.as_deref().map_or(&[], |list| list.resources.as_slice())
     }
 }
 
 impl FromIterator<Resource> for Shared {
     fn from_iter<I: IntoIterator<Item = Resource>>(resources: I) -> Self {
-        let list = Vec::from_iter(resources);
-        Self((!list.is_empty()).then(|| Arc::new(list)))
+        let resources = Vec::from_iter(resources);
+        Self((!resources.is_empty()).then(|| Arc::new(List { sums: Sums::of(&resources), resources })))
     }
 }
 
