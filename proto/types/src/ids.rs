@@ -115,11 +115,11 @@ text_id! {
 }
 text_id! {
     /// A task, named by its framework and unique within it for ever.
-    TaskId
+    TaskId(ShortText)
 }
 text_id! {
     /// An executor, unique within its framework on one agent.
-    ExecutorId
+    ExecutorId(ShortText)
 }
 text_id! {
     /// A directory that tasks of one framework on one agent have in common.
@@ -147,14 +147,14 @@ text_id! {
 }
 text_id! {
     /// Who caused an input or a stored record.
-    Principal
+    Principal(ShortText)
 }
 
 impl Principal {
     /// Whoever has not said who they are.
     #[must_use]
     pub fn anonymous() -> Self {
-        Self(Arc::from("anonymous"))
+        Self("anonymous".into())
     }
 
     /// Whether a credential vouches for it. Such principals begin with their kind and a colon.
@@ -168,13 +168,13 @@ impl ExecutorId {
     /// The executor built into Proffer, one per framework and agent.
     #[must_use]
     pub fn built_in() -> Self {
-        Self(Arc::from("built-in"))
+        Self("built-in".into())
     }
 
     /// Whether this names the executor built into Proffer.
     #[must_use]
     pub fn is_built_in(&self) -> bool {
-        &*self.0 == "built-in"
+        *self == Self::built_in()
     }
 }
 

@@ -42,6 +42,7 @@ impl ShortText {
 }
 
 impl From<&str> for ShortText {
+    #[inline]
     fn from(text: &str) -> Self {
         if text.len() > INLINE_MAX || text.as_bytes().contains(&0) {
             return Self::Long(Arc::new(text.to_owned()));
@@ -55,6 +56,7 @@ impl From<&str> for ShortText {
 impl Deref for ShortText {
     type Target = str;
 
+    #[inline]
     fn deref(&self) -> &str {
         match self {
             Self::Inline(_) => str::from_utf8(self.bytes()).unwrap_or_else(|_| unreachable!("copied from a whole str")),
