@@ -56,7 +56,7 @@ pub struct Options {
     /// Time after which an unreachable agent is removed permanently, with its tasks.
     #[arg(long, env = "PROFFER_MASTER_GONE_AFTER", default_value = "14days", value_name = "TIME", value_parser = positive)]
     pub gone_after: Duration,
-    /// Minimum time between allocation rounds. With 0, the pause depends only on how long the last round took.
+    /// Minimum time between allocation rounds. With 0, rounds take at most a tenth of the time.
     #[arg(long, env = "PROFFER_MASTER_ALLOCATION_INTERVAL", default_value = "0s", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub allocation_interval: Duration,
     /// Interval between heartbeats to schedulers.

@@ -5,6 +5,7 @@ mod log_writer;
 mod message_size;
 pub(crate) mod metrics;
 mod outbox;
+mod pacing;
 pub(crate) mod queue;
 
 use crate::{options::Options, read_model::ReadModel};
@@ -13,6 +14,7 @@ use log_writer::{LogWriter, WriteResult};
 use master_core::{Body, CallId, ConnectionId, Effect, Input, LinkId, Master, MissingAgents, OperatorReply};
 use metrics::Metrics;
 use outbox::Outbox;
+use pacing::Pacing;
 use proffer_proto::convert::status;
 use proffer_server::shutdown::CancellationToken;
 use proto_types::{
@@ -46,13 +48,6 @@ const HELD_MAX: usize = 100_000;
 
 /// A driver that slept for longer did not run, such as in a process that was stopped.
 const STALL_MIN: Duration = Duration::from_secs(1);
-
-/// The least time between two rounds of allocation under load. Shorter makes more and smaller offers, each of which costs
-/// as much as a larger one; longer leaves resources idle.
-const ALLOCATION_PAUSE_MIN: Duration = Duration::from_micros(500);
-
-/// Under load a round may cost so much of the time: one part in this many.
-const ALLOCATION_COST_PARTS: u32 = 10;
 
 /// Something for the driver. Streams and calls come with where their answers go.
 #[derive(Debug)]
@@ -121,8 +116,7 @@ pub(crate) struct Driver {
     /// Streams found closed or full while carrying effects out.
     broken: Vec<Input>,
     start: Instant,
-    interval: Duration,
-    next_round: Instant,
+    pacing: Pacing,
     missing_agents: Option<MissingAgents>,
     /// The term has to end, since others have seen this epoch.
     later_epoch: Option<Epoch>,
@@ -154,8 +148,7 @@ impl Driver {
             effects: Vec::new(),
             broken: Vec::new(),
             start,
-            interval: options.allocation_interval,
-            next_round: start,
+            pacing: Pacing::new(options.allocation_interval, start),
             missing_agents: None,
             later_epoch: None,
         };
@@ -181,7 +174,7 @@ impl Driver {
         let mut batch = Vec::with_capacity(BATCH_MAX);
         loop {
             let wants_round = self.core.wants_allocation();
-            let next_round = self.next_round;
+            let next_round = self.pacing.next_round();
             let takes_inputs = self.outbox.held() < HELD_MAX;
             let asleep = Instant::now();
             tokio::select! {
@@ -205,7 +198,7 @@ impl Driver {
                 return Err(TermError::Lost(lease_loss_reason(asleep.elapsed()).into()));
             }
             batch.drain(..).for_each(|message| self.on_message(message));
-            if self.core.wants_allocation() && Instant::now() >= self.next_round {
+            if self.core.wants_allocation() && Instant::now() >= self.pacing.next_round() {
                 self.allocate();
             }
             self.carry_out();
@@ -259,6 +252,7 @@ impl Driver {
     }
 
     fn handle(&mut self, input: Input) {
+        self.pacing.on_input(&input);
         self.core.handle(now(self.start), input, &mut self.effects);
     }
 
@@ -280,9 +274,9 @@ impl Driver {
         let begin = Instant::now();
         self.handle(Input::Allocate);
         let cost = begin.elapsed();
-        self.metrics.on_round(self.core.last_round(), cost);
-        let pause = self.interval.max(ALLOCATION_PAUSE_MIN).max(cost * ALLOCATION_COST_PARTS);
-        self.next_round = begin + pause;
+        let report = self.core.last_round();
+        self.metrics.on_round(report, cost);
+        self.pacing.on_round(begin, cost, report.offers);
     }
 
     fn on_written(&mut self, written: WriteResult) -> Result<(), TermError> {
