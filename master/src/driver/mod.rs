@@ -284,9 +284,8 @@ impl Driver {
             WriteResult::Failed(error) => return Err(error),
             WriteResult::Stored { index, took, wants_compaction } => {
                 self.metrics.on_written(took);
-                for effect in self.outbox.release(index) {
-                    self.deliver(effect);
-                }
+                let released = self.outbox.release(index);
+                self.deliver_all(released);
                 if wants_compaction {
                     let core = &self.core;
                     self.registry.compact(|| core.snapshot());
@@ -299,11 +298,8 @@ impl Driver {
     /// Sends what may leave, starts writing what must be stored, and takes in what broke on the way.
     fn carry_out(&mut self) {
         loop {
-            for effect in std::mem::take(&mut self.effects) {
-                if let Some(effect) = self.outbox.push(effect) {
-                    self.deliver(effect);
-                }
-            }
+            let effects = self.effects.drain(..).filter_map(|effect| self.outbox.push(effect)).collect();
+            self.deliver_all(effects);
             if self.broken.is_empty() {
                 break;
             }
@@ -312,8 +308,16 @@ impl Driver {
             }
         }
         self.registry.flush();
-        self.model.publish();
         self.metrics.show_queues(self.outbox.held(), self.registry.pending());
+    }
+
+    /// Changes are shown first, so that whoever gets an answer finds its result in the lists.
+    fn deliver_all(&mut self, effects: Vec<Effect>) {
+        self.model.publish(effects.iter().filter_map(|effect| match &effect.body {
+            Body::Changed(change) => Some(change),
+            _ => None,
+        }));
+        effects.into_iter().for_each(|effect| self.deliver(effect));
     }
 
     fn deliver(&mut self, effect: Effect) {
@@ -336,7 +340,7 @@ impl Driver {
                     let _ = answer.send(reply);
                 }
             }
-            Body::Changed(change) => self.model.apply(change),
+            Body::Changed(_) => {}
             Body::EndTerm(seen) => self.later_epoch = Some(seen),
         }
     }

@@ -13,7 +13,6 @@ pub(crate) use diff::difference;
 pub(crate) use pages::{ListError, Page, PageRequest};
 pub(crate) use transitions::{Transition, TransitionReceiver};
 
-use arc_swap::ArcSwap;
 use imbl::{OrdMap, OrdSet};
 use master_core::{
     Change,
@@ -62,20 +61,12 @@ pub(crate) struct ReadModel {
     pub(crate) elected: SystemTime,
     /// The servers that the registry had when the term began.
     pub(crate) first_servers: OnceLock<StoredServers>,
-    shown: ArcSwap<Snapshot>,
-    writing: Mutex<Unpublished>,
+    /// The driver changes it in place, and copies only the parts that a reader still holds.
+    shown: Mutex<Arc<Snapshot>>,
     pins: Mutex<Pins>,
     watchers: broadcast::Sender<Arc<Batch>>,
     versions: watch::Sender<u64>,
     transitions: Transitions,
-}
-
-/// What the driver has applied and not yet published.
-#[derive(Debug, Default)]
-struct Unpublished {
-    snapshot: Snapshot,
-    changes: Vec<Change>,
-    changed: bool,
 }
 
 impl ReadModel {
@@ -87,8 +78,7 @@ impl ReadModel {
             leader,
             elected: SystemTime::now(),
             first_servers: OnceLock::new(),
-            shown: ArcSwap::default(),
-            writing: Mutex::default(),
+            shown: Mutex::default(),
             pins: Mutex::default(),
             watchers,
             versions: watch::Sender::default(),
@@ -97,7 +87,7 @@ impl ReadModel {
     }
 
     pub(crate) fn snapshot(&self) -> Arc<Snapshot> {
-        self.shown.load_full()
+        Arc::clone(&self.shown())
     }
 
     /// Changes with every new version. Unlike [`ReadModel::watch`], it costs the driver nothing.
@@ -112,42 +102,35 @@ impl ReadModel {
 
     /// The present state and every batch after it.
     pub(crate) fn watch(&self) -> (Arc<Snapshot>, broadcast::Receiver<Arc<Batch>>) {
-        // What was applied before there was a watcher is in no batch, so it must be in the snapshot; and publishing takes
-        // the same lock, so no batch falls between the two.
-        let mut writing = self.writing();
-        self.publish_locked(&mut writing);
-        let receiver = self.watchers.subscribe();
-        (self.snapshot(), receiver)
+        // Publishing takes the same lock, so no batch falls between the two.
+        let shown = self.shown();
+        (Arc::clone(&shown), self.watchers.subscribe())
     }
 
-    /// Takes a change in; it is shown with the next [`ReadModel::publish`].
-    pub(crate) fn apply(&self, change: Change) {
-        let mut writing = self.writing();
-        if let Some(transition) = writing.snapshot.apply(&change) {
-            self.transitions.push(transition);
-        }
-        if self.watchers.receiver_count() > 0 {
-            writing.changes.push(change);
-        }
-        writing.changed = true;
-    }
-
-    /// Shows what was applied, as one new version.
-    pub(crate) fn publish(&self) {
-        self.publish_locked(&mut self.writing());
-    }
-
-    fn publish_locked(&self, writing: &mut Unpublished) {
-        if !std::mem::take(&mut writing.changed) {
+    /// Shows changes as one new version.
+    pub(crate) fn publish<'a>(&self, changes: impl IntoIterator<Item = &'a Change>) {
+        let mut changes = changes.into_iter().peekable();
+        if changes.peek().is_none() {
             return;
         }
-        writing.snapshot.version += 1;
-        self.shown.store(Arc::new(writing.snapshot.clone()));
-        let (version, changes) = (writing.snapshot.version, std::mem::take(&mut writing.changes));
-        self.versions.send_replace(version);
-        if !changes.is_empty() {
-            let _ = self.watchers.send(Arc::new(Batch { version, changes }));
+        let mut shown = self.shown();
+        let snapshot = Arc::make_mut(&mut shown);
+        let (is_watched, mut watched) = (self.watchers.receiver_count() > 0, Vec::new());
+        for change in changes {
+            if let Some(transition) = snapshot.apply(change) {
+                self.transitions.push(transition);
+            }
+            if is_watched {
+                watched.push(change.clone());
+            }
         }
+        snapshot.version += 1;
+        let version = snapshot.version;
+        if is_watched {
+            let _ = self.watchers.send(Arc::new(Batch { version, changes: watched }));
+        }
+        drop(shown);
+        self.versions.send_replace(version);
     }
 
     /// The state that a page is of: that of its token, or the present one.
@@ -165,8 +148,8 @@ impl ReadModel {
         self.pins.lock().unwrap_or_else(PoisonError::into_inner).keep(Arc::clone(snapshot));
     }
 
-    fn writing(&self) -> std::sync::MutexGuard<'_, Unpublished> {
-        self.writing.lock().unwrap_or_else(PoisonError::into_inner)
+    fn shown(&self) -> std::sync::MutexGuard<'_, Arc<Snapshot>> {
+        self.shown.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

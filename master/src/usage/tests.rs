@@ -41,9 +41,8 @@ impl World {
                 tasks: 0,
                 principal: Principal::new(format!("agent:{id}")).unwrap(),
             };
-            model.apply(Change::Agent(id.parse().unwrap(), Arc::new(view)));
+            model.publish([&Change::Agent(id.parse().unwrap(), Arc::new(view))]);
         }
-        model.publish();
         Self { model, usages: Usages::new(&handle) }
     }
 
@@ -75,8 +74,7 @@ impl World {
             role: Role::new("shop/web").unwrap(),
             principal: Principal::anonymous(),
         };
-        self.model.apply(Change::Task(key, Arc::new(view)));
-        self.model.publish();
+        self.model.publish([&Change::Task(key, Arc::new(view))]);
     }
 
     /// Reports that the machine and each task use 0.1 cpus.
