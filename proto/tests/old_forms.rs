@@ -2,10 +2,15 @@
 
 use proffer_proto::{convert::Invalid, v1};
 use prost::Message;
-use proto_types::{Labels, TaskInfo, TaskStatus, ipc::PrivateIpc, metering::Usage, task::Launch};
+use proto_types::{Labels, TaskInfo, TaskStatus, ipc::PrivateIpc, metering::Usage, reported_output::TaskOutput, task::Launch};
 
-const LABELS: [(&str, &str); 4] =
-    [("proffer.successor_of", "first"), ("proffer.owner", "ann"), ("proffer.path", "/web"), ("proffer.job", "7")];
+const LABELS: [(&str, &str); 5] = [
+    ("proffer.successor_of", "first"),
+    ("proffer.owner", "ann"),
+    ("proffer.path", "/web"),
+    ("proffer.job", "7"),
+    ("proffer.report_output", "1"),
+];
 
 const VARIABLES: [(&str, &str); 4] = [
     ("PROFFER_EXCLUSIVE_CORES", "1"),
@@ -42,6 +47,7 @@ fn with_fields(task: v1::TaskInfo) -> v1::TaskInfo {
         owner: "ann".to_owned(),
         app_id: "/web".to_owned(),
         job_id: Some(7),
+        report_output: Some(true),
         ..task
     }
 }
@@ -55,7 +61,7 @@ fn either_form_of_a_task_is_read_and_both_are_written() {
     let both = with_fields(old(&LABELS, &VARIABLES));
     for wire in [old(&LABELS, &VARIABLES), with_fields(old(&[], &[])), both.clone()] {
         let task = TaskInfo::try_from(wire).unwrap();
-        assert!(task.exclusive_cores() && task.reports_usage());
+        assert!(task.exclusive_cores() && task.reports_usage() && task.reports_output());
         assert_eq!((task.successor_of(), task.keep_output_mib()), (Some("first"), Ok(Some(16))));
         assert_eq!(task.private_ipc(), Ok(Some(PrivateIpc { shm_size: 64, name: Some("a:b".to_owned()) })));
         assert_eq!(v1::TaskInfo::from(&task), both);
@@ -65,6 +71,7 @@ fn either_form_of_a_task_is_read_and_both_are_written() {
 #[test]
 fn a_task_that_requests_nothing_gets_neither_form() {
     let off = v1::TaskInfo { exclusive_cores: Some(false), report_usage: Some(false), ..old(&[], &[]) };
+    let off = v1::TaskInfo { report_output: Some(false), ..off };
     assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(off).unwrap()), old(&[], &[]));
 }
 
@@ -87,7 +94,7 @@ fn unusual_and_malformed_old_forms_travel_unchanged() {
 
 #[test]
 fn a_field_that_contradicts_its_old_form_is_refused() {
-    for ((label, _), field) in LABELS.into_iter().zip(["successor_of", "owner", "app_id", "job_id"]) {
+    for ((label, _), field) in LABELS.into_iter().zip(["successor_of", "owner", "app_id", "job_id", "report_output"]) {
         let expected = format!("{field}: contradicts its old form, the label {label}=2; leave out the label");
         assert_eq!(refusal(with_fields(old(&[(label, "2")], &[]))).to_string(), expected);
     }
@@ -142,4 +149,25 @@ fn either_form_of_the_usage_is_read_and_both_are_written() {
     assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(partial.clone()).unwrap()), partial);
     let contradiction = TaskStatus::try_from(status(&[("usage.cpu_system_ms", "2")], usage)).unwrap_err();
     assert_eq!(contradiction.field, "usage.cpu_system_ms");
+}
+
+#[test]
+fn an_output_has_no_old_form_and_keeps_every_byte_up_to_the_limit() {
+    let status = |output| v1::TaskStatus {
+        task_id: "t".to_owned(),
+        state: v1::TaskState::TaskFinished.into(),
+        source: v1::Source::Executor.into(),
+        output,
+        ..Default::default()
+    };
+    let every_byte: Vec<u8> = (0..=u8::MAX).collect();
+    let rest = TaskOutput::BYTES_MAX - every_byte.len();
+    for (stdout, stderr) in [(Vec::new(), Vec::new()), (every_byte.clone(), vec![255; rest])] {
+        let wire = status(Some(v1::TaskOutput { stdout: stdout.clone(), stderr: stderr.clone() }));
+        let read = TaskStatus::try_from(wire.clone()).unwrap();
+        assert_eq!(read.output(), Some(TaskOutput::new(stdout, stderr)));
+        assert_eq!(v1::TaskStatus::from(read), wire);
+    }
+    let large = status(Some(v1::TaskOutput { stdout: every_byte, stderr: vec![0; rest + 1] }));
+    assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(large).unwrap()), status(None));
 }

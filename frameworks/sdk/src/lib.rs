@@ -53,6 +53,7 @@ pub use proto_types::{
     metering::Usage,
     output::InvalidOutputLimit,
     reconcile::Query,
+    reported_output::TaskOutput,
     resources,
     scheduling::{Acceptance, Explanation, ReasonLine, Refusal, Subject},
     status::{Reason, Source},

@@ -28,6 +28,7 @@ pub struct TaskBuilder {
     discovery: Option<Discovery>,
     exclusive_cores: bool,
     report_usage: bool,
+    report_output: bool,
     private_ipc: Option<PrivateIpc>,
     keep_output_mib: Option<u32>,
     trouble: Option<InvalidTask>,
@@ -49,6 +50,7 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
         discovery: None,
         exclusive_cores: false,
         report_usage: false,
+        report_output: false,
         private_ipc: None,
         keep_output_mib: None,
         trouble: None,
@@ -278,6 +280,14 @@ impl TaskBuilder {
         self
     }
 
+    /// Requests the task's output. If it is small, [`TaskStatus::output`](crate::TaskStatus::output) of its terminal
+    /// update returns it. Default: the output is only in the sandbox.
+    #[must_use]
+    pub fn report_output(mut self) -> Self {
+        self.report_output = true;
+        self
+    }
+
     /// Gives a task without a container its own IPC namespace and `/dev/shm`. The agent must run as root. Default: it uses
     /// those of the agent's machine.
     #[must_use]
@@ -366,6 +376,9 @@ impl TaskBuilder {
         if self.report_usage {
             task.set_report_usage(true);
         }
+        if self.report_output {
+            task.set_report_output(true);
+        }
         if let Some(ipc) = self.private_ipc {
             ipc.add_to(&mut task.command);
         }
@@ -416,9 +429,9 @@ mod tests {
     #[test]
     fn settings_can_be_read_from_the_task() {
         let (plain, ipc) = (task("a").command(["true"]), PrivateIpc { shm_size: 64, name: Some("pod".to_owned()) });
-        let built = plain.clone().exclusive_cores().report_usage().private_ipc(ipc.clone()).keep_output(16);
+        let built = plain.clone().exclusive_cores().report_usage().report_output().private_ipc(ipc.clone()).keep_output(16);
         let built = built.env("PROFFER_KEEP_OUTPUT", "8").owner("ann").app_id("/web").job_id(7).build().unwrap();
-        assert!(built.exclusive_cores() && built.reports_usage());
+        assert!(built.exclusive_cores() && built.reports_usage() && built.reports_output());
         assert_eq!((built.private_ipc(), built.keep_output_mib()), (Ok(Some(ipc)), Ok(Some(16))));
         assert_eq!((built.owner(), built.app_id(), built.job_id()), (Some("ann"), Some("/web"), Some(7)));
         assert!(plain.clone().build().unwrap().command.environment.is_empty());

@@ -16,6 +16,7 @@ use proto_types::{
     ipc::{PRIVATE_IPC, PrivateIpc},
     metering::{self, CPU_SYSTEM_MS, CPU_USER_MS, EXCLUSIVE_CORES, MEMORY_PEAK_BYTES, REPORT_USAGE},
     output::{self, KEEP_OUTPUT},
+    reported_output::REPORT_OUTPUT,
     successors::SUCCESSOR_OF,
     task::{JOB_LABEL, OWNER_LABEL, PATH_LABEL},
 };
@@ -36,16 +37,19 @@ pub(super) fn read_task(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<(
     if let Some(job) = wire.job_id.take() {
         labels(&mut wire.labels).merge(JOB_LABEL, &job, parsed, &at.field("job_id"))?;
     }
+    // "Off" needs no old form, but must agree with one that is there.
+    let parse_switch = |text: &str| Some(u8::from(metering::is_on(text)));
+    if let Some(on) = wire.report_output.take().filter(|on| *on || wire.labels.contains_key(REPORT_OUTPUT)) {
+        labels(&mut wire.labels).merge(REPORT_OUTPUT, &u8::from(on), parse_switch, &at.field("report_output"))?;
+    }
     let switches = [
         (wire.exclusive_cores.take(), "exclusive_cores", EXCLUSIVE_CORES),
         (wire.report_usage.take(), "report_usage", REPORT_USAGE),
     ];
     for (on, field, variable) in switches {
-        // "Off" needs no variable, but must agree with one that is there.
         let has_variable = || wire.command.as_ref().is_some_and(|command| command.environment.contains_key(variable));
         if let Some(on) = on.filter(|on| *on || has_variable()) {
-            let parse = |text: &str| Some(u8::from(metering::is_on(text)));
-            variables(wire).merge(variable, &u8::from(on), parse, &at.field(field))?;
+            variables(wire).merge(variable, &u8::from(on), parse_switch, &at.field(field))?;
         }
     }
     if let Some(ipc) = wire.private_ipc.take() {
@@ -71,6 +75,7 @@ pub(super) fn task_fields(task: &TaskInfo) -> v1::TaskInfo {
         successor_of: task.successor_of().unwrap_or_default().to_owned(),
         exclusive_cores: task.exclusive_cores().then_some(true),
         report_usage: task.reports_usage().then_some(true),
+        report_output: task.reports_output().then_some(true),
         private_ipc: ipc.map(|ipc| v1::PrivateIpc { shm_size_mib: ipc.shm_size, name: ipc.name }),
         keep_output_mib: task.keep_output_mib().ok().flatten(),
         owner: task.owner().unwrap_or_default().to_owned(),

@@ -12,6 +12,7 @@ use crate::{
 };
 use proto_types::{
     TaskState, TaskStatus,
+    reported_output::TaskOutput,
     status::{ContainerStatus, Reason, Source},
     time::Wall,
 };
@@ -39,7 +40,7 @@ pub(crate) fn required_status(
 
 fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> Result<TaskStatus, Invalid> {
     old_forms::read_status(&mut wire, at)?;
-    Ok(TaskStatus {
+    let mut status = TaskStatus {
         task: id(&wire.task_id, &at.field("task_id"))?,
         state: state(wire.state, &at.field("state"))?,
         sequence: wire.sequence,
@@ -66,7 +67,11 @@ fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> 
         unreachable_since: wire.unreachable_since_ms.map(Wall),
         data: wire.data,
         labels: text::labels(wire.labels, &at.field("labels"))?,
-    })
+    };
+    if let Some(output) = wire.output {
+        status.set_output(&TaskOutput::new(output.stdout, output.stderr));
+    }
+    Ok(status)
 }
 
 fn state(number: i32, at: &FieldPath<'_>) -> Result<TaskState, Invalid> {
@@ -149,8 +154,9 @@ reasons! {
 }
 
 impl From<TaskStatus> for v1::TaskStatus {
-    fn from(status: TaskStatus) -> Self {
+    fn from(mut status: TaskStatus) -> Self {
         Self {
+            output: status.take_output().map(|output| v1::TaskOutput { stdout: output.stdout, stderr: output.stderr }),
             usage: old_forms::usage_field(&status),
             task_id: status.task.to_string(),
             state: v1::TaskState::from(status.state).into(),

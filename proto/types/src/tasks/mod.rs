@@ -6,6 +6,7 @@ pub mod ipc;
 pub(crate) mod kill;
 pub mod metering;
 pub mod output;
+pub mod reported_output;
 mod secret_file;
 pub mod status;
 pub mod successors;
