@@ -2,7 +2,9 @@
 
 use proffer_proto::{convert::Invalid, v1};
 use prost::Message;
-use proto_types::{Labels, TaskInfo, TaskStatus, ipc::PrivateIpc, metering::Usage, reported_output::TaskOutput, task::Launch};
+use proto_types::{
+    Labels, TaskInfo, TaskStatus, ipc::PrivateIpc, metering::Usage, reported_output::TaskOutput, task::Launch,
+};
 
 const LABELS: [(&str, &str); 5] = [
     ("proffer.successor_of", "first"),

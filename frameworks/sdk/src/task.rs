@@ -429,7 +429,8 @@ mod tests {
     #[test]
     fn settings_can_be_read_from_the_task() {
         let (plain, ipc) = (task("a").command(["true"]), PrivateIpc { shm_size: 64, name: Some("pod".to_owned()) });
-        let built = plain.clone().exclusive_cores().report_usage().report_output().private_ipc(ipc.clone()).keep_output(16);
+        let built =
+            plain.clone().exclusive_cores().report_usage().report_output().private_ipc(ipc.clone()).keep_output(16);
         let built = built.env("PROFFER_KEEP_OUTPUT", "8").owner("ann").app_id("/web").job_id(7).build().unwrap();
         assert!(built.exclusive_cores() && built.reports_usage() && built.reports_output());
         assert_eq!((built.private_ipc(), built.keep_output_mib()), (Ok(Some(ipc)), Ok(Some(16))));

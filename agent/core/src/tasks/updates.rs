@@ -82,7 +82,14 @@ impl Agent {
         if status.timestamp == Wall(0) {
             status.timestamp = self.now.wall;
         }
-        Some(self.record_update(key, number, status))
+        // The output is only passed on. It is in the sandbox already, so neither the journal nor the tables keep it.
+        let is_wanted = status.state.is_terminal() && task.info.as_ref().is_some_and(|info| info.reports_output());
+        let output = status.take_output().filter(|_| is_wanted);
+        let mut status = self.record_update(key, number, status);
+        if let Some(output) = output {
+            status.set_output(&output);
+        }
+        Some(status)
     }
 
     pub(crate) fn make_update(&mut self, key: &TaskKey, state: TaskState, reason: Reason, message: &str) {

@@ -1,12 +1,14 @@
 use super::world::{World, status, task};
-use crate::{Body, Input};
+use crate::{Body, Fact, Input};
 use proto_types::{
     TaskState::{Failed, Finished, Running, Staging, Starting},
     TaskStatus,
     executor_messages::{FromExecutor, NumberedStatus},
     link::FromAgent,
+    reported_output::TaskOutput,
     weight::Weigh,
 };
+use std::sync::Arc;
 
 #[test]
 fn an_update_is_journalled_then_sent_then_acknowledged() {
@@ -146,4 +148,31 @@ fn a_large_registration_keeps_all_updates() {
     let tails = registration.unwrap().tasks.iter().map(|task| &task.unacknowledged);
     assert!(tails.clone().all(|tail| tail.len() == 2));
     assert!(tails.flatten().map(Weigh::weight).sum::<usize>() > 16 << 20);
+}
+
+#[test]
+fn a_requested_output_is_passed_on_and_not_kept() {
+    let mut world = World::new();
+    let mut requesting = task("a", "cpus:1");
+    Arc::make_mut(&mut requesting).set_report_output(true);
+    world.launch(&[requesting, task("b", "cpus:1")]);
+    let connection = world.attach("built-in", &[], vec![]);
+    let output = TaskOutput::new(b"out".to_vec(), b"err".to_vec());
+    let updates = [(1, "a", Running), (2, "a", Finished), (1, "b", Finished)].map(|(number, name, state)| {
+        let mut status = status(name, state);
+        status.set_output(&output);
+        NumberedStatus { number, status }
+    });
+    let (message, mut effects) = (FromExecutor::Updates(updates.into()), Vec::new());
+    world.agent.handle(world.now, Input::FromExecutor { connection, message }, &mut effects);
+    let (mut sent, mut kept) = (Vec::new(), world.agent.snapshot());
+    for effect in effects {
+        match effect.body {
+            Body::ToMaster(_, FromAgent::Updates(updates)) => sent.extend(updates.iter().map(|(_, one)| one.output())),
+            Body::Append(_, fact) => kept.push(fact),
+            _ => {}
+        }
+    }
+    assert_eq!(sent, [None, Some(output), None]);
+    assert!(!kept.iter().any(|fact| matches!(fact, Fact::UpdateMade(record) if record.status.output().is_some())));
 }

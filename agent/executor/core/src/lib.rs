@@ -141,6 +141,12 @@ impl Executor {
         self.tasks.values().all(Task::is_over)
     }
 
+    /// The launch of a task, until the agent has acknowledged its end.
+    #[must_use]
+    pub fn launch_of(&self, id: &TaskId) -> Option<&TaskLaunch> {
+        self.tasks.get(id).map(|task| &*task.launch)
+    }
+
     /// The tasks with which this one may share volumes: those of its group. Empty if it has no group or no directories.
     #[must_use]
     pub fn sharing_with(&self, task: &TaskInfo) -> Vec<Arc<TaskLaunch>> {

@@ -3,6 +3,7 @@
 mod agent_messages;
 mod link;
 mod oom_watch;
+mod reported_output;
 mod runtimes;
 
 use crate::{
@@ -130,7 +131,10 @@ impl Driver {
 
     fn carry_out(&mut self, effect: Effect) {
         match effect {
-            Effect::ToAgent(message) => self.send_to_agent(message),
+            Effect::ToAgent(mut message) => {
+                reported_output::add(&self.core, &mut message);
+                message.split().into_iter().for_each(|part| self.send_to_agent(part));
+            }
             Effect::Prepare(launch) => self.runtimes.prepare(self.core.sharing_with(&launch.task), launch),
             Effect::Start(launch) => self.runtimes.start(self.core.sharing_with(&launch.task), launch),
             Effect::Adopt(launch) => self.runtimes.adopt(launch),

@@ -72,6 +72,18 @@ pub fn read(path: &Path, position: u64, most: usize) -> io::Result<Option<Piece>
     Ok(if read_index(path)? == Index::At(current) { piece } else { None })
 }
 
+/// Reads a complete output. None: it has more than `most` bytes, or a part of it was moved to older segments.
+pub(crate) fn read_small(path: &Path, most: usize) -> io::Result<Option<Vec<u8>>> {
+    let file = open(path)?;
+    let Some(length) = usize::try_from(file.metadata()?.len()).ok().filter(|length| *length <= most) else {
+        return Ok(None);
+    };
+    let mut bytes = vec![0; length];
+    file.read_exact_at(&mut bytes, 0)?;
+    // A move writes the index before it changes the file, so the index is read last.
+    Ok((read_index(path)? == Index::At(Position::default())).then_some(bytes))
+}
+
 /// Where the output that is kept begins and ends. None: segments are being moved.
 pub fn extent(path: &Path) -> io::Result<Option<(u64, u64)>> {
     let Index::At(current) = read_index(path)? else { return Ok(None) };

@@ -9,10 +9,11 @@ use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
-use proto_types::TaskState;
+use proto_types::{TaskState, reported_output::TaskOutput};
 use std::{fs, time::Duration};
 
 tests! {
+    a_small_output_comes_with_the_end_on_request,
     output_is_complete_however_it_is_opened,
     output_is_complete_while_executor_and_launcher_are_gone,
     output_during_the_grace_period_is_kept,
@@ -22,6 +23,25 @@ tests! {
 
 fn numbers(last: u32) -> String {
     (1..=last).map(|number| format!("{number}\n")).collect()
+}
+
+async fn a_small_output_comes_with_the_end_on_request() {
+    let small = r"printf 'a\0\377'; echo b >&2";
+    let both = Some(TaskOutput::new(vec![b'a', 0, 255], b"b\n".to_vec()));
+    for isolation in [Choice::Auto, Choice::Posix] {
+        let mut world = World::with_isolation(isolation).await;
+        for (name, line, is_requested, expected) in [
+            ("small", small, true, both.clone()),
+            ("silent", "exit 3", true, Some(TaskOutput::default())),
+            ("large", "seq 10000", true, None),
+            ("unrequested", small, false, None),
+        ] {
+            let mut task = shell(name, line);
+            task.set_report_output(is_requested);
+            assert_eq!(world.outcome(task).await.output(), expected, "{name} with {isolation}");
+        }
+        world.end().await;
+    }
 }
 
 async fn output_is_complete_however_it_is_opened() {

@@ -5,17 +5,28 @@ use crate::{Body, Change, LinkId, Master, frameworks::Framework, state::accounti
 use proto_types::{
     AgentId, FrameworkId, TaskId, TaskKey, TaskState, TaskStatus,
     link::ToAgent,
+    reported_output::TaskOutput,
     scheduling::Event,
     status::{MASTER_SEQUENCES, Source},
     weight::{BATCH_MAX, Weigh as _},
 };
-use std::{collections::BTreeSet, sync::Arc};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// Updates carry no output while so many are unacknowledged. This limits the outputs that wait for a slow scheduler to
+/// 64 MiB.
+const IN_FLIGHT_WITH_OUTPUT_MAX: u32 = 4096;
+
+/// Outputs by task and number of the update. They are sent at once or dropped, so no table or list contains them.
+type Outputs = BTreeMap<(TaskId, u64), TaskOutput>;
 
 impl Master {
     pub(crate) fn on_updates(&mut self, agent: &AgentId, updates: Vec<(FrameworkId, TaskStatus)>) {
-        let mut frameworks = BTreeSet::new();
+        let mut frameworks: BTreeMap<FrameworkId, Outputs> = BTreeMap::new();
         let mut known = Vec::new();
-        for (framework, status) in updates {
+        for (framework, mut status) in updates {
             let key = TaskKey { framework, task: status.task.clone() };
             if status.state.is_terminal() {
                 self.release_orphan(agent, &key);
@@ -37,13 +48,14 @@ impl Master {
                 }
                 continue;
             }
-            frameworks.insert(key.framework.clone());
+            let output = status.take_output().map(|output| ((key.task.clone(), status.sequence), output));
+            frameworks.entry(key.framework.clone()).or_default().extend(output);
             self.take_update(&key, status);
             self.sync_accounts(&key);
         }
         self.acknowledge_to_agent(agent, known);
-        for framework in frameworks {
-            self.send_updates(&framework);
+        for (framework, outputs) in frameworks {
+            self.send_updates_with(&framework, &outputs);
         }
     }
 
@@ -138,13 +150,17 @@ impl Master {
     }
 
     pub(crate) fn send_updates(&mut self, id: &FrameworkId) {
+        self.send_updates_with(id, &Outputs::new());
+    }
+
+    fn send_updates_with(&mut self, id: &FrameworkId, outputs: &Outputs) {
         loop {
             let Some(framework) = self.frameworks.change(id) else { return };
             if !framework.is_connected() {
                 return;
             }
             let mut agents = BTreeSet::new();
-            let batch = next_batch(framework, &mut agents);
+            let batch = next_batch(framework, outputs, &mut agents);
             if batch.is_empty() {
                 return;
             }
@@ -154,7 +170,7 @@ impl Master {
     }
 
     pub(crate) fn on_acknowledge(&mut self, id: &FrameworkId, acknowledgements: Vec<(TaskId, u64)>) {
-        let mut by_link: std::collections::BTreeMap<LinkId, Vec<(TaskKey, u64)>> = std::collections::BTreeMap::new();
+        let mut by_link: BTreeMap<LinkId, Vec<(TaskKey, u64)>> = BTreeMap::new();
         for (task_id, sequence) in acknowledgements {
             let key = TaskKey { framework: id.clone(), task: task_id };
             let Some(task) = self.frameworks.change_task(&key) else { continue };
@@ -240,7 +256,7 @@ impl Master {
 }
 
 /// Takes the next updates that the framework has credit for.
-fn next_batch(framework: &mut Framework, agents: &mut BTreeSet<AgentId>) -> Vec<TaskStatus> {
+fn next_batch(framework: &mut Framework, outputs: &Outputs, agents: &mut BTreeSet<AgentId>) -> Vec<TaskStatus> {
     let (mut batch, mut weight) = (Vec::new(), 0);
     let credit = framework.wants.credit.updates;
     while weight < BATCH_MAX && framework.in_flight < credit {
@@ -251,8 +267,14 @@ fn next_batch(framework: &mut Framework, agents: &mut BTreeSet<AgentId>) -> Vec<
         };
         match task.tail.get(task.sent) {
             Some(status) => {
+                let mut status = status.clone();
+                if framework.in_flight < IN_FLIGHT_WITH_OUTPUT_MAX
+                    && let Some(output) = outputs.get(&(task_id, status.sequence))
+                {
+                    status.set_output(output);
+                }
                 weight += status.weight();
-                batch.push(status.clone());
+                batch.push(status);
                 agents.insert(task.agent.clone());
                 task.sent += 1;
                 framework.in_flight += 1;

@@ -1,9 +1,10 @@
-use super::harness::{World, framework};
-use crate::Body;
+use super::harness::{AgentHandle, Scheduler, World, framework};
+use crate::{Body, Change};
 use proto_types::{
-    FrameworkInfo, TaskState,
-    link::ToAgent,
+    FrameworkInfo, TaskKey, TaskState,
+    link::{FromAgent, ToAgent},
     registry::Fact,
+    reported_output::TaskOutput,
     scheduling::{Credit, Event, Resume, Wants},
 };
 use std::time::Duration;
@@ -130,4 +131,55 @@ fn terminal_states_are_final() {
     world.update(&agent, &key, TaskState::Failed, 1);
     world.update(&agent, &key, TaskState::Finished, 2);
     assert_eq!(world.master.frameworks.task(&key).unwrap().state(), TaskState::Failed);
+}
+
+fn output() -> TaskOutput {
+    TaskOutput::new(b"out".to_vec(), b"err".to_vec())
+}
+
+/// Reports so many updates of a task. The last one is its end, with an output.
+fn end_with_output(world: &mut World, agent: &AgentHandle, key: &TaskKey, updates: u64) {
+    let mut end = world.status(key.task.as_str(), TaskState::Finished, updates);
+    end.set_output(&output());
+    let before = (1..updates).map(|sequence| world.status(key.task.as_str(), TaskState::Running, sequence));
+    let all = before.chain([end]).map(|status| (key.framework.clone(), status)).collect();
+    world.say(agent, FromAgent::Updates(all));
+}
+
+/// The outputs of the terminal updates that the scheduler got.
+fn outputs(world: &World, scheduler: &Scheduler) -> Vec<Option<TaskOutput>> {
+    let events = world.events[&scheduler.connection].iter();
+    let updates = events.filter_map(|(_, event)| if let Event::Updates(all) = event { Some(all) } else { None });
+    updates.flatten().filter(|status| status.state.is_terminal()).map(|status| status.output()).collect()
+}
+
+#[test]
+fn an_output_goes_to_the_scheduler_once_and_nowhere_else() {
+    let mut world = World::new();
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:4");
+    let key = world.run(&scheduler, "t", "cpus:1");
+    end_with_output(&mut world, &agent, &key, 1);
+    assert_eq!(outputs(&world, &scheduler), [Some(output())]);
+    let info = FrameworkInfo { id: Some(scheduler.id.clone()), ..framework("f", &["*"]) };
+    let next = world.subscribe(info, 2, Wants::default(), None);
+    assert_eq!(outputs(&world, &next), [None]);
+    world.acknowledge(&next, "t", 1);
+    let shown = world.effects.iter().filter_map(|effect| match &effect.body {
+        Body::Changed(Change::Task(_, view)) if view.latest.state.is_terminal() => Some(view.latest.output()),
+        _ => None,
+    });
+    let shown: Vec<_> = shown.collect();
+    assert!(!shown.is_empty() && shown.iter().all(Option::is_none), "{shown:?}");
+}
+
+#[test]
+fn a_scheduler_that_is_behind_gets_no_outputs() {
+    let mut world = World::new();
+    let scheduler = world.scheduler("f", &["*"]);
+    let agent = world.agent("cpus:4");
+    let keys = ["a", "b"].map(|id| world.run(&scheduler, id, "cpus:1"));
+    end_with_output(&mut world, &agent, &keys[0], 4096);
+    end_with_output(&mut world, &agent, &keys[1], 1);
+    assert_eq!(outputs(&world, &scheduler), [Some(output()), None]);
 }
