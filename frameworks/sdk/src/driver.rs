@@ -18,6 +18,7 @@ use proto_types::{
 };
 use std::{
     collections::{BTreeSet, HashMap},
+    pin::pin,
     time::Duration,
 };
 use tokio::{
@@ -132,6 +133,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         };
         let mut batch = vec![Input::Start];
         let mut asked = Vec::new();
+        // One timer for all turns: moving it to a later time takes no lock and wakes no thread, unlike a new one.
+        let mut timer = pin!(tokio::time::sleep_until(driver.started));
         loop {
             for command in asked.drain(..) {
                 driver.on_command(command);
@@ -141,11 +144,14 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             }
             while driver.work.try_join_next().is_some() {}
             let due = driver.next_due();
+            if let Some(due) = due.filter(|due| *due != timer.deadline()) {
+                timer.as_mut().reset(due);
+            }
             tokio::select! {
                 Some(found) = findings.recv() => driver.on_found(found),
                 _ = inputs.recv_many(&mut batch, BATCH_MAX) => {}
                 _ = commands.recv_many(&mut asked, BATCH_MAX) => {}
-                () = tokio::time::sleep_until(due.unwrap_or_else(far_future)), if due.is_some() => {}
+                () = &mut timer, if due.is_some() => {}
             }
             driver.on_timers();
             batch.push(Input::Tick);
@@ -344,9 +350,4 @@ async fn find(discovery: &Discovery, stream: StreamId, inputs: &mpsc::Sender<Inp
             let _ = inputs.send(Input::StreamDelayed { stream, message }).await;
         }
     }
-}
-
-/// A time that does not come.
-fn far_future() -> Instant {
-    Instant::now() + Duration::from_secs(3600)
 }
