@@ -85,6 +85,8 @@ pub(crate) struct Driver<'a, S> {
     waiting: Option<StreamId>,
     /// Whether a subscription stands, or stood when the scheduler last heard of it.
     subscribed: bool,
+    /// Whether the scheduler got an event since the last [`Scheduler::after_events`].
+    has_delivered: bool,
     found: mpsc::Sender<Found>,
     work: JoinSet<()>,
     calls: Vec<UserCall>,
@@ -124,6 +126,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             streams: HashMap::new(),
             waiting: None,
             subscribed: false,
+            has_delivered: false,
             found,
             work: JoinSet::new(),
             calls: Vec::new(),
@@ -178,6 +181,9 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             }
         }
         loop {
+            if std::mem::take(&mut self.has_delivered) {
+                self.call_handler(|scheduler, context| scheduler.after_events(context));
+            }
             let moment = self.moment();
             let mut effects = Vec::new();
             for call in std::mem::take(&mut self.calls) {
@@ -187,7 +193,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             if let Some(end) = self.carry_out(effects).await? {
                 return Ok(Some(end));
             }
-            if self.calls.is_empty() {
+            if self.calls.is_empty() && !self.has_delivered {
                 return Ok(None);
             }
         }
@@ -296,6 +302,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
     }
 
     fn deliver(&mut self, notice: SchedulerEvent) {
+        self.has_delivered = true;
         let was_subscribed = self.subscribed;
         match notice {
             SchedulerEvent::Subscribed { .. } => self.subscribed = true,

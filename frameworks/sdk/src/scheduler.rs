@@ -58,6 +58,10 @@ pub trait Scheduler: Send {
         tracing::warn!(call, %refusal, "the master refused a call");
     }
 
+    /// The handlers above have seen all events that arrived together. Use this for work that costs the same for one
+    /// event as for many, such as starting a write. The driver sends calls and acknowledgements only afterwards.
+    fn after_events(&mut self, context: &mut Context<'_>) {}
+
     /// A timer from [`Context::after`] has expired.
     fn timer(&mut self, context: &mut Context<'_>, token: u64) {}
 

@@ -200,3 +200,43 @@ async fn a_task_with_a_mistake_is_refused_before_it_travels() {
     assert_eq!(script.await.unwrap().0, ["right"]);
     assert_eq!(scheduler.0, ["wrong: tasks[0].command.working_directory"]);
 }
+
+#[tokio::test]
+async fn a_scheduler_is_told_when_it_has_seen_the_events_that_arrived_together() {
+    #[derive(Default)]
+    struct Gathering {
+        updates: usize,
+        batches: Vec<usize>,
+    }
+
+    impl Scheduler for Gathering {
+        fn offers(&mut self, _context: &mut Context<'_>, _offers: Vec<Offer>) {}
+
+        fn update(&mut self, _context: &mut Context<'_>, _status: TaskStatus) {
+            self.updates += 1;
+        }
+
+        fn after_events(&mut self, context: &mut Context<'_>) {
+            if self.updates > 0 {
+                self.batches.push(std::mem::take(&mut self.updates));
+                context.stop();
+            }
+        }
+    }
+
+    let master = Master::start().await;
+    let framework = Framework::builder("test").master(&master.address).build().unwrap();
+    let script = {
+        let master = master.clone();
+        tokio::spawn(async move {
+            let (_, events) = master.subscription().await;
+            events.send(Ok(subscribed(1, "S1", false))).await.unwrap();
+            events.send(Ok(master::finished(2, &["t1", "t2", "t3"]))).await.unwrap();
+            events
+        })
+    };
+    let mut scheduler = Gathering::default();
+    framework.run(&mut scheduler).await.unwrap();
+    drop(script.await.unwrap());
+    assert_eq!(scheduler.batches, [3]);
+}

@@ -18,6 +18,8 @@ pub struct DurableCore<M: Machine> {
     issued: CommitNumber,
     /// What is shown once the commits before are stored.
     views: VecDeque<(CommitNumber, Arc<M::View>)>,
+    /// Whether the core has had an input since the last view was taken.
+    is_view_outdated: bool,
     effects: Vec<Effect<M::Action>>,
     /// Whether something could not be stored: then nothing is done or shown any more.
     is_over: bool,
@@ -35,13 +37,21 @@ impl<M: Machine> DurableCore<M> {
             stored: CommitNumber(0),
             issued: CommitNumber(0),
             views: VecDeque::new(),
+            is_view_outdated: false,
             effects: Vec::new(),
             is_over: false,
         }
     }
 
-    /// Takes an input in. What comes of it is had from [`Self::settle`]. Returns what readers will see.
+    /// Like [`Self::apply`], and returns what readers will see. While a view exists, the core must copy what it changes.
     pub fn handle(&mut self, input: M::Input) -> Arc<M::View> {
+        self.apply(input);
+        self.queue_view()
+    }
+
+    /// Passes an input to the core. [`Self::settle`] stores the writes of all inputs before it together.
+    pub fn apply(&mut self, input: M::Input) {
+        self.is_view_outdated = true;
         self.core.handle(crate::now(), input, &mut self.effects);
         for effect in self.effects.drain(..) {
             match effect {
@@ -53,6 +63,10 @@ impl<M: Machine> DurableCore<M> {
                 Effect::Do { after, action } => self.held.push_back((after, action)),
             }
         }
+    }
+
+    fn queue_view(&mut self) -> Arc<M::View> {
+        self.is_view_outdated = false;
         let view = Arc::new(self.core.view());
         match self.views.back_mut() {
             Some((number, last)) if *number == self.issued => *last = Arc::clone(&view),
@@ -85,6 +99,9 @@ impl<M: Machine> DurableCore<M> {
     pub fn settle(&mut self, mut stored: impl FnMut(Ticket, Option<Duration>)) -> Result<(), CommitError> {
         if self.is_over {
             return Ok(());
+        }
+        if self.is_view_outdated {
+            self.queue_view();
         }
         while let Some(written) = self.storage.written() {
             match written {
@@ -224,9 +241,9 @@ mod tests {
         durable.handle("a".to_owned());
         assert_eq!((durable.next_action(), durable.take_new_view()), (None, None));
         assert_eq!(next(&mut durable).await, (Said("a".to_owned()), Some(1)));
-        durable.handle("b".to_owned());
-        durable.handle("c".to_owned());
-        assert_eq!(next(&mut durable).await.0, Said("b".to_owned()));
+        durable.apply("b".to_owned());
+        durable.apply("c".to_owned());
+        assert_eq!(next(&mut durable).await, (Said("b".to_owned()), Some(3)));
         assert_eq!(durable.held(), 1);
         durable.close().await;
         let store = Embedded::objects(directory.path().to_owned());

@@ -75,11 +75,10 @@ impl<S: Shell> Driver<S> {
         durable.close().await;
     }
 
-    fn deliver(&mut self, context: &mut Context<'_>, event: SchedulerEvent) {
+    fn deliver(&mut self, event: SchedulerEvent) {
         self.shell.on_event(&event);
         if let Some(input) = <S::Core as Machine>::input_for(event) {
             self.shell.handle(&mut self.durable, input);
-            self.settle(context, true);
         }
     }
 
@@ -106,43 +105,47 @@ impl<S: Shell> Driver<S> {
 }
 
 impl<S: Shell> Scheduler for Driver<S> {
-    fn subscribed(&mut self, context: &mut Context<'_>, framework: &FrameworkId, resumed: bool) {
+    fn subscribed(&mut self, _: &mut Context<'_>, framework: &FrameworkId, resumed: bool) {
         tracing::info!(%framework, resumed, "subscribed");
         self.term.subscribed(framework);
-        self.deliver(context, SchedulerEvent::Subscribed { framework: framework.clone(), resumed });
+        self.deliver(SchedulerEvent::Subscribed { framework: framework.clone(), resumed });
     }
 
-    fn disconnected(&mut self, context: &mut Context<'_>, message: &str) {
+    fn disconnected(&mut self, _: &mut Context<'_>, message: &str) {
         tracing::warn!(message, "not connected to a master");
-        self.deliver(context, SchedulerEvent::Disconnected { message: message.to_owned() });
+        self.deliver(SchedulerEvent::Disconnected { message: message.to_owned() });
     }
 
-    fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
-        self.deliver(context, SchedulerEvent::Offers(offers));
+    fn offers(&mut self, _: &mut Context<'_>, offers: Vec<Offer>) {
+        self.deliver(SchedulerEvent::Offers(offers));
     }
 
-    fn rescinded(&mut self, context: &mut Context<'_>, offers: Vec<OfferId>) {
-        self.deliver(context, SchedulerEvent::Rescinded(offers));
+    fn rescinded(&mut self, _: &mut Context<'_>, offers: Vec<OfferId>) {
+        self.deliver(SchedulerEvent::Rescinded(offers));
     }
 
-    fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
-        self.deliver(context, SchedulerEvent::Update(status));
+    fn update(&mut self, _: &mut Context<'_>, status: TaskStatus) {
+        self.deliver(SchedulerEvent::Update(status));
     }
 
-    fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
-        self.deliver(context, SchedulerEvent::Rejected { task, rejection });
+    fn rejected(&mut self, _: &mut Context<'_>, task: TaskId, rejection: Rejection) {
+        self.deliver(SchedulerEvent::Rejected { task, rejection });
     }
 
-    fn message(&mut self, context: &mut Context<'_>, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {
-        self.deliver(context, SchedulerEvent::Message { agent, executor, data });
+    fn message(&mut self, _: &mut Context<'_>, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {
+        self.deliver(SchedulerEvent::Message { agent, executor, data });
     }
 
-    fn failure(&mut self, context: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {
-        self.deliver(context, SchedulerEvent::Failure { agent, executor, message: message.to_owned() });
+    fn failure(&mut self, _: &mut Context<'_>, agent: AgentId, executor: Option<ExecutorId>, message: &str) {
+        self.deliver(SchedulerEvent::Failure { agent, executor, message: message.to_owned() });
     }
 
-    fn agent_notices(&mut self, context: &mut Context<'_>, notices: AgentNotices) {
-        self.deliver(context, SchedulerEvent::AgentNotices(notices));
+    fn agent_notices(&mut self, _: &mut Context<'_>, notices: AgentNotices) {
+        self.deliver(SchedulerEvent::AgentNotices(notices));
+    }
+
+    fn after_events(&mut self, context: &mut Context<'_>) {
+        self.settle(context, true);
     }
 
     fn timer(&mut self, context: &mut Context<'_>, _token: u64) {

@@ -21,7 +21,7 @@ pub trait Shell: Send + 'static {
 
     /// Hands an input to the core.
     fn handle(&mut self, durable: &mut DurableCore<Self::Core>, input: <Self::Core as Machine>::Input) {
-        durable.handle(input);
+        durable.apply(input);
     }
 
     /// Takes a message from the inbox.
