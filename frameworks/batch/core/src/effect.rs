@@ -63,4 +63,10 @@ impl Action for Body {
             Self::Decline(..) | Self::Suppress | Self::Revive => false,
         }
     }
+
+    /// The end of an element is stored with the launch that takes its place. The end of a job comes with a record, which
+    /// is not deferred.
+    fn is_deferrable(&self) -> bool {
+        matches!(self, Self::Acknowledge(_))
+    }
 }

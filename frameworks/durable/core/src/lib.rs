@@ -60,6 +60,12 @@ pub enum Effect<D> {
 pub trait Action {
     /// Whether it may only be done once everything before it is stored.
     fn waits(&self) -> bool;
+
+    /// Whether nobody waits for it, nor for the writes of its input. The driver may then store these a moment later,
+    /// together with others, and later actions may overtake it.
+    fn is_deferrable(&self) -> bool {
+        false
+    }
 }
 
 /// Gathers the writes and actions of one input.

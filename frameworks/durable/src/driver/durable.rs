@@ -2,7 +2,7 @@
 
 use super::storage::{Exporter, Storage, Ticket, Written};
 use coordination::{Objects, objects::CommitError};
-use durable_core::{CommitNumber, Effect, Machine};
+use durable_core::{Action, CommitNumber, Effect, Machine};
 use proffer_framework::Handle;
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -11,6 +11,8 @@ pub struct DurableCore<M: Machine> {
     storage: Storage,
     /// Actions that wait for a commit, or stand behind one that does.
     held: VecDeque<(Option<CommitNumber>, M::Action)>,
+    /// The same for deferrable actions, so that they hold up no others.
+    deferred: VecDeque<(Option<CommitNumber>, M::Action)>,
     /// The commits of the core that are not stored yet.
     commits: VecDeque<(Ticket, CommitNumber)>,
     /// Up to here the core's commits are stored.
@@ -33,6 +35,7 @@ impl<M: Machine> DurableCore<M> {
             core,
             storage: Storage::new(objects, waker),
             held: VecDeque::new(),
+            deferred: VecDeque::new(),
             commits: VecDeque::new(),
             stored: CommitNumber(0),
             issued: CommitNumber(0),
@@ -53,6 +56,8 @@ impl<M: Machine> DurableCore<M> {
     pub fn apply(&mut self, input: M::Input) {
         self.is_view_outdated = true;
         self.core.handle(crate::now(), input, &mut self.effects);
+        let (issued, deferred) = (self.issued, self.deferred.len());
+        let mut is_awaited = false;
         for effect in self.effects.drain(..) {
             match effect {
                 Effect::Commit(number, writes) => {
@@ -60,9 +65,26 @@ impl<M: Machine> DurableCore<M> {
                     self.commits.push_back((ticket, number));
                     self.issued = number;
                 }
-                Effect::Do { after, action } => self.held.push_back((after, action)),
+                Effect::Do { after, action } if action.is_deferrable() => self.deferred.push_back((after, action)),
+                Effect::Do { after, action } => {
+                    is_awaited |= after.is_some();
+                    self.held.push_back((after, action));
+                }
             }
         }
+        let may_defer = self.issued == issued || self.deferred.len() > deferred;
+        if is_awaited || !may_defer {
+            self.storage.make_due();
+        }
+    }
+
+    /// Whether there are writes that [`Self::settle`] only stores after [`Self::stop_deferring`].
+    pub(crate) fn has_deferred_writes(&self) -> bool {
+        self.storage.has_deferred()
+    }
+
+    pub(crate) const fn stop_deferring(&mut self) {
+        self.storage.make_due();
     }
 
     fn queue_view(&mut self) -> Arc<M::View> {
@@ -77,7 +99,8 @@ impl<M: Machine> DurableCore<M> {
 
     /// Stores something that the core knows nothing of.
     pub fn store(&mut self, key: String, value: Vec<u8>) -> Ticket {
-        self.storage.push([(key, Some(value))])
+        self.change(vec![(key, Some(value))]);
+        self.storage.last()
     }
 
     #[must_use]
@@ -89,6 +112,7 @@ impl<M: Machine> DurableCore<M> {
     pub fn change(&mut self, changes: Vec<(String, Option<Vec<u8>>)>) {
         if !changes.is_empty() {
             self.storage.push(changes);
+            self.storage.make_due();
         }
     }
 
@@ -146,13 +170,16 @@ impl<M: Machine> DurableCore<M> {
             return None;
         }
         let stored = self.stored;
-        let next = self.held.pop_front_if(|(after, _)| after.is_none_or(|number| number <= stored));
+        let queues = [&mut self.held, &mut self.deferred];
+        let next = queues
+            .into_iter()
+            .find_map(|queue| queue.pop_front_if(|(after, _)| after.is_none_or(|number| number <= stored)));
         next.map(|(_, action)| action)
     }
 
     #[must_use]
     pub fn held(&self) -> usize {
-        self.held.len()
+        self.held.len() + self.deferred.len()
     }
 
     pub(crate) fn exporter(&self) -> Exporter {
@@ -161,7 +188,7 @@ impl<M: Machine> DurableCore<M> {
 
     /// Whether nothing waits to be stored or done.
     pub(crate) fn is_idle(&self) -> bool {
-        self.commits.is_empty() && self.held.is_empty()
+        self.commits.is_empty() && self.held() == 0
     }
 
     /// Ends the term's writing. When this returns, another term may begin.
@@ -174,7 +201,7 @@ impl<M: Machine> DurableCore<M> {
 mod tests {
     use super::*;
     use coordination::{Candidate, Embedded};
-    use durable_core::{Action, ObjectWrite};
+    use durable_core::ObjectWrite;
     use std::time::Instant;
 
     /// Writes what it is told, and then says so.
@@ -187,6 +214,10 @@ mod tests {
     impl Action for Said {
         fn waits(&self) -> bool {
             true
+        }
+
+        fn is_deferrable(&self) -> bool {
+            self.0.starts_with("later")
         }
     }
 
@@ -249,5 +280,29 @@ mod tests {
         let store = Embedded::objects(directory.path().to_owned());
         let (objects, _lease) = Objects::begin(&store, Candidate::default()).await.unwrap();
         assert_eq!(objects.list("").map(|(key, _)| key).collect::<Vec<_>>(), ["a", "b", "c"]);
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn deferred_writes_are_stored_with_the_next_ones() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut durable = durable(directory.path()).await;
+        durable.apply("later".to_owned());
+        durable.settle(|_, _| {}).unwrap();
+        assert!(durable.has_deferred_writes());
+        assert_eq!((durable.next_action(), durable.take_new_view()), (None, None));
+        durable.apply("now".to_owned());
+        assert_eq!(next(&mut durable).await, (Said("now".to_owned()), Some(2)));
+        assert_eq!(durable.next_action(), Some(Said("later".to_owned())));
+        let stored = durable.exporter().export().await.unwrap().objects;
+        assert!(stored.iter().all(|object| object.version == 1), "one commit: {stored:?}");
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+    async fn deferred_writes_are_stored_alone_if_no_others_come() {
+        let directory = tempfile::tempdir().unwrap();
+        let mut durable = durable(directory.path()).await;
+        durable.apply("later".to_owned());
+        durable.stop_deferring();
+        assert_eq!(next(&mut durable).await, (Said("later".to_owned()), Some(1)));
     }
 }

@@ -25,6 +25,12 @@ const TICK: Duration = Duration::from_millis(200);
 /// The token of that timer.
 const TICK_TOKEN: u64 = 1;
 
+/// How long writes may wait for others if nobody waits for them. The offer that follows the end of a task comes sooner.
+const DEFERRAL: Duration = Duration::from_millis(10);
+
+/// The token of that timer.
+const DEFERRAL_TOKEN: u64 = 2;
+
 /// Messages taken in at one wakeup, before the master's events get their turn.
 const BATCH_MAX: usize = 256;
 
@@ -42,6 +48,7 @@ pub(crate) struct Driver<S: Shell> {
     /// Counts new views.
     changes: watch::Sender<u64>,
     ticks: bool,
+    has_deferral_timer: bool,
     /// Told why the term is over; taken when it is.
     end: Option<oneshot::Sender<CommitError>>,
 }
@@ -53,7 +60,7 @@ impl<S: Shell> Driver<S> {
         term.set_exporter(durable.exporter());
         // It sets its clock when it is first woken.
         term.inbox().wake();
-        Self { shell, durable, term, messages, member, changes, ticks: false, end: None }
+        Self { shell, durable, term, messages, member, changes, ticks: false, has_deferral_timer: false, end: None }
     }
 
     /// Its term.
@@ -99,6 +106,9 @@ impl<S: Shell> Driver<S> {
         }
         while let Some(action) = self.durable.next_action() {
             self.shell.carry_out(context, &self.member, action);
+        }
+        if self.durable.has_deferred_writes() && !std::mem::replace(&mut self.has_deferral_timer, true) {
+            context.after(DEFERRAL, DEFERRAL_TOKEN);
         }
         self.shell.on_settled(self.durable.held());
     }
@@ -148,7 +158,12 @@ impl<S: Shell> Scheduler for Driver<S> {
         self.settle(context, true);
     }
 
-    fn timer(&mut self, context: &mut Context<'_>, _token: u64) {
+    fn timer(&mut self, context: &mut Context<'_>, token: u64) {
+        if token == DEFERRAL_TOKEN {
+            self.has_deferral_timer = false;
+            self.durable.stop_deferring();
+            return self.settle(context, true);
+        }
         context.after(TICK, TICK_TOKEN);
         self.shell.handle(&mut self.durable, <S::Core as Machine>::TICK);
         // A tick without effects wakes no reader, so that an idle framework costs nothing.

@@ -61,6 +61,10 @@ pub(crate) struct Storage {
     /// What waits, the last value of each key; none: it goes.
     pending: BTreeMap<String, Option<Vec<u8>>>,
     last: Ticket,
+    /// Up to here the writer has got everything.
+    sent: Ticket,
+    /// Somebody waits for the writes up to here.
+    due: Ticket,
     busy: bool,
     writer: JoinHandle<()>,
     pub(crate) exporter: Exporter,
@@ -73,7 +77,8 @@ impl Storage {
         let (answers, results) = mpsc::channel(1);
         let (requests, exports) = mpsc::channel(1);
         let (writer, exporter) = (tokio::spawn(write(objects, queue, exports, answers, waker)), Exporter(requests));
-        Self { batches, results, pending: BTreeMap::new(), last: Ticket(0), busy: false, writer, exporter }
+        let [last, sent, due] = [Ticket(0); 3];
+        Self { batches, results, pending: BTreeMap::new(), last, sent, due, busy: false, writer, exporter }
     }
 
     /// Takes writes in for the next batch, all of which happen or none.
@@ -83,9 +88,19 @@ impl Storage {
         self.last
     }
 
-    /// Starts writing what waits, unless a batch is in flight.
+    /// Makes all writes so far due.
+    pub(crate) const fn make_due(&mut self) {
+        self.due = self.last;
+    }
+
+    /// Whether writes wait, and none of them is due.
+    pub(crate) fn has_deferred(&self) -> bool {
+        !self.pending.is_empty() && self.due <= self.sent
+    }
+
+    /// Starts writing all that waits, if some of it is due and no batch is in flight.
     pub(crate) fn flush(&mut self) {
-        if self.busy || self.pending.is_empty() {
+        if self.busy || self.pending.is_empty() || self.has_deferred() {
             return;
         }
         let operation = |(key, value): (String, Option<Vec<u8>>)| match value {
@@ -95,6 +110,7 @@ impl Storage {
         let batch = std::mem::take(&mut self.pending).into_iter().map(operation).collect();
         // The queue holds one batch and none is in flight, so there is room; a writer that is gone says so by its result.
         self.busy = self.batches.try_send((batch, self.last)).is_ok();
+        self.sent = self.last;
     }
 
     /// What became of the batch in flight, if that is known.
