@@ -84,7 +84,7 @@ impl Collector for Jobs {
 
 /// The number of a job's elements in each state.
 const fn by_state(job: &Job) -> [(&'static str, u32); 5] {
-    let tally = &job.tally;
+    let tally = job.counts();
     [
         ("waiting", tally.waiting()),
         ("active", tally.active),

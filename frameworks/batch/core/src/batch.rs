@@ -9,7 +9,7 @@ use crate::{
 };
 use durable_core::{Effect, Machine, Outbox};
 use imbl::{OrdMap, OrdSet};
-use proto_types::{AgentId, AgentInfo, FrameworkId, Now, Offer, SchedulerEvent, time::Monotonic};
+use proto_types::{AgentId, AgentInfo, FrameworkId, Now, Offer, SchedulerEvent, TaskId, time::Monotonic};
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 /// How often it is looked whether jobs can be forgotten.
@@ -89,6 +89,8 @@ pub struct Batch {
     pub(crate) dependencies: DependencyTracker,
     /// What is launched or runs.
     pub(crate) attempts: BTreeMap<ElementId, Attempt>,
+    /// The number of unfinished tasks in each chain of successors, less one, by the chain's first task.
+    pub(crate) chains: BTreeMap<TaskId, u32>,
     pub(crate) nodes: Nodes,
     /// The agents that run something, and others that were offered lately.
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
@@ -239,6 +241,7 @@ impl Batch {
             queue: Queue::default(),
             dependencies: DependencyTracker::default(),
             attempts: BTreeMap::new(),
+            chains: BTreeMap::new(),
             nodes: Nodes::default(),
             known: BTreeMap::new(),
             hostnames: BTreeMap::new(),

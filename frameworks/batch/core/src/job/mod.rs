@@ -58,6 +58,8 @@ pub struct Job {
     only_waited: u32,
     /// How many successors its elements get.
     pub(crate) chain_length: ChainLength,
+    /// How many of its active elements share the resources of another one: all but one of each chain.
+    pub(crate) chained: u32,
     /// What its elements need.
     pub(crate) shape: Arc<Shape>,
     /// Its dependencies with their states, the worst first.
@@ -171,6 +173,7 @@ impl Job {
             last_end_ms: submitted_ms,
             only_waited: 0,
             chain_length: ChainLength::default(),
+            chained: 0,
             shape,
             dependencies: OrdSet::new(),
             predecessor: None,
@@ -269,11 +272,17 @@ impl Job {
         self.tally.over() >= self.tally.total
     }
 
+    /// Its elements by state, as users see them: a chain of successors runs one element, and its others wait.
+    #[must_use]
+    pub const fn counts(&self) -> ElementCounts {
+        ElementCounts { active: self.tally.active.saturating_sub(self.chained), ..self.tally }
+    }
+
     /// How many more of it may be begun now.
     #[must_use]
     pub fn free_array_slots(&self) -> u32 {
         let at_once = self.spec.array.as_ref().and_then(|array| array.at_once);
-        at_once.map_or(u32::MAX, |at_once| at_once.get().saturating_sub(self.tally.active))
+        at_once.map_or(u32::MAX, |at_once| at_once.get().saturating_sub(self.counts().active))
     }
 
     /// With what it is over: the worst of its elements; none: it is not.

@@ -159,7 +159,7 @@ impl View {
             submitted_ms: job.submitted_ms,
             begun_ms: job.begun_ms,
             ended_ms: job.ended_ms(),
-            elements: job.tally,
+            elements: job.counts(),
             why: self.why(job.id, now),
             failures: job.failures,
             last_failure: job.last_failure.clone(),

@@ -2,7 +2,7 @@
 
 use crate::Outcome;
 use proto_types::{
-    TaskState, TaskStatus,
+    TaskId, TaskState, TaskStatus,
     status::{Reason, Source},
     time::{Monotonic, Wall},
 };
@@ -25,6 +25,8 @@ pub(crate) struct Attempt {
     pub(crate) started: Option<Wall>,
     /// The number of tasks in the chain of successors whose last one it is. None: it is not, or an earlier leader launched it.
     pub(crate) ends_chain: Option<u32>,
+    /// The first task of its chain. None: it is not part of one, or an earlier leader launched it.
+    pub(crate) chain: Option<TaskId>,
     /// Whether a successor gets its resources.
     pub(crate) is_followed: bool,
     /// Why its supervisor could not start the script.
@@ -76,6 +78,7 @@ impl Attempt {
             cost,
             started: None,
             ends_chain: None,
+            chain: None,
             is_followed: false,
             start_failure: None,
         }

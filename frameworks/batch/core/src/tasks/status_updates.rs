@@ -215,6 +215,7 @@ impl Batch {
         }
         let (Some(attempt), Some(mut element)) = (self.attempts.remove(&id), self.element(id).cloned()) else { return };
         let now = self.now.wall.0;
+        self.leave_chain(id.job, &attempt);
         self.update_chain_length(id, &mut element, &attempt);
         let Some(job) = self.job(id.job).cloned() else { return };
         let ending = match element.phase {

@@ -3,7 +3,7 @@
 
 use super::attempts::Attempt;
 use crate::{
-    Batch, Element, ElementId, Job,
+    Batch, Element, ElementId, Job, JobId,
     scheduler::round::{Round, TURNS_MAX},
     tasks::Placement,
 };
@@ -56,18 +56,16 @@ struct Chain {
 impl Job {
     /// The number of successors for each task that is launched now.
     ///
-    /// Successors would count against a limit of elements at a time. If an agent is lost, nobody knows which of them ran,
-    /// so the job must allow running them again.
+    /// If an agent is lost, nobody knows which of them ran, so the job must allow running them again.
     pub(crate) fn successors(&self) -> u32 {
-        let is_unlimited = self.spec.array.as_ref().is_some_and(|array| array.at_once.is_none());
         let is_single = self.spec.pieces() == 1 && !self.spec.exclusive;
         let ChainLength { successors, is_refused } = self.chain_length;
-        if is_unlimited && is_single && self.spec.requeue && !is_refused { successors } else { 0 }
+        if self.spec.array.is_some() && is_single && self.spec.requeue && !is_refused { successors } else { 0 }
     }
 }
 
 impl Batch {
-    /// Puts elements that found no place behind those that did, in turns. Nothing is put in the way of another job that has
+    /// Puts elements that could not start behind those that did, in turns. Nothing is put in the way of another job that has
     /// the reservation.
     pub(crate) fn add_successors(&mut self, round: &mut Round) {
         let mut chain_heads = std::mem::take(&mut round.chain_heads);
@@ -91,13 +89,18 @@ impl Batch {
         let has_room = round.nodes[*node].is_open() && round.turns < TURNS_MAX;
         let next = self.job(*job).and_then(|job| job.ready.get_min()).filter(|_| has_room);
         let Some(id) = next.map(|index| ElementId { job: *job, index: *index }) else { return false };
+        // First, so that the successor never counts against the array's limit.
+        *self.chains.entry(task.clone()).or_default() += 1;
+        self.view.job_mut(*job).into_iter().for_each(|job| job.chained += 1);
         self.begin_attempt(round, id, (std::slice::from_ref(placement), &[*node]), self.key_for(*job), Some(task));
         round.turns += 1;
         let before = self.attempts.get_mut(&chain.last).and_then(|attempt| {
             attempt.is_followed = true;
+            attempt.chain = Some(task.clone());
             attempt.ends_chain.take()
         });
         if let Some(attempt) = self.attempts.get_mut(&id) {
+            attempt.chain = Some(task.clone());
             attempt.ends_chain = before.map(|tasks| tasks + 1);
         }
         chain.last = id;
@@ -110,6 +113,17 @@ impl Batch {
             self.view.shares.begin(&job.user, attempt.cost);
         }
         self.dependencies.touch_element(id);
+    }
+
+    /// An attempt has ended. Its chain counts as one running element until all its tasks have ended, in any order.
+    pub(crate) fn leave_chain(&mut self, job: JobId, attempt: &Attempt) {
+        let Some(first) = &attempt.chain else { return };
+        let Some(others) = self.chains.get_mut(first) else { return };
+        *others -= 1;
+        if *others == 0 {
+            self.chains.remove(first);
+        }
+        self.view.job_mut(job).into_iter().for_each(|job| job.chained -= 1);
     }
 
     /// Learns from an attempt that ends now. In a chain, its run includes neither its own wait nor that of its last update.

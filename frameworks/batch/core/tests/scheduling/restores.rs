@@ -69,8 +69,8 @@ fn elements_that_ran_since_the_backup_do_not_run_again() {
     let array = world.submit("ann", ARRAY);
     let backup = world.store.clone();
     for _ in 0..2 {
-        world.finish_all();
         world.pass(1);
+        world.finish_all();
     }
     assert_eq!(world.running(), ["1_5.1.0", "1_6.1.0"]);
     start(&mut world, Some(backup));

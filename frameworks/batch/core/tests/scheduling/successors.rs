@@ -37,11 +37,32 @@ fn short_elements_get_successors_and_run_once() {
 }
 
 #[test]
-fn jobs_with_a_limit_or_without_requeue_get_none() {
-    for spec in [ARRAY.replace("1-200", "1-200%50"), ARRAY.replace('{', r#"{"requeue": false, "#)] {
-        let (world, _) = after_short_elements(&spec);
-        assert!(world.tasks.values().all(|task| task.info.successor_of().is_none()), "{spec}");
+fn jobs_without_requeue_get_none() {
+    let (world, _) = after_short_elements(&ARRAY.replace('{', r#"{"requeue": false, "#));
+    assert!(world.tasks.values().all(|task| task.info.successor_of().is_none()));
+}
+
+#[test]
+fn a_chain_counts_as_one_element_for_the_limit_of_its_array() {
+    for crash_after in (0..400).step_by(13).map(Some).chain([None]) {
+        let mut world = World::new(&[("a", "cpus:8;mem:4000")]);
+        let job = world.submit("ann", &ARRAY.replace("1-200", "1-200%2"));
+        (0..12).for_each(|_| world.finish_all());
+        assert!(!world.waiting().is_empty());
+        assert_eq!(world.view().show(&world.job(job), world.now).elements.active, 2);
+        world.crash_after = crash_after;
+        assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"), "crash after {crash_after:?}");
     }
+}
+
+#[test]
+fn the_limit_holds_when_successors_are_dropped_behind_a_long_element() {
+    let (mut world, job) = after_short_elements(&ARRAY.replace("1-200", "1-200%1"));
+    let running = world.running().concat();
+    world.waiting().iter().for_each(|task| world.end(task, TaskState::Dropped, None));
+    world.pass(2);
+    assert_eq!((world.running().concat(), world.waiting().len()), (running, 0));
+    assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"));
 }
 
 #[test]

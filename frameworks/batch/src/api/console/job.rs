@@ -103,7 +103,7 @@ fn summary(job: &Job) -> String {
 
 /// An array's elements by state.
 fn progress(job: &Job) -> Section {
-    let tally = job.tally;
+    let tally = job.counts();
     let figures = [
         Figure::new("Completed", tally.completed).of(tally.total),
         Figure::new("Running", tally.active),

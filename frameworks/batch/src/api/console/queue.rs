@@ -39,7 +39,7 @@ pub(super) async fn arrays(context: PageContext) -> Response {
     let columns = ["Job", "State", "User", "Ended", "Waiting", "Running", "Completed", "Failed", "Cancelled"];
     let list = List::new(&context.request, &columns, "There are no arrays. Submit one with sbatch --array.");
     let row = |job: &Job| {
-        let (tally, number) = (job.tally, u64::from);
+        let (tally, number) = (job.counts(), u64::from);
         let ended = Cell::text(format!("{} of {}", tally.over(), tally.total));
         let ended = ended.bar(number(tally.over() + tally.active), number(tally.over()), number(tally.total));
         let counts = [tally.waiting(), tally.active, tally.completed, tally.unsuccessful(), tally.cancelled];
@@ -102,8 +102,8 @@ fn figures(jobs: &[&Job]) -> Body {
     let in_state = |label, state| Figure::new(label, jobs.iter().filter(|job| cells::state_of(job) == state).count());
     let elements = |of: fn(&Job) -> u32| count(jobs.iter().map(|job| u64::from(of(job))).sum(), "element");
     Body::figures([
-        in_state("Running", "RUNNING").note(elements(|job| job.tally.active)),
-        in_state("Pending", "PENDING").note(elements(|job| if job.spec.held { 0 } else { job.tally.waiting() })),
+        in_state("Running", "RUNNING").note(elements(|job| job.counts().active)),
+        in_state("Pending", "PENDING").note(elements(|job| if job.spec.held { 0 } else { job.counts().waiting() })),
         in_state("Held", "HELD"),
         in_state("Scheduled", "SCHEDULED"),
     ])
