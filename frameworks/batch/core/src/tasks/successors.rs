@@ -13,7 +13,7 @@ use proto_types::TaskId;
 const CHAIN_MS: u64 = 200;
 
 /// The most successors of one task.
-const SUCCESSORS_MAX: u32 = 127;
+const SUCCESSORS_MAX: u32 = 255;
 
 /// The number of successors that suits a job's elements. It is not stored: a new leader finds it out again.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -62,6 +62,12 @@ impl Job {
         let ChainLength { successors, is_refused } = self.chain_length;
         if self.spec.array.is_some() && is_single && self.spec.requeue && !is_refused { successors } else { 0 }
     }
+
+    /// The number of elements for each of its chains with which all of them would end together.
+    fn share(&self) -> u32 {
+        let ready = u32::try_from(self.ready.len()).unwrap_or(u32::MAX);
+        ready.saturating_add(self.tally.active).div_ceil(self.counts().active.max(1))
+    }
 }
 
 impl Batch {
@@ -73,9 +79,9 @@ impl Batch {
         let count = chain_heads.len() as u64;
         // Chains of different lengths end at different times, so the others work while one waits for its next offer.
         let chain = |(number, first): (u64, ChainHead)| {
-            let most = self.job(first.element.job).map_or(0, |job| job.successors());
+            let (most, share) = self.job(first.element.job).map_or((0, 0), |job| (job.successors(), job.share()));
             let less = u32::try_from(u64::from(most) * number / (2 * count)).unwrap_or(0);
-            Chain { last: first.element, first, wanted: most - less }
+            Chain { last: first.element, first, wanted: (most - less).min(share.saturating_sub(1)) }
         };
         let mut chains: Vec<Chain> = (0..).zip(chain_heads).map(chain).collect();
         for position in 0..SUCCESSORS_MAX {
@@ -151,7 +157,7 @@ mod tests {
             length.successors
         };
         assert_eq!([after(1, CHAIN_MS), after(1, 0), after(2, 4), after(4, 8)], [0, 1, 3, 7]);
-        assert_eq!([after(1, 2), after(100, 100)], [7, SUCCESSORS_MAX], "a short line does not shorten the next");
+        assert_eq!([after(1, 2), after(200, 100)], [7, SUCCESSORS_MAX], "a short line does not shorten the next");
         assert_eq!([after(100, 4 * CHAIN_MS), after(25, u64::MAX)], [24, 0]);
     }
 }

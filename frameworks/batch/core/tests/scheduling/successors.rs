@@ -37,6 +37,20 @@ fn short_elements_get_successors_and_run_once() {
 }
 
 #[test]
+fn no_chain_takes_the_rest_of_an_array_while_another_cpu_runs_out_of_work() {
+    for elements in (100..400).step_by(23) {
+        let mut world = World::new(&[("a", "cpus:2;mem:4000")]);
+        let job = world.submit("ann", &ARRAY.replace("200", &elements.to_string()));
+        let mut steps = 0;
+        while world.outcome(job).is_empty() {
+            world.finish_all();
+            steps += 1;
+        }
+        assert!(steps <= elements / 2 + 1, "{steps} steps for {elements} elements");
+    }
+}
+
+#[test]
 fn jobs_without_requeue_get_none() {
     let (world, _) = after_short_elements(&ARRAY.replace('{', r#"{"requeue": false, "#));
     assert!(world.tasks.values().all(|task| task.info.successor_of().is_none()));
