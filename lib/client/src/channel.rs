@@ -3,6 +3,7 @@
 use crate::{
     credentials::{AuthMethods, Credential},
     tls::{self, Expected},
+    unix_stream,
 };
 use hyper_util::rt::TokioIo;
 use std::{io, path::PathBuf, time::Duration};
@@ -96,7 +97,7 @@ pub async fn unix(path: PathBuf) -> Result<Channel, Error> {
         let path = path.clone();
         move |_: http::Uri| {
             let path = path.clone();
-            async move { tokio::net::UnixStream::connect(path).await.map(TokioIo::new) }
+            async move { tokio::net::UnixStream::connect(path).await.and_then(unix_stream::wrap).map(TokioIo::new) }
         }
     });
     endpoint("localhost")?.connect_with_connector(connector).await.map_err(failed)

@@ -17,3 +17,4 @@ pub mod purpose;
 pub mod requests;
 pub mod secrets;
 pub mod tls;
+pub mod unix_stream;

@@ -82,7 +82,8 @@ pub async fn serve(listener: Listener, origin_check: OriginCheck, router: Router
                 connections.spawn(serve_tcp(stream, acceptor.clone(), router.clone(), stop.clone()));
             }
             Ok(Connection::Unix(stream)) => {
-                if let Ok(peer) = stream.peer_cred() {
+                if let Ok(peer) = stream.peer_cred()
+ && let Ok(stream) = proffer_client::unix_stream::wrap(stream) {
                     let endpoints = Endpoints::Unix(PeerUser(peer.uid()));
                     connections.spawn(serve_connection(
                         AuthorityRewriter::new(stream),

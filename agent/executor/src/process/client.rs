@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{event::Event, isolation::Choice};
 use executor_core::{Exit, Input};
-use proffer_client::exit::chain;
+use proffer_client::{exit::chain, unix_stream::{self, Reader, Writer}};
 use proffer_os::signals::UsualSignals;
 use proffer_proto::storage::v1::{
     LauncherEnd, LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSignal,
@@ -23,10 +23,7 @@ use std::{
 };
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
-    net::{
-        UnixStream,
-        unix::{OwnedReadHalf, OwnedWriteHalf},
-    },
+    net::UnixStream,
     sync::{mpsc, watch},
     task::JoinHandle,
 };
@@ -186,7 +183,7 @@ impl Connection {
 
     /// Passes on requests and records until the connection ends.
     async fn serve(&mut self, stream: UnixStream, first: Option<Request>) -> End {
-        let (reader, writer) = stream.into_split();
+        let Ok((reader, writer)) = unix_stream::split(stream) else { return End::Lost };
         let mut reading = tokio::spawn(read(reader, self.events.clone(), Arc::clone(&self.unanswered)));
         let end = self.write(writer, first, &mut reading).await;
         if end == End::Lost && !reading.is_finished() {
@@ -195,7 +192,7 @@ impl Connection {
         end
     }
 
-    async fn write(&mut self, mut writer: OwnedWriteHalf, first: Option<Request>, reading: &mut JoinHandle<()>) -> End {
+    async fn write(&mut self, mut writer: Writer, first: Option<Request>, reading: &mut JoinHandle<()>) -> End {
         let mut batch: Vec<Request> = first.into_iter().collect();
         loop {
             let mut bytes = Vec::new();
@@ -273,7 +270,7 @@ async fn begin(isolation: Choice) -> Result<UnixStream, Error> {
     Err(Error::Timeout)
 }
 
-async fn read(mut reader: OwnedReadHalf, events: mpsc::Sender<Event>, unanswered: PendingStarts) {
+async fn read(mut reader: Reader, events: mpsc::Sender<Event>, unanswered: PendingStarts) {
     let mut frames = Frames::default();
     let mut bytes = vec![0_u8; 65536];
     while let Ok(count @ 1..) = reader.read(&mut bytes).await {
