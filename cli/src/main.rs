@@ -76,11 +76,11 @@ fn main() -> ExitCode {
     }
 }
 
-/// Few threads for what only waits, all for what works.
+/// Few threads for what only waits, all for what works. An agent has one: its messages pass through several tasks, and
+/// waking another thread for each costs more than the work.
 fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = match command {
         Command::Master(_)
-        | Command::Agent(_)
         | Command::Marathon(_)
         | Command::Batch(_)
         | Command::HaproxyGen(_)
