@@ -87,6 +87,12 @@ impl Relay {
             || self.streams.iter().filter_map(|stream| stream.paused.as_ref()).any(has_writers)
     }
 
+    /// Whether all writers are gone and all that they wrote is in the files.
+    #[must_use]
+    pub fn is_complete(&self) -> bool {
+        self.streams.iter().all(|stream| stream.pipe.is_none() && stream.backlog.is_empty())
+    }
+
     /// Waits for output or for one of `others`, and copies the output. Returns which of `others` are readable.
     pub fn copy(&mut self, others: &[BorrowedFd<'_>]) -> io::Result<Vec<bool>> {
         let pipes = self.streams.iter().filter_map(|stream| Some(stream.pipe.as_ref()?.as_fd()));
@@ -97,11 +103,15 @@ impl Relay {
             Ok(_) | Err(Errno::EINTR) => {}
             Err(error) => return Err(error.into()),
         }
-        let mut ready: Vec<bool> = watched.iter().map(|watched| watched.any().unwrap_or(false)).collect();
-        let mut pipes = ready.split_off(others.len()).into_iter();
+        let events: Vec<_> = watched.iter().map(|watched| watched.revents().unwrap_or(PollFlags::empty())).collect();
+        let ready = events[..others.len()].iter().map(|events| !events.is_empty()).collect();
+        let mut pipes = events[others.len()..].iter();
         for stream in &mut self.streams {
-            if stream.pipe.is_some() && pipes.next() == Some(true) {
-                stream.read(&mut self.buffer);
+            match stream.pipe.as_ref().and_then(|_| pipes.next()) {
+                // It is empty and has no writers.
+                Some(events) if *events == PollFlags::POLLHUP => stream.pipe = None,
+                Some(events) if !events.is_empty() => { stream.read(&mut self.buffer); }
+                _ => {}
             }
             stream.write();
         }
@@ -248,6 +258,23 @@ mod tests {
         }
         relay.streams[0].file = writable;
         assert!(relay.flush().is_err(), "what came after the overflow is missing");
+    }
+
+    #[test]
+    fn a_relay_is_complete_when_its_writers_are_gone_and_nothing_waits() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let mut output = File::open(&path).unwrap();
+        let mut relay = Relay::insert([&mut output]).unwrap();
+        assert!(!relay.is_complete());
+        output.write_all(b"kept").unwrap();
+        drop(output);
+        while relay.is_open() {
+            relay.copy(&[]).unwrap();
+        }
+        assert!(!relay.is_complete(), "the file has refused it");
+        relay.streams[0].file = File::create(&path).unwrap();
+        relay.flush().unwrap();
+        assert!(relay.is_complete());
     }
 
     /// A relay whose file has failed until the program's writes failed too, and the program's end of the pipe.

@@ -17,6 +17,7 @@ tests! {
     output_is_complete_however_it_is_opened,
     output_is_complete_while_executor_and_launcher_are_gone,
     output_during_the_grace_period_is_kept,
+    a_task_may_close_its_output_and_go_on,
     a_task_whose_output_is_lost_fails,
     output_goes_on_after_a_small_process_was_killed_for_memory,
 }
@@ -96,6 +97,18 @@ async fn output_during_the_grace_period_is_kept() {
         assert!(world.file("t", "stdout") == numbers(50_000), "with {isolation}");
         world.end().await;
     }
+}
+
+async fn a_task_may_close_its_output_and_go_on() {
+    let mut world = World::new().await;
+    world.launch(shell("t", "echo 1; exec >&- 2>&-; echo >closed; until test -e go; do sleep 0.01; done; exit 3")).await;
+    world.said("t", "closed").await;
+    assert_eq!(world.outcome(shell("beside", "echo 2")).await.state, TaskState::Finished);
+    fs::write(world.sandbox("t").join("go"), "").unwrap();
+    assert_eq!(world.end_of("t").await.message, "exited with code 3");
+    assert_eq!(world.outcome(shell("next", "echo 3")).await.state, TaskState::Finished);
+    assert_eq!(["t", "beside", "next"].map(|task| world.file(task, "stdout")), ["1\n", "2\n", "3\n"]);
+    world.end().await;
 }
 
 async fn a_task_whose_output_is_lost_fails() {

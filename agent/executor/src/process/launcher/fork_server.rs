@@ -13,6 +13,7 @@ use super::{
 use crate::host::descriptors;
 use nix::{
     libc,
+    poll::{PollFd, PollFlags, PollTimeout, poll},
     sched::{sched_getaffinity, sched_setaffinity},
     sys::{
         prctl,
@@ -24,7 +25,7 @@ use nix::{
 use proffer_client::exit::chain;
 use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::{
-    LauncherRecord, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
+    LauncherRecord, ProcessExited, ProcessFailed, ProcessSpec, ProcessStarted,
     launcher_record::Record,
 };
 use std::{
@@ -86,12 +87,19 @@ impl ForkServer {
     }
 
     pub(crate) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
+        // The last task may have stopped it.
+        self.resume();
         self.send(spec)
     }
 
-    /// Asks it to copy the rest of its task's output, and to close the pipes.
+    /// Asks it to copy the rest of its task's output, and to close the pipes. A description without a task means that.
     pub(crate) fn ask_to_flush(&mut self) -> io::Result<()> {
-        self.send(&ProcessForgotten::default())
+        self.send(&ProcessSpec::default())
+    }
+
+    /// Whether its next reply can be read without waiting.
+    pub(crate) fn has_replied(&self) -> bool {
+        !self.frames.is_empty() || is_readable(&self.stream, PollTimeout::ZERO)
     }
 
     fn send(&mut self, message: &impl prost::Message) -> io::Result<()> {
@@ -169,7 +177,15 @@ fn child_main(stream: UnixStream, procs_files: &[File]) -> io::Result<()> {
     let mut frames = Frames::default();
     let exemption = OomExemption::prepare();
     loop {
+        // A blocking read would also wake when the launcher takes the last reply.
+        if frames.is_empty() {
+            is_readable(&stream, PollTimeout::NONE);
+        }
         let spec: ProcessSpec = receive(&mut stream, &mut frames)?;
+        if spec.task_id.is_empty() {
+            // This request to flush has crossed its reply.
+            continue;
+        }
         exemption.iter().for_each(|exemption| exemption.set(false));
         let last = match spawn::start(&spec, Parent::Launcher) {
             Ok((started, mut relay)) => {
@@ -190,10 +206,19 @@ fn child_main(stream: UnixStream, procs_files: &[File]) -> io::Result<()> {
     }
 }
 
-/// Copies until the launcher says that the task is over. Without a launcher, it copies to the end and then fails.
+fn is_readable(stream: &UnixStream, timeout: PollTimeout) -> bool {
+    poll(&mut [PollFd::new(stream.as_fd(), PollFlags::POLLIN)], timeout) == Ok(1)
+}
+
+/// Copies until all output is in its files, or the launcher says that the task is over. Without a launcher, it copies to
+/// the end and then fails.
 fn copy_output(relay: &mut Relay, stream: &mut UnixStream, frames: &mut Frames) -> io::Result<()> {
-    while !relay.copy(&[stream.as_fd()])?[0] {}
-    let Err(gone) = receive::<ProcessForgotten>(stream, frames) else { return Ok(()) };
+    while !relay.copy(&[stream.as_fd()])?[0] {
+        if relay.is_complete() {
+            return Ok(());
+        }
+    }
+    let Err(gone) = receive::<ProcessSpec>(stream, frames) else { return Ok(()) };
     while relay.is_open() {
         relay.copy(&[])?;
     }

@@ -35,6 +35,10 @@ impl Process {
         Self { pid: None, slot: None, shim: Some(shim), memory_bytes: 0, asked: false, ended: None, flushing: None }
     }
 
+    pub(crate) const fn is_starting_in_cgroup(&self) -> bool {
+        self.pid.is_none() && self.slot.is_some()
+    }
+
     /// Where news of it will come from; none if only the end of a child is still to come.
     pub(crate) fn reply_stream(&self) -> Option<BorrowedFd<'_>> {
         let slot = self.slot.as_ref().filter(|_| self.pid.is_none() || self.flushing.is_some());

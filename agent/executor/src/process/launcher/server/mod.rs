@@ -345,11 +345,17 @@ impl Server {
     /// Finishes a task once its output is in its files: whoever hears of its end must find all of it.
     fn flush(&mut self, task: &str, ended: ProcessExited) {
         let Some(process) = self.processes.get_mut(task) else { return };
-        match process.slot.as_mut().map(|slot| slot.fork_server.ask_to_flush()) {
-            Some(Ok(())) => process.flushing = Some(ended),
-            Some(Err(_)) => self.finish(task, ProcessExited { output_error: COPIER_KILLED.to_owned(), ..ended }),
-            None => self.finish(task, ended),
-        }
+        let Some(Slot { fork_server, .. }) = &mut process.slot else { return self.finish(task, ended) };
+        // Usually the pipes have closed with the task, and the fork server has reported that by itself.
+        let output_error = if fork_server.has_replied() {
+            fork_server.flushed()
+        } else if fork_server.ask_to_flush().is_ok() {
+            process.flushing = Some(ended);
+            return;
+        } else {
+            COPIER_KILLED.to_owned()
+        };
+        self.finish(task, ProcessExited { output_error, ..ended });
     }
 
     /// A task is over; whatever is left of it in its cgroup or with its shim is killed.

@@ -26,13 +26,13 @@ pub(crate) struct Ready {
 
 impl Server {
     pub(crate) fn wait(&self) -> Result<Ready, Error> {
-        let (mut watched, mut tasks) = (Vec::new(), Vec::new());
-        for (task, process) in &self.processes {
-            if let Some(reply_stream) = process.reply_stream() {
-                watched.push(PollFd::new(reply_stream, PollFlags::POLLIN));
-                tasks.push(task);
-            }
-        }
+        let replies = self.processes.iter().filter_map(|(task, process)| Some((task, process, process.reply_stream()?)));
+        // A start that would be held back is not worth waking up for. It is read with the next event.
+        let may_hold = self.batching.is_holding() && self.connection.is_some() && self.unnamed.is_empty();
+        let (later, now): (Vec<_>, Vec<_>) = replies.partition(|(_, process, _)| may_hold && process.is_starting_in_cgroup());
+        let held = later.len();
+        let replies = later.into_iter().chain(now).map(|(task, _, stream)| (task, PollFd::new(stream, PollFlags::POLLIN)));
+        let (tasks, mut watched): (Vec<_>, Vec<_>) = replies.unzip();
         watched.push(PollFd::new(self.listener.as_fd(), PollFlags::POLLIN));
         watched.push(PollFd::new(self.children.as_fd(), PollFlags::POLLIN));
         if let Some(connection) = &self.connection {
@@ -53,14 +53,21 @@ impl Server {
         } else {
             PollTimeout::NONE
         };
-        match poll(&mut watched, timeout) {
-            Ok(_) | Err(Errno::EINTR) => {}
-            Err(error) => return Err(Error::Wait(error.into())),
+        wait_for(&mut watched[held..], timeout)?;
+        if held > 0 {
+            wait_for(&mut watched[..held], PollTimeout::ZERO)?;
         }
         let mut happened = watched.iter().map(|watched| watched.any().unwrap_or(false));
         let answered = happened.by_ref().take(tasks.len()).collect::<Vec<_>>().into_iter().zip(tasks);
         let answers = answered.filter(|(answered, _)| *answered).map(|(_, task)| task.clone()).collect();
         let mut next = || happened.next().unwrap_or(false);
         Ok(Ready { answers, executor: next(), children: next(), requests: next() })
+    }
+}
+
+fn wait_for(watched: &mut [PollFd<'_>], timeout: PollTimeout) -> Result<(), Error> {
+    match poll(watched, timeout) {
+        Ok(_) | Err(Errno::EINTR) => Ok(()),
+        Err(error) => Err(Error::Wait(error.into())),
     }
 }
