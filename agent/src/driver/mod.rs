@@ -2,6 +2,7 @@
 //!
 //! It takes all inputs that wait, writes what the core appends in one go, and only then lets the rest leave.
 
+mod connection;
 mod outbox;
 pub(crate) mod terms;
 
@@ -16,6 +17,7 @@ use agent_core::{
     Agent, Body, Change, ConnectionId, Durability, Effect, ExecutorCloseReason, Input, LinkId, LogIndex, config::TICK,
 };
 use agent_executor::{layout::Layout, sandbox::volumes::set_volumes_aside};
+use connection::{Connection, HOLD_MAX};
 use outbox::Outbox;
 use proto_types::{
     FrameworkId, Now,
@@ -77,12 +79,6 @@ pub(crate) struct PendingMessage {
     message: FromAgent,
 }
 
-pub(crate) struct Connection {
-    events: mpsc::Sender<Result<Vec<ToExecutor>, Status>>,
-    /// Whose it is, once it has said so: its tasks' sandboxes lie there.
-    framework: Option<FrameworkId>,
-}
-
 /// Both clocks, as the core knows them.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Clock(Instant);
@@ -110,7 +106,14 @@ impl Driver {
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut batch = Vec::with_capacity(BATCH);
         let mut effects = Vec::new();
+        let mut hold = std::pin::pin!(tokio::time::sleep(HOLD_MAX));
+        let mut is_holding = false;
         loop {
+            // The timer is not cancelled when they leave earlier, so short tasks set it only once in a while.
+            if !is_holding && self.executors.values().any(Connection::is_holding) {
+                is_holding = true;
+                hold.as_mut().reset(tokio::time::Instant::now() + HOLD_MAX);
+            }
             tokio::select! {
                 biased;
                 _ = tick.tick() => {
@@ -118,6 +121,10 @@ impl Driver {
                     self.sync_in_background();
                 }
                 synced = finished(&mut self.sync) => self.on_synced(synced)?,
+                () = &mut hold, if is_holding => {
+                    is_holding = false;
+                    self.release_acknowledgements();
+                }
                 taken = events.recv_many(&mut batch, BATCH) => if taken == 0 { return Ok(()) },
             }
             let mut stop = None;
@@ -142,6 +149,7 @@ impl Driver {
                     );
                 }
                 self.send_to_master();
+                self.release_acknowledgements();
                 let _ = done.send(());
                 return Ok(());
             }
@@ -159,7 +167,7 @@ impl Driver {
                 Input::LinkOpened { link }
             }
             Event::ExecutorOpened(connection, sender) => {
-                self.executors.insert(connection, Connection { events: sender, framework: None });
+                self.executors.insert(connection, Connection::new(sender));
                 return;
             }
             Event::ExecutorProtocolError(connection, status) => {
@@ -177,6 +185,7 @@ impl Driver {
             Input::FromExecutor { connection, message: FromExecutor::Subscribe(subscription) } => {
                 if let Some(connection) = self.executors.get_mut(connection) {
                     connection.framework = Some(subscription.framework.clone());
+                    connection.is_built_in = subscription.executor.is_built_in();
                 }
             }
             _ => {}
@@ -292,8 +301,12 @@ impl Driver {
         }
     }
 
-    fn send_to_executor(&mut self, connection: ConnectionId, mut messages: Vec<ToExecutor>) {
-        let Some(known) = self.executors.get(&connection) else { return };
+    fn send_to_executor(&mut self, connection: ConnectionId, messages: Vec<ToExecutor>) {
+        let Some(known) = self.executors.get_mut(&connection) else { return };
+        let mut messages = known.hold_or_release(messages);
+        if messages.is_empty() {
+            return;
+        }
         for message in &mut messages {
             if let (ToExecutor::Launch { tasks, .. }, Some(framework)) = (message, &known.framework) {
                 for launch in tasks {
@@ -304,6 +317,13 @@ impl Driver {
         if known.events.try_send(Ok(messages)).is_err() {
             warn!(?connection, "closing the connection to an executor that reads too slowly or is gone");
             self.executors.remove(&connection);
+        }
+    }
+
+    fn release_acknowledgements(&mut self) {
+        let holding = self.executors.iter().filter(|(_, known)| known.is_holding());
+        for connection in holding.map(|(connection, _)| *connection).collect::<Vec<_>>() {
+            self.send_to_executor(connection, Vec::new());
         }
     }
 

@@ -110,7 +110,9 @@ impl Relay {
             match stream.pipe.as_ref().and_then(|_| pipes.next()) {
                 // It is empty and has no writers.
                 Some(events) if *events == PollFlags::POLLHUP => stream.pipe = None,
-                Some(events) if !events.is_empty() => { stream.read(&mut self.buffer); }
+                Some(events) if !events.is_empty() => {
+                    stream.read(&mut self.buffer);
+                }
                 _ => {}
             }
             stream.write();

@@ -83,7 +83,8 @@ pub async fn serve(listener: Listener, origin_check: OriginCheck, router: Router
             }
             Ok(Connection::Unix(stream)) => {
                 if let Ok(peer) = stream.peer_cred()
- && let Ok(stream) = proffer_client::unix_stream::wrap(stream) {
+                    && let Ok(stream) = proffer_client::unix_stream::wrap(stream)
+                {
                     let endpoints = Endpoints::Unix(PeerUser(peer.uid()));
                     connections.spawn(serve_connection(
                         AuthorityRewriter::new(stream),

@@ -6,7 +6,10 @@ use super::{
 };
 use crate::{event::Event, isolation::Choice};
 use executor_core::{Exit, Input};
-use proffer_client::{exit::chain, unix_stream::{self, Reader, Writer}};
+use proffer_client::{
+    exit::chain,
+    unix_stream::{self, Reader, Writer},
+};
 use proffer_os::signals::UsualSignals;
 use proffer_proto::storage::v1::{
     LauncherEnd, LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSignal,

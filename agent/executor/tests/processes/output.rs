@@ -101,7 +101,9 @@ async fn output_during_the_grace_period_is_kept() {
 
 async fn a_task_may_close_its_output_and_go_on() {
     let mut world = World::new().await;
-    world.launch(shell("t", "echo 1; exec >&- 2>&-; echo >closed; until test -e go; do sleep 0.01; done; exit 3")).await;
+    world
+        .launch(shell("t", "echo 1; exec >&- 2>&-; echo >closed; until test -e go; do sleep 0.01; done; exit 3"))
+        .await;
     world.said("t", "closed").await;
     assert_eq!(world.outcome(shell("beside", "echo 2")).await.state, TaskState::Finished);
     fs::write(world.sandbox("t").join("go"), "").unwrap();

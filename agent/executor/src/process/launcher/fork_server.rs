@@ -25,8 +25,7 @@ use nix::{
 use proffer_client::exit::chain;
 use proffer_os::relay::Relay;
 use proffer_proto::storage::v1::{
-    LauncherRecord, ProcessExited, ProcessFailed, ProcessSpec, ProcessStarted,
-    launcher_record::Record,
+    LauncherRecord, ProcessExited, ProcessFailed, ProcessSpec, ProcessStarted, launcher_record::Record,
 };
 use std::{
     fs::File,

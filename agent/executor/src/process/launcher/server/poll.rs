@@ -26,12 +26,15 @@ pub(crate) struct Ready {
 
 impl Server {
     pub(crate) fn wait(&self) -> Result<Ready, Error> {
-        let replies = self.processes.iter().filter_map(|(task, process)| Some((task, process, process.reply_stream()?)));
+        let replies =
+            self.processes.iter().filter_map(|(task, process)| Some((task, process, process.reply_stream()?)));
         // A start that would be held back is not worth waking up for. It is read with the next event.
         let may_hold = self.batching.is_holding() && self.connection.is_some() && self.unnamed.is_empty();
-        let (later, now): (Vec<_>, Vec<_>) = replies.partition(|(_, process, _)| may_hold && process.is_starting_in_cgroup());
+        let (later, now): (Vec<_>, Vec<_>) =
+            replies.partition(|(_, process, _)| may_hold && process.is_starting_in_cgroup());
         let held = later.len();
-        let replies = later.into_iter().chain(now).map(|(task, _, stream)| (task, PollFd::new(stream, PollFlags::POLLIN)));
+        let replies =
+            later.into_iter().chain(now).map(|(task, _, stream)| (task, PollFd::new(stream, PollFlags::POLLIN)));
         let (tasks, mut watched): (Vec<_>, Vec<_>) = replies.unzip();
         watched.push(PollFd::new(self.listener.as_fd(), PollFlags::POLLIN));
         watched.push(PollFd::new(self.children.as_fd(), PollFlags::POLLIN));
