@@ -3,7 +3,7 @@
 //! One task has the volume among its resources, and the others borrow it. The owner may end first, so the master counts
 //! the borrowers. Their descriptions name the volume, so a new leader counts them again when the agent registers.
 
-use crate::offers::accept::reject;
+use crate::offers::{accept::reject, plan::FieldPath};
 use proto_types::{Rejection, RejectionKind, Resource, Resources, TaskInfo, VolumeId, task::DirectorySource};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +29,9 @@ impl Borrowed {
 
     /// The borrowed volumes among `resources`.
     pub(crate) fn among(&self, resources: &Resources) -> Resources {
+        if self.0.is_empty() {
+            return Resources::default();
+        }
         let borrowed = |resource: &&Resource| resource.kind.volume.as_ref().is_some_and(|id| self.0.contains_key(id));
         resources.iter().filter(borrowed).cloned().collect()
     }
@@ -40,7 +43,7 @@ pub(crate) fn borrowed_by(task: Option<&TaskInfo>) -> Vec<VolumeId> {
 }
 
 /// Checks that a task mounts only its own volumes and those of its group.
-pub(crate) fn check_mounts(at: &str, task: &TaskInfo, of_group: Option<&BTreeSet<VolumeId>>) -> Result<(), Rejection> {
+pub(crate) fn check_mounts(at: FieldPath<'_>, task: &TaskInfo, of_group: Option<&BTreeSet<VolumeId>>) -> Result<(), Rejection> {
     for (index, directory) in task.command.directories.iter().enumerate() {
         let DirectorySource::Volume(id) = &directory.source else { continue };
         let message = match of_group {

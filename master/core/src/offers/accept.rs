@@ -1,7 +1,7 @@
 //! Handles Accept. The master first plans against the present state, with a verdict for each task, and then carries out
 //! the plan. A refused part changes nothing.
 
-use super::plan::{Plan, Savepoint, Step};
+use super::plan::{FieldPath, Plan, Savepoint, Step};
 use crate::{
     CallId, Master,
     agents::{is_plain_disk, volumes::check_mounts},
@@ -56,8 +56,8 @@ impl Master {
     }
 
     fn plan_acceptance(&self, plan: &mut Plan, id: &FrameworkId, index: usize, acceptance: Acceptance) {
-        let at = format!("accepts[{index}]");
-        let mut step = match self.plan_offers(plan, id, &at, &acceptance) {
+        let at = format_args!("accepts[{index}]");
+        let mut step = match self.plan_offers(plan, id, at, &acceptance) {
             Ok(step) => step,
             Err(rejection) => {
                 let tasks = acceptance.launches.iter().flat_map(|launch| &launch.tasks);
@@ -87,7 +87,7 @@ impl Master {
         &self,
         plan: &mut Plan,
         id: &FrameworkId,
-        at: &str,
+        at: FieldPath<'_>,
         acceptance: &Acceptance,
     ) -> Result<Step, Rejection> {
         let mut place: Option<(AgentId, Role)> = None;
@@ -115,7 +115,7 @@ impl Master {
         };
         let Some(agent) = self.agents.get(&agent_id).filter(|agent| agent.may_be_offered()) else {
             let message = format!("agent {agent_id} is not connected, or an operator took it out of service");
-            return Err(reject(RejectionKind::AgentGone, at.to_owned(), message));
+            return Err(reject(RejectionKind::AgentGone, at.to_string(), message));
         };
         plan.offers.extend(acceptance.offers.iter().cloned());
         plan.pools.entry(agent_id.clone()).or_insert_with(|| agent.free.clone()).add(&left);
@@ -147,7 +147,7 @@ impl Master {
     /// Plans the tasks of one launch: each for itself, or as a group all or none.
     fn plan_launch(&self, plan: &mut Plan, id: &FrameworkId, place: TaskPosition, step: &mut Step, launch: Launch) {
         let kind = if launch.group { "launch_group" } else { "launch" };
-        let at = &format!("accepts[{}].operations[{}].{kind}", place.acceptance, place.launch);
+        let at = format_args!("accepts[{}].operations[{}].{kind}", place.acceptance, place.launch);
         let first = plan.verdicts.len();
         let numbers: Vec<usize> = plan.numbers(place).take(launch.tasks.len()).collect();
         let malformed = plan.malformed.range(place..).next().is_some_and(|other| other.launches_with(place));
@@ -166,15 +166,15 @@ impl Master {
         let volumes = launch.group.then(|| launch.tasks.iter().flat_map(|task| task.own_volumes()).cloned().collect());
         let (mut accepted, mut heads) = (Vec::new(), ChainHeads::of(&launch));
         for (index, task) in numbers.into_iter().zip(launch.tasks) {
-            let at = format!("{at}.tasks[{index}]");
+            let at = format_args!("{at}.tasks[{index}]");
             let extra = if needs_executor { launch.executor.as_ref() } else { None };
-            let readable = self.check_readable(&step.agent, &at, &task, launch.executor.is_some());
+            let readable = self.check_readable(&step.agent, at, &task, launch.executor.is_some());
             let result = readable
-                .and_then(|()| check_mounts(&at, &task, volumes.as_ref()))
-                .and_then(|()| self.plan_description(plan, id, &at, &task))
+                .and_then(|()| check_mounts(at, &task, volumes.as_ref()))
+                .and_then(|()| self.plan_description(plan, id, at, &task))
                 .and_then(|()| match task.successor_of() {
-                    Some(first) => heads.check(&at, &task, first),
-                    None => self.plan_resources(plan, &at, step, &task, extra),
+                    Some(first) => heads.check(at, &task, first),
+                    None => self.plan_resources(plan, at, step, &task, extra),
                 });
             let is_accepted = result.is_ok();
             plan.verdicts.push(TaskVerdict { task: task.id.clone(), result });
@@ -205,7 +205,7 @@ impl Master {
     }
 
     /// Checks a task's description, and claims its id.
-    fn plan_description(&self, plan: &mut Plan, id: &FrameworkId, at: &str, task: &TaskInfo) -> Result<(), Rejection> {
+    fn plan_description(&self, plan: &mut Plan, id: &FrameworkId, at: FieldPath<'_>, task: &TaskInfo) -> Result<(), Rejection> {
         validate_task(at, task)?;
         let used = self.frameworks.get(id).is_some_and(|framework| framework.had_task(&task.id));
         if used || !plan.task_ids.insert(task.id.clone()) {
@@ -219,7 +219,7 @@ impl Master {
     fn plan_resources(
         &self,
         plan: &mut Plan,
-        at: &str,
+        at: FieldPath<'_>,
         step: &mut Step,
         task: &TaskInfo,
         executor: Option<&ExecutorInfo>,
@@ -239,7 +239,7 @@ impl Master {
         }
         // What is reserved for the role itself counts as its own already.
         let own = |resource: &&Resource| resource.kind.reservation.as_ref().is_some_and(|of| of.role == step.role);
-        let beyond = need.minus(&step.left);
+        let beyond = if step.left.contains(&need) { Resources::default() } else { need.minus(&step.left) };
         let beyond = beyond.iter().filter(|resource| !own(resource)).cloned().collect::<Resources>().quantities();
         self.check_beyond_offer(plan, at, step, &beyond)?;
         if let Some(message) = over_limit(step, &need) {
@@ -260,7 +260,7 @@ impl Master {
             ancestors(&step.role).for_each(|role| plan.beyond.entry(role).or_default().join(&beyond));
             plan.taken.join(&beyond);
         }
-        step.left = step.left.minus(&need);
+        step.left.saturating_subtract(&need);
         Ok(())
     }
 
@@ -272,7 +272,7 @@ impl Master {
     }
 
     /// Checks what a role would get beyond what it was offered, out of what is free for everybody.
-    fn check_beyond_offer(&self, plan: &Plan, at: &str, step: &Step, beyond: &Quantities) -> Result<(), Rejection> {
+    fn check_beyond_offer(&self, plan: &Plan, at: FieldPath<'_>, step: &Step, beyond: &Quantities) -> Result<(), Rejection> {
         if beyond.is_empty() {
             return Ok(());
         }
@@ -378,6 +378,9 @@ impl Master {
 
 /// What of the offers a task would take although its role is over its limit.
 fn over_limit(step: &Step, need: &Resources) -> Option<String> {
+    if step.barred.is_empty() {
+        return None;
+    }
     let rest = step.left.minus(need);
     let (name, over) =
         step.barred.iter().find(|(name, over)| need.scalar(name) > Scalar::ZERO && rest.scalar(name) < *over)?;

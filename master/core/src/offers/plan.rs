@@ -8,7 +8,13 @@ use proto_types::{
     task::{ExecutorInfo, Launch},
     verdict::TaskVerdict,
 };
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
+
+/// Where in an Accept something is. It only becomes text if that part is refused.
+pub(crate) type FieldPath<'a> = fmt::Arguments<'a>;
 
 #[derive(Debug, Default)]
 pub(crate) struct Plan {

@@ -171,6 +171,9 @@ impl Roles {
 
     /// Has `apply` count what is reserved among the resources, for each role that it is reserved for and those above.
     pub(super) fn count_reserved(&mut self, resources: &Resources, apply: impl Fn(&mut Node, &Quantities)) {
+        if !resources.has_reservations() {
+            return;
+        }
         let reserved = resources.iter().filter_map(|resource| Some((resource, resource.kind.reservation.as_deref()?)));
         for (resource, reservation) in reserved {
             let amounts = Resources::from_iter([resource.clone()]).quantities();

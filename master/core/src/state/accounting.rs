@@ -46,7 +46,7 @@ impl Master {
     /// They use them no more.
     pub(crate) fn discharge(&mut self, agent: &AgentId, framework: &FrameworkId, role: &Role, resources: &Resources) {
         if let Some(agent) = self.agents.change(agent) {
-            agent.used = agent.used.minus(resources);
+            agent.used.saturating_subtract(resources);
         }
         if let Some(framework) = self.frameworks.change(framework) {
             framework.used.subtract(resources);
@@ -102,7 +102,7 @@ impl Master {
     pub(crate) fn release_offer(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
         let offer = self.offers.remove(id)?;
         self.agents.account_after(&offer.agent, |agent| {
-            agent.offered = agent.offered.minus(&offer.resources);
+            agent.offered.saturating_subtract(&offer.resources);
             agent.offers.retain(|other| other != id);
         });
         if let Some(framework) = self.frameworks.change(&offer.framework) {

@@ -1,6 +1,6 @@
 //! Tracks the custom executors of frameworks, and decides whether a launch starts a new one.
 
-use crate::{Master, offers::accept::reject};
+use crate::{Master, offers::{accept::reject, plan::FieldPath}};
 use proto_types::{AgentId, ExecutorId, FrameworkId, Rejection, RejectionKind, TaskKey, task::ExecutorInfo};
 
 impl Master {
@@ -35,7 +35,7 @@ impl Master {
         &self,
         agent: &AgentId,
         id: &FrameworkId,
-        at: &str,
+        at: FieldPath<'_>,
         executor: Option<&ExecutorInfo>,
         planned: Option<&ExecutorInfo>,
     ) -> Result<bool, Rejection> {

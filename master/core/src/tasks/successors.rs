@@ -1,7 +1,7 @@
 //! Chains of successors. The resources of a chain are charged to one of its tasks at a time, and are never free in
 //! between.
 
-use crate::{Master, offers::accept::reject, tasks::Task};
+use crate::{Master, offers::{accept::reject, plan::FieldPath}, tasks::Task};
 use proto_types::{FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, task::Launch};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -24,7 +24,7 @@ impl ChainHeads {
     }
 
     /// Checks that a successor can take over the resources of the task `first`.
-    pub(crate) fn check(&self, at: &str, successor: &TaskInfo, first: &str) -> Result<(), Rejection> {
+    pub(crate) fn check(&self, at: FieldPath<'_>, successor: &TaskInfo, first: &str) -> Result<(), Rejection> {
         let field = || format!("{at}.successor_of");
         let Some(heads) = &self.0 else {
             let message = "task groups and custom executors cannot have successors".to_owned();

@@ -1,13 +1,13 @@
 //! Validates a task's description, as far as that is possible without looking at the cluster.
 
-use crate::{Master, offers::accept::reject};
+use crate::{Master, offers::{accept::reject, plan::FieldPath}};
 use proto_types::{
     AgentId, Rejection, RejectionKind, TaskInfo,
     container::{Container, Network},
 };
 
 /// Finds mistakes in a task's description that the types do not exclude.
-pub(crate) fn validate_task(at: &str, task: &TaskInfo) -> Result<(), Rejection> {
+pub(crate) fn validate_task(at: FieldPath<'_>, task: &TaskInfo) -> Result<(), Rejection> {
     let invalid = |field: &str, message: String| Err(reject(RejectionKind::Invalid, format!("{at}.{field}"), message));
     if task.resources.is_empty() {
         return invalid("resources", "must not be empty; request at least some cpus or mem".to_owned());
@@ -47,7 +47,7 @@ impl Master {
     pub(crate) fn check_readable(
         &self,
         agent: &AgentId,
-        at: &str,
+        at: FieldPath<'_>,
         task: &TaskInfo,
         own_executor: bool,
     ) -> Result<(), Rejection> {
@@ -55,6 +55,6 @@ impl Master {
         let Some(what) = task.unreadable(format, own_executor) else { return Ok(()) };
         let message =
             format!("agent {agent} runs an earlier version of Proffer that does not support {what}; upgrade the agent");
-        Err(reject(RejectionKind::Invalid, at.to_owned(), message))
+        Err(reject(RejectionKind::Invalid, at.to_string(), message))
     }
 }
