@@ -281,7 +281,7 @@ impl Master {
             taken.new.insert(key.clone());
             let first = unacknowledged.first().map_or(latest.sequence + 1, |status| status.sequence);
             let acknowledged = first.saturating_sub(1);
-            Task {
+            Box::new(Task {
                 info,
                 agent: id.clone(),
                 executor,
@@ -297,7 +297,7 @@ impl Master {
                 lost: false,
                 waits: false,
                 successors: VecDeque::new(),
-            }
+            })
         });
         let mut has_updates = false;
         for status in unacknowledged {

@@ -68,7 +68,8 @@ pub(crate) struct Framework {
     pub(crate) wants: Wants,
     pub(crate) drain_policy: DrainPolicy,
     pub(crate) suppressed: OrdSet<Role>,
-    pub(crate) tasks: BTreeMap<TaskId, Task>,
+    /// Boxed, because the tree moves the neighbours of each task that comes or goes.
+    pub(crate) tasks: BTreeMap<TaskId, Box<Task>>,
     /// Tasks that are over and acknowledged, oldest first.
     pub(crate) completed: VecDeque<TaskId>,
     /// How they ended, and where.
@@ -234,11 +235,11 @@ impl Frameworks {
     pub(crate) fn change_task(&mut self, key: &TaskKey) -> Option<&mut Task> {
         let task = self.by_id.get_mut(&key.framework)?.tasks.get_mut(&key.task)?;
         self.touched_tasks.insert(key.clone());
-        Some(task)
+        Some(&mut **task)
     }
 
     pub(crate) fn task(&self, key: &TaskKey) -> Option<&Task> {
-        self.by_id.get(&key.framework)?.tasks.get(&key.task)
+        self.by_id.get(&key.framework)?.tasks.get(&key.task).map(|task| &**task)
     }
 
     /// The framework whose present session this is.

@@ -50,7 +50,7 @@ impl Master {
             }
             let output = status.take_output().map(|output| ((key.task.clone(), status.sequence), output));
             frameworks.entry(key.framework.clone()).or_default().extend(output);
-            self.take_update(&key, status);
+            self.take_update(&key, self.with_cause(agent, status));
             self.sync_accounts(&key);
         }
         self.acknowledge_to_agent(agent, known);
@@ -63,20 +63,21 @@ impl Master {
         if let Some(agent) = self.agents.change(&task.agent) {
             agent.tasks.insert(key.clone());
         }
+        let has_custom_executor = !task.executor.is_built_in();
         if let Some(framework) = self.frameworks.change(&key.framework) {
-            framework.tasks.insert(key.task.clone(), task);
+            framework.tasks.insert(key.task.clone(), Box::new(task));
         }
         self.frameworks.touched_tasks.insert(key.clone());
-        self.track_launch(key, false);
+        if has_custom_executor {
+            self.track_launch(key, false);
+        }
     }
 
     /// Takes an agent's new update into the task's tail.
-    pub(crate) fn take_update(&mut self, key: &TaskKey, status: TaskStatus) {
-        let Some(task) = self.frameworks.task(key) else { return };
-        let status = self.with_cause(&task.agent, status);
+    fn take_update(&mut self, key: &TaskKey, status: TaskStatus) {
         let Some(task) = self.frameworks.change_task(key) else { return };
         task.push(status);
-        if let Some(framework) = self.frameworks.change(&key.framework) {
+        if let Some(framework) = self.frameworks.change_unseen(&key.framework) {
             framework.backlog.insert(key.task.clone());
         }
     }
@@ -96,18 +97,23 @@ impl Master {
 
     /// Brings the accounts in line with the task's state, and lets a dead framework's updates go.
     pub(crate) fn sync_accounts(&mut self, key: &TaskKey) {
-        let passes_on = |task: &Task| !task.successors.is_empty() && task.state().is_terminal();
-        if self.frameworks.task(key).is_some_and(passes_on)
-            && let Some(successor) = self.hand_over(key)
-        {
-            self.sync_accounts(&successor);
-        }
         let Some(task) = self.frameworks.task(key) else { return };
         let (active, terminal) = (task.is_active(), task.state().is_terminal());
+        if terminal && !task.successors.is_empty() {
+            if let Some(successor) = self.hand_over(key) {
+                self.sync_accounts(&successor);
+            }
+            // It has no successors any more.
+            return self.sync_accounts(key);
+        }
         let (charged, agent) = (task.charged, task.agent.clone());
-        let lost = task.state() == TaskState::Unreachable;
-        self.count_lost(key, lost);
-        self.track_launch(key, false);
+        let (lost, has_custom_executor) = (task.state() == TaskState::Unreachable, !task.executor.is_built_in());
+        if lost != task.lost {
+            self.count_lost(key, lost);
+        }
+        if has_custom_executor {
+            self.track_launch(key, false);
+        }
         if active != charged || terminal {
             self.update_charge(key, &agent, active);
             if terminal && let Some(agent) = self.agents.change(&agent) {
@@ -260,27 +266,26 @@ fn next_batch(framework: &mut Framework, outputs: &Outputs, agents: &mut BTreeSe
     let (mut batch, mut weight) = (Vec::new(), 0);
     let credit = framework.wants.credit.updates;
     while weight < BATCH_MAX && framework.in_flight < credit {
-        let Some(task_id) = framework.backlog.first().cloned() else { break };
-        let Some(task) = framework.tasks.get_mut(&task_id) else {
-            framework.backlog.remove(&task_id);
-            continue;
-        };
-        match task.tail.get(task.sent) {
-            Some(status) => {
-                let mut status = status.clone();
-                if framework.in_flight < IN_FLIGHT_WITH_OUTPUT_MAX
-                    && let Some(output) = outputs.get(&(task_id, status.sequence))
-                {
-                    status.set_output(output);
-                }
-                weight += status.weight();
-                batch.push(status);
-                agents.insert(task.agent.clone());
-                task.sent += 1;
-                framework.in_flight += 1;
+        let Some(task_id) = framework.backlog.first() else { break };
+        if let Some(task) = framework.tasks.get_mut(task_id)
+            && let Some(status) = task.tail.get(task.sent)
+        {
+            let mut status = status.clone();
+            if framework.in_flight < IN_FLIGHT_WITH_OUTPUT_MAX
+                && let Some(output) = outputs.get(&(task_id.clone(), status.sequence))
+            {
+                status.set_output(output);
             }
-            None => drop(framework.backlog.remove(&task_id)),
+            weight += status.weight();
+            batch.push(status);
+            agents.insert(task.agent.clone());
+            task.sent += 1;
+            framework.in_flight += 1;
+            if task.sent < task.tail.len() {
+                continue;
+            }
         }
+        framework.backlog.pop_first();
     }
     batch
 }
