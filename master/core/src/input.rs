@@ -60,6 +60,18 @@ pub enum Input {
     },
 }
 
+impl Input {
+    /// Whether it leaves the states and settings of frameworks, agents and roles as they are, unless an agent drains.
+    pub(crate) fn changes_only_tasks_and_amounts(&self) -> bool {
+        matches!(
+            self,
+            Self::Allocate
+                | Self::Agent { message: FromAgent::Updates(_), .. }
+                | Self::Call { body: Call::Accept(_) | Call::Decline { .. } | Call::Acknowledge(_), .. }
+        )
+    }
+}
+
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperatorCall {
     ExplainFramework(FrameworkId),

@@ -90,7 +90,45 @@ pub struct Master {
 impl Master {
     /// Reacts to one input. Effects are appended in the order in which they are to be carried out.
     pub fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect>) {
+        self.handle_in_batch(now, input, effects);
+        self.end_batch(effects);
+    }
+
+    /// The same for one of several inputs whose effects are carried out together, after [`Master::end_batch`]. The
+    /// amounts that frameworks, agents and roles use are shown once for all of them. Every other change is shown.
+    pub fn handle_in_batch(&mut self, now: Now, input: Input, effects: &mut Vec<Effect>) {
         self.now = now;
+        self.writing_to(effects, |master| {
+            // The end of a task can conclude a drain.
+            let can_wait = input.changes_only_tasks_and_amounts() && master.agents.draining.is_empty();
+            if !can_wait {
+                // What has waited must not wait for a write of this input too.
+                master.publish_accounts();
+            }
+            master.dispatch(input);
+            master.conclude_drains();
+            master.send_notices();
+            master.publish_tasks();
+            if !can_wait {
+                master.publish_accounts();
+            }
+        });
+    }
+
+    /// Appends the changes that [`Master::handle_in_batch`] has not shown yet.
+    pub fn end_batch(&mut self, effects: &mut Vec<Effect>) {
+        self.writing_to(effects, Self::publish_accounts);
+    }
+
+    /// Has `work` append its effects directly to the caller's list, so that they are not copied.
+    fn writing_to(&mut self, effects: &mut Vec<Effect>, work: impl FnOnce(&mut Self)) {
+        effects.append(&mut self.out.effects);
+        std::mem::swap(effects, &mut self.out.effects);
+        work(self);
+        std::mem::swap(effects, &mut self.out.effects);
+    }
+
+    fn dispatch(&mut self, input: Input) {
         match input {
             Input::Tick => self.on_tick(),
             Input::Allocate => self.on_allocate(),
@@ -100,15 +138,6 @@ impl Master {
             Input::SchedulerClosed { connection, too_slow } => self.on_scheduler_closed(connection, too_slow),
             Input::Call { call, principal, session, body } => self.on_call(call, &principal, &session, body),
             Input::Operate { call, principal, body } => self.on_operate(call, &principal, body),
-        }
-        self.conclude_drains();
-        self.send_notices();
-        self.publish();
-        if effects.is_empty() {
-            // Effects are large, so they are not copied if that can be avoided.
-            std::mem::swap(effects, &mut self.out.effects);
-        } else {
-            effects.append(&mut self.out.effects);
         }
     }
 

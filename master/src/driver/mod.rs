@@ -253,7 +253,7 @@ impl Driver {
 
     fn handle(&mut self, input: Input) {
         self.pacing.on_input(&input);
-        self.core.handle(now(self.start), input, &mut self.effects);
+        self.core.handle_in_batch(now(self.start), input, &mut self.effects);
     }
 
     fn tick(&mut self) {
@@ -298,6 +298,7 @@ impl Driver {
     /// Sends what may leave, starts writing what must be stored, and takes in what broke on the way.
     fn carry_out(&mut self) {
         loop {
+            self.core.end_batch(&mut self.effects);
             let effects = self.effects.drain(..).filter_map(|effect| self.outbox.push(effect)).collect();
             self.deliver_all(effects);
             if self.broken.is_empty() {

@@ -156,6 +156,9 @@ impl Master {
 
     /// Notes which draining agents have no task any more.
     pub(crate) fn conclude_drains(&mut self) {
+        if self.agents.draining.is_empty() {
+            return;
+        }
         let touched = self.agents.touched.iter().filter(|id| self.agents.draining.contains(*id));
         let idle: BTreeSet<AgentId> = touched.filter(|id| self.is_drained(id)).cloned().collect();
         for id in idle {

@@ -1,4 +1,4 @@
-//! Collects the effects of one input, and publishes the records that it changed.
+//! Collects the effects of inputs, and publishes the records that they changed.
 
 use crate::{
     Master,
@@ -53,7 +53,7 @@ impl Output {
 impl Master {
     /// Tells a framework's scheduler; what it cannot hear now stays in its session's ring.
     pub(crate) fn send_event(&mut self, id: &FrameworkId, after: Option<LogIndex>, event: Event) {
-        let Some(framework) = self.frameworks.change(id) else { return };
+        let Some(framework) = self.frameworks.change_unseen(id) else { return };
         let after = after.max(framework.written);
         let Some(session) = framework.session.as_mut() else { return };
         let numbered = session.number(after, event);
@@ -62,10 +62,14 @@ impl Master {
         }
     }
 
-    pub(crate) fn publish(&mut self) {
+    pub(crate) fn publish_tasks(&mut self) {
         for key in self.frameworks.touched_tasks.take() {
             self.publish_task(key);
         }
+    }
+
+    /// Shows the frameworks, agents and roles that have changed.
+    pub(crate) fn publish_accounts(&mut self) {
         for id in self.frameworks.touched.take() {
             let change = match self.frameworks.get(&id) {
                 Some(framework) => (framework.written, Change::Framework(id, Arc::new(framework.view()))),

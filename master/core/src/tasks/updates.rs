@@ -161,7 +161,7 @@ impl Master {
 
     fn send_updates_with(&mut self, id: &FrameworkId, outputs: &Outputs) {
         loop {
-            let Some(framework) = self.frameworks.change(id) else { return };
+            let Some(framework) = self.frameworks.change_unseen(id) else { return };
             if !framework.is_connected() {
                 return;
             }
@@ -182,7 +182,7 @@ impl Master {
             let Some(task) = self.frameworks.change_task(&key) else { continue };
             let freed = u32::try_from(task.acknowledge(sequence)).unwrap_or(u32::MAX);
             let (agent, done) = (task.agent.clone(), task.is_done());
-            if let Some(framework) = self.frameworks.change(id) {
+            if let Some(framework) = self.frameworks.change_unseen(id) {
                 framework.in_flight = framework.in_flight.saturating_sub(freed);
             }
             if sequence < MASTER_SEQUENCES
@@ -230,13 +230,17 @@ impl Master {
 
     /// The task is over and its scheduler knows: it becomes history.
     fn complete(&mut self, key: &TaskKey) {
-        let Some(framework) = self.frameworks.change(&key.framework) else { return };
+        let Some(framework) = self.frameworks.change_unseen(&key.framework) else { return };
         let Some(mut task) = framework.tasks.remove(&key.task) else { return };
         truncate::status(&mut task.latest);
         framework.backlog.remove(&key.task);
-        if let Some(agent) = self.agents.change(&task.agent) {
+        if let Some(agent) = self.agents.change_unseen(&task.agent) {
             agent.tasks.remove(key);
             agent.kills.remove(key);
+        }
+        if self.agents.draining.contains(&task.agent) {
+            // The drain may have waited for this.
+            self.agents.touched.insert(task.agent.clone());
         }
         framework.completed.push_back(key.task.clone());
         let hostname = self.agents.get(&task.agent).map_or("", |agent| &agent.info.hostname);

@@ -1,5 +1,6 @@
 //! A master with fake agents and frameworks. Every step ends with a check of all invariants.
 
+use super::showing::Shown;
 use crate::{Body, CallId, Config, ConnectionId, Effect, Input, LinkId, LogIndex, Master, OperatorCall, OperatorReply};
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Now, Offer,
@@ -29,6 +30,7 @@ pub(super) struct World {
     pub(super) refused: BTreeMap<ConnectionId, Refusal>,
     replies: BTreeMap<CallId, Result<Reply, Refusal>>,
     operator_replies: BTreeMap<CallId, Result<OperatorReply, Refusal>>,
+    shown: Shown,
     next: u64,
     epoch: u64,
 }
@@ -112,6 +114,7 @@ impl World {
             refused: BTreeMap::new(),
             replies: BTreeMap::new(),
             operator_replies: BTreeMap::new(),
+            shown: Shown::default(),
             next: 0,
             epoch: 1,
         }
@@ -127,6 +130,7 @@ impl World {
         self.epoch = epoch;
         let (cluster, registry) = (ClusterId::new("c1").unwrap(), self.registry.clone());
         self.master = Master::recover(self.master.config.clone(), cluster, Epoch(self.epoch), registry, self.now);
+        self.shown = Shown::default();
         self.events.clear();
         self.to_agents.clear();
     }
@@ -140,6 +144,7 @@ impl World {
         let mut effects = Vec::new();
         self.master.handle(self.now, input, &mut effects);
         assert_eq!(self.master.check(), []);
+        self.shown.check(&self.master, &effects);
         for effect in &effects {
             match &effect.body {
                 Body::Append(index, change) => {

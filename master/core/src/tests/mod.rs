@@ -19,6 +19,7 @@ mod reference;
 mod reserving;
 mod restoring;
 mod servers;
+mod showing;
 mod stuck;
 mod successors;
 mod superseding;
