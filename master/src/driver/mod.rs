@@ -323,7 +323,7 @@ impl Driver {
 
     fn deliver(&mut self, effect: Effect) {
         match effect.body {
-            Body::Append(index, change) => self.registry.append(index, change),
+            Body::Append(index, change) => self.registry.append(index, *change),
             Body::ToAgent(link, message) => self.send_agent(link, LinkMessage::Control(message)),
             Body::CloseLink(link) => self.close_link(link),
             Body::ToScheduler(connection, event) => self.send_scheduler(connection, event),

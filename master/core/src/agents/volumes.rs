@@ -43,7 +43,11 @@ pub(crate) fn borrowed_by(task: Option<&TaskInfo>) -> Vec<VolumeId> {
 }
 
 /// Checks that a task mounts only its own volumes and those of its group.
-pub(crate) fn check_mounts(at: FieldPath<'_>, task: &TaskInfo, of_group: Option<&BTreeSet<VolumeId>>) -> Result<(), Rejection> {
+pub(crate) fn check_mounts(
+    at: FieldPath<'_>,
+    task: &TaskInfo,
+    of_group: Option<&BTreeSet<VolumeId>>,
+) -> Result<(), Rejection> {
     for (index, directory) in task.command.directories.iter().enumerate() {
         let DirectorySource::Volume(id) = &directory.source else { continue };
         let message = match of_group {

@@ -42,8 +42,8 @@ pub enum Recipient {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Body {
-    /// Store this; indices count up without gaps.
-    Append(LogIndex, RegistryChange),
+    /// Store this; indices count up without gaps. Boxed, because it is rare and would double the size of every effect.
+    Append(LogIndex, Box<RegistryChange>),
     ToAgent(LinkId, ToAgent),
     CloseLink(LinkId),
     ToScheduler(ConnectionId, Arc<NumberedEvent>),

@@ -28,7 +28,7 @@ impl Output {
     pub(crate) fn append(&mut self, principal: &Principal, fact: Fact) -> LogIndex {
         self.appended += 1;
         let index = LogIndex(self.appended);
-        self.push(None, Body::Append(index, RegistryChange { principal: principal.clone(), fact }));
+        self.push(None, Body::Append(index, Box::new(RegistryChange { principal: principal.clone(), fact })));
         index
     }
 

@@ -205,7 +205,13 @@ impl Master {
     }
 
     /// Checks a task's description, and claims its id.
-    fn plan_description(&self, plan: &mut Plan, id: &FrameworkId, at: FieldPath<'_>, task: &TaskInfo) -> Result<(), Rejection> {
+    fn plan_description(
+        &self,
+        plan: &mut Plan,
+        id: &FrameworkId,
+        at: FieldPath<'_>,
+        task: &TaskInfo,
+    ) -> Result<(), Rejection> {
         validate_task(at, task)?;
         let used = self.frameworks.get(id).is_some_and(|framework| framework.had_task(&task.id));
         if used || !plan.task_ids.insert(task.id.clone()) {
@@ -272,7 +278,13 @@ impl Master {
     }
 
     /// Checks what a role would get beyond what it was offered, out of what is free for everybody.
-    fn check_beyond_offer(&self, plan: &Plan, at: FieldPath<'_>, step: &Step, beyond: &Quantities) -> Result<(), Rejection> {
+    fn check_beyond_offer(
+        &self,
+        plan: &Plan,
+        at: FieldPath<'_>,
+        step: &Step,
+        beyond: &Quantities,
+    ) -> Result<(), Rejection> {
         if beyond.is_empty() {
             return Ok(());
         }

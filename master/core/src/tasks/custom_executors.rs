@@ -1,6 +1,9 @@
 //! Tracks the custom executors of frameworks, and decides whether a launch starts a new one.
 
-use crate::{Master, offers::{accept::reject, plan::FieldPath}};
+use crate::{
+    Master,
+    offers::{accept::reject, plan::FieldPath},
+};
 use proto_types::{AgentId, ExecutorId, FrameworkId, Rejection, RejectionKind, TaskKey, task::ExecutorInfo};
 
 impl Master {

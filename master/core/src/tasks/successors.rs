@@ -1,7 +1,11 @@
 //! Chains of successors. The resources of a chain are charged to one of its tasks at a time, and are never free in
 //! between.
 
-use crate::{Master, offers::{accept::reject, plan::FieldPath}, tasks::Task};
+use crate::{
+    Master,
+    offers::{accept::reject, plan::FieldPath},
+    tasks::Task,
+};
 use proto_types::{FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, task::Launch};
 use std::{collections::BTreeMap, sync::Arc};
 

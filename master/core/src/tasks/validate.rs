@@ -1,6 +1,9 @@
 //! Validates a task's description, as far as that is possible without looking at the cluster.
 
-use crate::{Master, offers::{accept::reject, plan::FieldPath}};
+use crate::{
+    Master,
+    offers::{accept::reject, plan::FieldPath},
+};
 use proto_types::{
     AgentId, Rejection, RejectionKind, TaskInfo,
     container::{Container, Network},

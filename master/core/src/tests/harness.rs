@@ -149,7 +149,7 @@ impl World {
             match &effect.body {
                 Body::Append(index, change) => {
                     let _: &LogIndex = index;
-                    self.registry.push(change.clone());
+                    self.registry.push((**change).clone());
                 }
                 Body::ToAgent(link, message) => self.to_agents.entry(*link).or_default().push(message.clone()),
                 Body::ToScheduler(connection, event) => {

@@ -138,7 +138,7 @@ impl World {
             let Some(effect) = self.tamper_master_effect(effect) else { continue };
             self.checker.master_makes(self.kernel.now, term.epoch, &watch, &effect);
             if let Body::Append(number, change) = effect.body {
-                self.append_to_log(index, &mut term, number, change);
+                self.append_to_log(index, &mut term, number, *change);
                 continue;
             }
             let after = effect.after.map_or(0, |LogIndex(number)| number);
