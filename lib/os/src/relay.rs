@@ -46,6 +46,16 @@ struct Stream {
     has_overflowed: bool,
 }
 
+/// What a relay needs to go on with one file in another program.
+#[derive(Debug)]
+pub struct Part {
+    /// None: all writers have closed it.
+    pub pipe: Option<PipeReader>,
+    pub file: File,
+    /// What the file has refused so far.
+    pub backlog: Vec<u8>,
+}
+
 /// A relay on its own thread. Dropping this stops it.
 #[derive(Debug)]
 pub struct Background {
@@ -98,8 +108,7 @@ impl Relay {
         let pipes = self.streams.iter().filter_map(|stream| Some(stream.pipe.as_ref()?.as_fd()));
         let mut watched: Vec<_> = others.iter().map(|fd| PollFd::new(*fd, PollFlags::POLLIN)).collect();
         watched.extend(pipes.map(|fd| PollFd::new(fd, PollFlags::POLLIN)));
-        let is_behind = self.streams.iter().any(|stream| !stream.backlog.is_empty());
-        match poll(&mut watched, if is_behind { PollTimeout::from(RETRY_MS) } else { PollTimeout::NONE }) {
+        match poll(&mut watched, if self.is_behind() { PollTimeout::from(RETRY_MS) } else { PollTimeout::NONE }) {
             Ok(_) | Err(Errno::EINTR) => {}
             Err(error) => return Err(error.into()),
         }
@@ -134,9 +143,43 @@ impl Relay {
         error.map_or(Ok(()), |error| Err(io::Error::new(error.kind(), error.to_string())))
     }
 
+    /// Whether a file has refused output.
+    #[must_use]
+    pub fn is_behind(&self) -> bool {
+        self.streams.iter().any(|stream| !stream.backlog.is_empty())
+    }
+
+    /// Whether no pipe has unread output.
+    #[must_use]
+    pub fn is_drained(&self) -> bool {
+        let pipes = self.streams.iter().filter_map(|stream| stream.pipe.as_ref());
+        let mut watched: Vec<_> = pipes.map(|pipe| PollFd::new(pipe.as_fd(), PollFlags::POLLIN)).collect();
+        let is_empty = |pipe: &PollFd<'_>| pipe.revents().is_some_and(|events| !events.contains(PollFlags::POLLIN));
+        poll(&mut watched, PollTimeout::ZERO).is_ok() && watched.iter().all(is_empty)
+    }
+
+    /// Takes it apart. Nothing is lost if it has not copied again since it fell behind.
+    #[must_use]
+    pub fn into_parts(self) -> Vec<Part> {
+        self.streams.into_iter().map(|Stream { pipe, file, backlog, .. }| Part { pipe, file, backlog }).collect()
+    }
+
+    #[must_use]
+    pub fn from_parts(parts: Vec<Part>) -> Self {
+        let stream = |Part { pipe, file, backlog }| Stream {
+            pipe,
+            paused: None,
+            file,
+            backlog,
+            error: None,
+            has_overflowed: false,
+        };
+        Self { streams: parts.into_iter().map(stream).collect(), ..Self::default() }
+    }
+
     pub fn spawn(mut self) -> io::Result<Background> {
         let ((stopped, stop), (report, done)) = (io::pipe()?, oneshot::channel());
-        if !self.is_open() {
+        if !self.is_open() && !self.is_behind() {
             return Ok(Background { stop, done });
         }
         let mut run = move || {
@@ -242,6 +285,22 @@ mod tests {
         relay.finish(false).await.unwrap();
         let expected: String = (1..=50_000).map(|number| format!("{number}\n")).collect();
         assert!(fs::read_to_string(&path).unwrap() == expected);
+    }
+
+    #[test]
+    fn a_relay_goes_on_from_its_parts() {
+        let path = tempfile::NamedTempFile::new().unwrap().into_temp_path();
+        let mut output = File::open(&path).unwrap();
+        let mut relay = Relay::insert([&mut output]).unwrap();
+        output.write_all(b"refused, ").unwrap();
+        assert!(!relay.is_drained() && !relay.is_behind());
+        relay.copy(&[]).unwrap();
+        assert!(relay.is_drained() && relay.is_behind());
+        output.write_all(b"unread").unwrap();
+        let mut parts = relay.into_parts();
+        parts[0].file = File::create(&path).unwrap();
+        Relay::from_parts(parts).flush().unwrap();
+        assert_eq!(fs::read(&path).unwrap(), b"refused, unread");
     }
 
     #[test]
