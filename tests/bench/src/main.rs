@@ -19,6 +19,7 @@ use anyhow::Result;
 use clap::{Parser, ValueEnum};
 use e2e::cluster::auth::Auth;
 use harness::figures::Figures;
+use std::num::NonZeroUsize;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Name {
@@ -63,6 +64,9 @@ struct Options {
     /// Have launch-process and offers keep the registry in a real ZooKeeper instead of a directory.
     #[arg(long)]
     zk: bool,
+    /// Number of runs, of which the medians are taken. Benchmarks that time single calls keep their own numbers.
+    #[arg(long, default_value = "5")]
+    runs: NonZeroUsize,
     /// One JSON object a line instead of a table.
     #[arg(long)]
     json: bool,
@@ -83,24 +87,25 @@ async fn main() -> Result<()> {
     }
     let options = Options::parse();
     let names = if options.names.is_empty() { Name::value_variants().to_vec() } else { options.names };
+    let runs = options.runs.get();
     for name in names {
         // Neither the user's logins nor the credential of an earlier benchmark are tried.
         Auth::Open.credential().adopt();
         let figures = |name| Figures::new(name, options.json);
         match name {
-            Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk).await?,
-            Name::LaunchDocker => launch::docker::run(&figures("launch-docker")).await?,
+            Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk, runs).await?,
+            Name::LaunchDocker => launch::docker::run(&figures("launch-docker"), runs).await?,
             Name::Latency => launch::latency::run(&figures("latency")).await?,
-            Name::Offers => offers::run(&figures("offers"), options.zk).await?,
+            Name::Offers => offers::run(&figures("offers"), options.zk, runs).await?,
             Name::Idle => idle::run(&figures("idle")).await?,
-            Name::AgentRestart => restart::agent::run(&figures("agent-restart")).await?,
+            Name::AgentRestart => restart::agent::run(&figures("agent-restart"), runs).await?,
             Name::LargeAgent => restart::large_agent::run(&figures("large-agent")).await?,
-            Name::Election => failover::election::run(&figures("election")).await?,
-            Name::Failover => failover::run(&figures("failover")).await?,
+            Name::Election => failover::election::run(&figures("election"), runs).await?,
+            Name::Failover => failover::run(&figures("failover"), runs).await?,
             Name::Registry => registry::run(&figures("registry")).await?,
             Name::Slurm => batch::slurm::run(&figures("slurm")).await?,
-            Name::Jobs => batch::jobs::run(&figures("jobs")).await?,
-            Name::Services => services::run(&figures("services")).await?,
+            Name::Jobs => batch::jobs::run(&figures("jobs"), runs).await?,
+            Name::Services => services::run(&figures("services"), runs).await?,
             Name::Traffic => traffic::run(&figures("traffic")).await?,
             Name::Console => Box::pin(console::run(&figures("console"))).await?,
             Name::Growth => growth::run(options.json)?,

@@ -30,15 +30,12 @@ const CPUS: u64 = 8;
 /// Round trips of a run.
 const TASKS: usize = size(60_000);
 
-/// Runs, of which the medians are taken.
-const RUNS: usize = 3;
-
-pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
+pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Result<()> {
     let mut backend = RegistryBackend::prepare(zookeeper).await?;
     let figures = backend.figures(figures);
     let (mut rates, mut unary, mut stream, mut pairs) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
     let mut secured = Vec::new();
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         let echoes = floor().await?;
         unary.push(echoes.unary);
         stream.push(echoes.stream);
@@ -50,7 +47,9 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
     figures.print("round_trips_per_second", rate, "1/s");
     figures.print("round_trips_per_second_tls", secured, "1/s");
     figures.print("ratio_tls_to_plain", secured / rate, "1");
-    figures.print("floor_per_second", median(&mut pairs), "1/s");
+    let floor = median(&mut pairs);
+    figures.print("floor_per_second", floor, "1/s");
+    figures.print("ratio_to_floor", rate / floor, "1");
     figures.print("floor_unary_per_second", median(&mut unary), "1/s");
     figures.print("floor_stream_per_second", median(&mut stream), "1/s");
     Ok(())

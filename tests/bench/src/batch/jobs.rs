@@ -18,16 +18,13 @@ const ELEMENTS: usize = 10_000;
 /// Jobs that are submitted one after the other.
 const JOBS: usize = 1000;
 
-/// Runs, of which the medians are taken.
-const RUNS: usize = 3;
-
-pub(crate) async fn run(figures: &Figures) -> Result<()> {
+pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let (mut rates, mut floors, mut submissions) = (Vec::new(), Vec::new(), Vec::new());
     let mut narrow = Vec::new();
     // Directories stay until the end: the deletions of one run would be paid for by the next.
     let mut directories = Vec::new();
     let cores = std::thread::available_parallelism().context("count the cores")?;
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         floors.push(xargs::processes_per_second(ELEMENTS)?);
         let cluster = clusters::plan(1, &format!("cpus:{cores};mem:4096")).start().await?;
         let batch = Batch::start(&cluster).await?;

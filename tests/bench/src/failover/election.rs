@@ -14,9 +14,6 @@ use std::time::Instant;
 
 const AGENTS: usize = 3;
 
-/// Runs of each kind, of which the medians are taken.
-const RUNS: usize = 5;
-
 /// After so much silence ZooKeeper gives the leadership away.
 const SESSION_SECONDS: f64 = 3.0;
 
@@ -28,7 +25,7 @@ struct Run {
     elected: f64,
 }
 
-pub(crate) async fn run(figures: &Figures) -> Result<()> {
+pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let session = format!("{SESSION_SECONDS}s");
     let mut masters = Masters::start(3, &["--zk-session-timeout", &session]).await?;
     let detector = Detector::new(masters.address.parse().context("address of ZooKeeper")?);
@@ -36,7 +33,7 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
     let mut watchers = Watchers::subscribe(&masters.address, 1).await?;
     watchers.offered(AGENTS, Scalar::from_units(1)).await?;
     let (mut stopped, mut killed, mut elected) = (Vec::new(), Vec::new(), Vec::new());
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         stopped.push(end(&mut masters, &detector, &mut watchers, Signal::SIGTERM).await?.signalled);
         let run = end(&mut masters, &detector, &mut watchers, Signal::SIGKILL).await?;
         killed.push(run.signalled - SESSION_SECONDS);

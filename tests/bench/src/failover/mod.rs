@@ -11,22 +11,19 @@ use crate::harness::{
 };
 use anyhow::Result;
 
-/// Runs, of which the median is taken.
-const RUNS: usize = 3;
-
 /// Of the masters.
 const FLAGS: [&str; 2] = ["--zk-session-timeout", "6s"];
 
-pub(crate) async fn run(figures: &Figures) -> Result<()> {
+pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let mut core_seconds = Vec::new();
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         core_seconds.push(core::seconds()?);
     }
     figures.print("core_seconds", median(&mut core_seconds), "s");
-    let plain = network::run(Masters::start(1, &FLAGS).await?, RUNS).await?;
+    let plain = network::run(Masters::start(1, &FLAGS).await?, runs).await?;
     figures.print("seconds", plain.last, "s");
     figures.print("seconds_to_first_offer", plain.first, "s");
-    let secured = network::run(Masters::start_secured(&FLAGS).await?, RUNS).await?;
+    let secured = network::run(Masters::start_secured(&FLAGS).await?, runs).await?;
     figures.print("seconds_tls", secured.last, "s");
     figures.print("seconds_to_first_offer_tls", secured.first, "s");
     figures.print("ratio_tls_to_plain", secured.last / plain.last, "1");

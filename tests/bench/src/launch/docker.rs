@@ -14,16 +14,13 @@ use proffer_framework::{Scalar, task};
 
 const CONTAINERS: usize = 50;
 
-/// Runs, of which the medians are taken.
-const RUNS: usize = 3;
-
-pub(crate) async fn run(figures: &Figures) -> Result<()> {
+pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let docker = image::engine().await?;
     image::busybox(&docker).await?;
     let (mut rates, mut floors) = (Vec::new(), Vec::new());
     // The first container after a while is slower than all others; nobody shall pay for it.
     engine::containers_per_second(&docker, image::BUSYBOX, 2).await?;
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         floors.push(engine::containers_per_second(&docker, image::BUSYBOX, CONTAINERS).await?);
         rates.push(rate().await?);
     }

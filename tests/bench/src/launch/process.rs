@@ -17,10 +17,7 @@ use tempfile::TempDir;
 
 const TASKS: usize = size(10_000);
 
-/// Runs, of which the medians are taken.
-const RUNS: usize = 3;
-
-pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
+pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Result<()> {
     let mut backend = RegistryBackend::prepare(zookeeper).await?;
     let figures = backend.figures(figures);
     let (mut rates, mut floors, mut wide) = (Vec::new(), Vec::new(), Vec::new());
@@ -28,7 +25,7 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool) -> Result<()> {
     // Directories stay until the end: ext4 searches long for inodes after tens of thousands were just deleted, and the
     // deletions of one run would be paid for by the next.
     let mut directories = Vec::new();
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         floors.push(xargs::processes_per_second(TASKS)?);
         rates.push(rate(&mut backend, Open, Scalar::from_milli(100), TASKS, &mut directories).await?);
         secured.push(rate(&mut backend, Secured, Scalar::from_milli(100), TASKS, &mut directories).await?);

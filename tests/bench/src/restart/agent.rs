@@ -20,13 +20,10 @@ use std::{
 /// Tasks that run.
 const TASKS: usize = 200;
 
-/// Restarts, of which the median is taken.
-const RUNS: usize = 5;
-
 /// How often the master is asked, which is how exact a figure is.
 const PAUSE: Duration = Duration::from_millis(5);
 
-pub(crate) async fn run(figures: &Figures) -> Result<()> {
+pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let mut cluster = clusters::plan(1, "cpus:40;mem:8192").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "bench").await?;
     let mut starting: BTreeSet<String> = (0..TASKS).map(|index| format!("t{index}")).collect();
@@ -41,7 +38,7 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
         }
     }
     let mut times = Vec::new();
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         cluster.kill_agent(0).await?;
         disconnected(&cluster).await?;
         let start = Instant::now();

@@ -24,13 +24,13 @@ const AGENTS: usize = 100;
 /// Cpus of each.
 const CPUS: u64 = 16;
 
-pub(crate) async fn run(figures: &Figures) -> Result<()> {
+pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let setup = Setup::start().await?;
     creation::measure(figures, &setup.marathon.api).await?;
     listing::measure(figures, &setup.marathon.api).await?;
     drop(setup);
-    replacement::measure(figures).await?;
-    scaling::measure(figures).await
+    replacement::measure(figures, runs).await?;
+    scaling::measure(figures, runs).await
 }
 
 /// marathon-lite on agents that are as fast as their messages, so that it is what is measured. Everything ends when this

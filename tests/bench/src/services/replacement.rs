@@ -9,10 +9,7 @@ use std::time::Instant;
 /// Instances of the app.
 const SIZES: [u32; 3] = [2_500, 5_000, 10_000];
 
-/// Versions that follow each other, of which the median is taken.
-const RUNS: usize = 3;
-
-pub(super) async fn measure(figures: &Figures) -> Result<()> {
+pub(super) async fn measure(figures: &Figures, runs: usize) -> Result<()> {
     let mut each = Vec::new();
     for size in SIZES {
         let setup = Setup::start().await?;
@@ -22,7 +19,7 @@ pub(super) async fn measure(figures: &Figures) -> Result<()> {
         api.post("/v2/apps", &rolling).await?;
         api.settles().await?;
         let mut times = Vec::new();
-        for version in 0..RUNS {
+        for version in 0..runs {
             let start = Instant::now();
             api.put("/v2/apps/rolling", &json!({"env": {"VERSION": version.to_string()}})).await?;
             api.settles().await?;

@@ -17,17 +17,14 @@ use tempfile::TempDir;
 /// Processes.
 const INSTANCES: u32 = 200;
 
-/// Runs, of which the medians are taken.
-const RUNS: usize = 5;
-
 /// Between two looks at how many run: short beside what is measured, and long beside what a look costs.
 const LOOK: Duration = Duration::from_millis(5);
 
-pub(super) async fn measure(figures: &Figures) -> Result<()> {
+pub(super) async fn measure(figures: &Figures, runs: usize) -> Result<()> {
     let (mut scaled, mut launched) = (Vec::new(), Vec::new());
     // Directories stay until the end, or the deletions of one run would be paid for by the next.
     let mut directories = Vec::new();
-    for _ in 0..RUNS {
+    for _ in 0..runs {
         launched.push(launch(&mut directories).await?);
         scaled.push(scale(&mut directories).await?);
     }
