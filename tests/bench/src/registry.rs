@@ -3,7 +3,7 @@
 
 use crate::harness::{
     agents::{Agent, connect},
-    clusters::Masters,
+    clusters::{Masters, size},
     figures::{Figures, median},
 };
 use anyhow::{Context, Result};
@@ -14,16 +14,16 @@ use tokio::task::JoinSet;
 use tonic::transport::Channel;
 
 /// Agents in the registry when it is measured.
-const SIZES: [usize; 2] = [1_000, 50_000];
+const SIZES: [usize; 2] = [size(1_000), size(50_000)];
 
 /// Agents admitted to measure how many are in a second.
-const SAMPLE: usize = 4_000;
+const SAMPLE: usize = size(4_000);
 
 /// Agents that register at once.
 const AT_ONCE: usize = 64;
 
 /// Agents admitted one after the other, to measure what one write takes.
-const WRITES: usize = 500;
+const WRITES: usize = size(500);
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
     // Agents that were admitted go again; nobody is to look for them meanwhile.

@@ -4,7 +4,7 @@
 use crate::{
     floor::xargs,
     harness::{
-        clusters,
+        clusters::{self, size},
         figures::{Figures, median},
     },
 };
@@ -13,10 +13,10 @@ use e2e::roles::{batch::Batch, marathon::Api};
 use serde_json::json;
 use std::time::Instant;
 
-const ELEMENTS: usize = 10_000;
+const ELEMENTS: usize = size(10_000);
 
 /// Jobs that are submitted one after the other.
-const JOBS: usize = 1000;
+const JOBS: usize = size(1000);
 
 pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let (mut rates, mut floors, mut submissions) = (Vec::new(), Vec::new(), Vec::new());

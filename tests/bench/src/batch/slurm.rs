@@ -1,7 +1,7 @@
 //! The time of one call of Slurm's commands on eight agents, against that of `true` in the same run.
 
 use crate::harness::{
-    clusters,
+    clusters::{self, size},
     figures::{Figures, median},
 };
 use anyhow::{Result, ensure};
@@ -11,10 +11,10 @@ use std::path::Path;
 use tokio::process::Command;
 
 /// The jobs that `squeue` lists.
-const LISTED: usize = 10_000;
+const LISTED: usize = size(10_000);
 
 /// So many of them are submitted with `sbatch`.
-const SUBMITTED: usize = 1000;
+const SUBMITTED: usize = size(1000);
 
 /// Calls of the other commands.
 const CALLS: usize = 21;

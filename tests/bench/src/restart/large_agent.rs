@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use proffer_proto::v1::{AgentState, TaskState};
 use std::time::Instant;
 
-const TASKS: usize = 2200;
+const TASKS: usize = clusters::size(2200);
 
 pub(crate) async fn run(figures: &Figures) -> Result<()> {
     let mut cluster = clusters::plan(1, &large_tasks::resources(TASKS)).start().await?;

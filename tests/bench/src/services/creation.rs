@@ -1,16 +1,19 @@
 //! Apps made one after the other: the thousandth takes as long as the tenth.
 
 use super::{app, run_all};
-use crate::harness::figures::{Figures, median};
+use crate::harness::{
+    clusters::size,
+    figures::{Figures, median},
+};
 use anyhow::Result;
 use e2e::roles::marathon::Api;
 use std::time::Instant;
 
 /// Apps, of one instance each.
-pub(super) const APPS: usize = 1_000;
+pub(super) const APPS: usize = size(1_000);
 
 /// So many at the beginning are compared with so many at the end.
-const SAMPLE: usize = 100;
+const SAMPLE: usize = size(100);
 
 pub(super) async fn measure(figures: &Figures, api: &Api) -> Result<()> {
     let mut times = Vec::new();
