@@ -1,5 +1,7 @@
 //! Benchmarks: `cargo run --release -p bench -- NAME... [--json]`. Each prints its figures: medians, and ratios to a
 //! floor or a peer measured in the same run.
+//!
+//! They measure the binary that `cargo build --release` gives, or the one that `PROFFER_TEST_BINARY` names.
 
 mod batch;
 mod console;
@@ -18,8 +20,8 @@ mod traffic;
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
 use e2e::cluster::auth::Auth;
-use harness::figures::Figures;
-use std::num::NonZeroUsize;
+use harness::{environment, figures::Figures};
+use std::{num::NonZeroUsize, path::PathBuf};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Name {
@@ -67,6 +69,9 @@ struct Options {
     /// Number of runs, of which the medians are taken. Benchmarks that time single calls keep their own numbers.
     #[arg(long, default_value = "5")]
     runs: NonZeroUsize,
+    /// Work in this directory, and leave the files there. Default: a temporary one.
+    #[arg(long)]
+    directory: Option<PathBuf>,
     /// One JSON object a line instead of a table.
     #[arg(long)]
     json: bool,
@@ -76,8 +81,13 @@ struct Options {
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
+fn main() -> Result<()> {
+    environment::remove_variables_of_cargo()?;
+    run()
+}
+
 #[tokio::main]
-async fn main() -> Result<()> {
+async fn run() -> Result<()> {
     let arguments: Vec<String> = std::env::args().collect();
     // The echo is a process of its own, as a master is; so are simulated agents.
     match arguments.as_slice() {
@@ -86,6 +96,7 @@ async fn main() -> Result<()> {
         _ => {}
     }
     let options = Options::parse();
+    let _directory = environment::set_directory(options.directory.as_deref())?;
     let names = if options.names.is_empty() { Name::value_variants().to_vec() } else { options.names };
     let runs = options.runs.get();
     for name in names {

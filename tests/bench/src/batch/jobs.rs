@@ -21,8 +21,6 @@ const JOBS: usize = size(1000);
 pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let (mut rates, mut floors, mut submissions) = (Vec::new(), Vec::new(), Vec::new());
     let mut narrow = Vec::new();
-    // Directories stay until the end: the deletions of one run would be paid for by the next.
-    let mut directories = Vec::new();
     let cores = std::thread::available_parallelism().context("count the cores")?;
     for _ in 0..runs {
         floors.push(xargs::processes_per_second(ELEMENTS)?);
@@ -32,7 +30,7 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
         narrow.push(elements_per_second(&batch.api, 1.0).await?);
         submissions.push(submissions_per_second(&batch.api).await?);
         drop(batch);
-        directories.push(cluster.end());
+        clusters::end(cluster);
     }
     let (rate, floor) = (median(&mut rates), median(&mut floors));
     figures.print("elements_per_second", rate, "1/s");

@@ -31,6 +31,16 @@ pub(crate) fn plan(agents: usize, resources: &str) -> Plan {
     Plan { profile: PROFILE, security: Security::Open, ..Plan::agents(agents, resources) }
 }
 
+/// The binary that is measured: the one that `PROFFER_TEST_BINARY` names, or the result of `cargo build --release`.
+pub(crate) fn binary() -> Result<PathBuf> {
+    proffer(PROFILE)
+}
+
+/// Ends a cluster. Its files stay until the end: see [`super::environment::set_directory`].
+pub(crate) fn end(cluster: Cluster) {
+    let _ = cluster.end().keep();
+}
+
 /// Where registries are.
 #[derive(Debug)]
 pub(crate) struct RegistryBackend {
@@ -86,7 +96,7 @@ impl Masters {
             address: ensemble.address("/proffer"),
             auth: Auth::Open,
             flags: flags.iter().map(|flag| (*flag).to_owned()).collect(),
-            binary: proffer(PROFILE)?,
+            binary: binary()?,
             started: 0,
             directory: tempfile::Builder::new().prefix("proffer-bench-").tempdir().context("make a directory")?,
             _ensemble: ensemble,

@@ -3,6 +3,7 @@
 pub(crate) mod agents;
 pub(crate) mod clusters;
 pub(crate) mod enrolment;
+pub(crate) mod environment;
 pub(crate) mod feeder;
 pub(crate) mod figures;
 pub(crate) mod watcher;

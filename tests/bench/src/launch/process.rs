@@ -5,7 +5,7 @@
 use crate::{
     floor::xargs,
     harness::{
-        clusters::{RegistryBackend, size},
+        clusters::{self, RegistryBackend, size},
         feeder::{Feeder, Until},
         figures::{Figures, median},
     },
@@ -13,7 +13,6 @@ use crate::{
 use anyhow::{Context, Result};
 use e2e::cluster::Security::{self, Open, Secured};
 use proffer_framework::{Scalar, task};
-use tempfile::TempDir;
 
 const TASKS: usize = size(10_000);
 
@@ -22,14 +21,11 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     let figures = backend.figures(figures);
     let (mut rates, mut floors, mut wide) = (Vec::new(), Vec::new(), Vec::new());
     let mut secured = Vec::new();
-    // Directories stay until the end: ext4 searches long for inodes after tens of thousands were just deleted, and the
-    // deletions of one run would be paid for by the next.
-    let mut directories = Vec::new();
     for _ in 0..runs {
         floors.push(xargs::processes_per_second(TASKS)?);
-        rates.push(rate(&mut backend, Open, Scalar::from_milli(100), TASKS, &mut directories).await?);
-        secured.push(rate(&mut backend, Secured, Scalar::from_milli(100), TASKS, &mut directories).await?);
-        wide.push(rate(&mut backend, Open, Scalar::from_units(1), TASKS / 4, &mut directories).await?);
+        rates.push(rate(&mut backend, Open, Scalar::from_milli(100), TASKS).await?);
+        secured.push(rate(&mut backend, Secured, Scalar::from_milli(100), TASKS).await?);
+        wide.push(rate(&mut backend, Open, Scalar::from_units(1), TASKS / 4).await?);
     }
     let (rate, floor, wide) = (median(&mut rates), median(&mut floors), median(&mut wide));
     figures.print("tasks_per_second", rate, "1/s");
@@ -43,17 +39,11 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     Ok(())
 }
 
-async fn rate(
-    backend: &mut RegistryBackend,
-    security: Security,
-    cpus: Scalar,
-    tasks: usize,
-    directories: &mut Vec<TempDir>,
-) -> Result<f64> {
+async fn rate(backend: &mut RegistryBackend, security: Security, cpus: Scalar, tasks: usize) -> Result<f64> {
     let cores = std::thread::available_parallelism().context("count the cores")?;
     let cluster = backend.start(security, 1, &format!("cpus:{cores};mem:4096")).await?;
     let feeder = Feeder::new(tasks, cpus, Until::Finished, |index| task(format!("t{index}")).command(["true"]));
     let rate = feeder.run(&cluster.address).await?.rate();
-    directories.push(cluster.end());
+    clusters::end(cluster);
     Ok(rate)
 }

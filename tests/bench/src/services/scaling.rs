@@ -12,7 +12,6 @@ use e2e::cluster::Cluster;
 use proffer_framework::{Scalar, task};
 use serde_json::json;
 use std::time::{Duration, Instant};
-use tempfile::TempDir;
 
 /// Processes.
 const INSTANCES: u32 = 200;
@@ -22,11 +21,9 @@ const LOOK: Duration = Duration::from_millis(5);
 
 pub(super) async fn measure(figures: &Figures, runs: usize) -> Result<()> {
     let (mut scaled, mut launched) = (Vec::new(), Vec::new());
-    // Directories stay until the end, or the deletions of one run would be paid for by the next.
-    let mut directories = Vec::new();
     for _ in 0..runs {
-        launched.push(launch(&mut directories).await?);
-        scaled.push(scale(&mut directories).await?);
+        launched.push(launch().await?);
+        scaled.push(scale().await?);
     }
     let (scaled, launched) = (median(&mut scaled), median(&mut launched));
     figures.print("scale_up_per_second", scaled, "1/s");
@@ -40,7 +37,7 @@ async fn cluster() -> Result<Cluster> {
 }
 
 /// Processes per second from the request to the last that runs.
-async fn scale(directories: &mut Vec<TempDir>) -> Result<f64> {
+async fn scale() -> Result<f64> {
     let cluster = cluster().await?;
     let marathon = start_marathon(&cluster, &[]).await?;
     let api = &marathon.api;
@@ -53,16 +50,16 @@ async fn scale(directories: &mut Vec<TempDir>) -> Result<f64> {
     }
     let rate = f64::from(INSTANCES) / start.elapsed().as_secs_f64();
     drop(marathon);
-    directories.push(cluster.end());
+    clusters::end(cluster);
     Ok(rate)
 }
 
 /// Processes per second from the first offer to the last that runs.
-async fn launch(directories: &mut Vec<TempDir>) -> Result<f64> {
+async fn launch() -> Result<f64> {
     let cluster = cluster().await?;
     let sleeper = |index| task(format!("t{index}")).command(["sleep", "1000"]).mem(16);
     let feeder = Feeder::new(INSTANCES as usize, Scalar::from_milli(100), Until::Running, sleeper);
     let rate = feeder.run(&cluster.address).await?.rate();
-    directories.push(cluster.end());
+    clusters::end(cluster);
     Ok(rate)
 }

@@ -32,7 +32,7 @@ pub fn proffer(profile: Profile) -> Result<PathBuf> {
     if let Some(path) = built.get() {
         return Ok(path.clone());
     }
-    if let Some(path) = std::env::var_os(BUILT).filter(|_| profile == Profile::Dev) {
+    if let Some(path) = std::env::var_os(BUILT) {
         return Ok(PathBuf::from(path));
     }
     let path = build("proffer", profile)?;
