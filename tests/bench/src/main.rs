@@ -15,16 +15,22 @@ mod offers;
 mod registry;
 mod restart;
 mod services;
+mod start_up;
 mod traffic;
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
 use e2e::cluster::auth::Auth;
+use floor::hyperqueue::HyperQueue;
 use harness::{environment, figures::Figures};
 use std::{num::NonZeroUsize, path::PathBuf};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
 enum Name {
+    /// `job submit --array`, `sbatch --array` and `map`, two at a time, against xargs and HyperQueue.
+    Arrays,
+    /// Time of `proffer --version`, against that of `true`.
+    StartUp,
     /// Short processes per second on one agent, against xargs; without and with TLS.
     LaunchProcess,
     /// Containers per second on one agent, against the engine itself.
@@ -72,6 +78,9 @@ struct Options {
     /// Work in this directory, and leave the files there. Default: a temporary one.
     #[arg(long)]
     directory: Option<PathBuf>,
+    /// HyperQueue's program, the peer in `arrays`. Default: hq on the PATH, or else the Python package hyperqueue.
+    #[arg(long, value_name = "PROGRAM")]
+    hq: Option<PathBuf>,
     /// One JSON object a line instead of a table.
     #[arg(long)]
     json: bool,
@@ -104,6 +113,11 @@ async fn run() -> Result<()> {
         Auth::Open.credential().adopt();
         let figures = |name| Figures::new(name, options.json);
         match name {
+            Name::Arrays => {
+                let peer = HyperQueue::find(options.hq.as_deref())?;
+                launch::arrays::run(&figures("arrays"), peer, runs).await?;
+            }
+            Name::StartUp => start_up::run(&figures("start-up"), runs)?,
             Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk, runs).await?,
             Name::LaunchDocker => launch::docker::run(&figures("launch-docker"), runs).await?,
             Name::Latency => launch::latency::run(&figures("latency")).await?,

@@ -2,4 +2,5 @@
 
 pub(crate) mod echo;
 pub(crate) mod engine;
+pub(crate) mod hyperqueue;
 pub(crate) mod xargs;

@@ -11,8 +11,14 @@ use std::{
 pub(crate) fn processes_per_second(count: usize) -> Result<f64> {
     let cores = std::thread::available_parallelism().context("count the cores")?;
     let start = Instant::now();
+    run(count, cores.get())?;
+    Ok(count as f64 / start.elapsed().as_secs_f64())
+}
+
+/// Runs `true` so many times, with so many at a time.
+pub(crate) fn run(count: usize, slots: usize) -> Result<()> {
     let mut child = Command::new("xargs")
-        .args(["-n1", &format!("-P{cores}"), "true"])
+        .args(["-n1", &format!("-P{slots}"), "true"])
         .stdin(Stdio::piped())
         .spawn()
         .context("start xargs")?;
@@ -21,5 +27,5 @@ pub(crate) fn processes_per_second(count: usize) -> Result<f64> {
     drop(input);
     let status = child.wait().context("wait for xargs")?;
     ensure!(status.success(), "xargs failed: {status}");
-    Ok(count as f64 / start.elapsed().as_secs_f64())
+    Ok(())
 }

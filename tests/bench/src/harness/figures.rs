@@ -26,7 +26,7 @@ impl Figures {
         if self.json {
             println!("{}", serde_json::json!({ "bench": self.bench, "figure": figure, "value": value, "unit": unit }));
         } else {
-            println!("{:<16} {figure:<32} {value:>12.3} {unit}", self.bench);
+            println!("{:<16} {figure:<36} {value:>12.3} {unit}", self.bench);
         }
     }
 }

@@ -6,4 +6,5 @@ pub(crate) mod enrolment;
 pub(crate) mod environment;
 pub(crate) mod feeder;
 pub(crate) mod figures;
+pub(crate) mod stopwatch;
 pub(crate) mod watcher;

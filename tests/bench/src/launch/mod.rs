@@ -1,5 +1,6 @@
 //! Benchmarks of how fast tasks start.
 
+pub(crate) mod arrays;
 pub(crate) mod docker;
 pub(crate) mod latency;
 pub(crate) mod process;

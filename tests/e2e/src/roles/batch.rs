@@ -14,12 +14,20 @@ pub struct Batch {
     pub api: Api,
     /// The directory with Slurm's commands.
     pub links: PathBuf,
-    _process: Process,
+    pub process: Process,
 }
 
 impl Batch {
     /// Starts it on a free port, and waits until it answers.
     pub async fn start(cluster: &Cluster) -> Result<Self> {
+        let batch = Self::start_without_links(cluster).await?;
+        let linked = Command::new(cluster.binary()).args(["slurm", "link"]).arg(&batch.links).output()?;
+        ensure!(linked.status.success(), "{linked:?}");
+        Ok(batch)
+    }
+
+    /// The same without Slurm's commands, which version 0.1 lacks.
+    pub async fn start_without_links(cluster: &Cluster) -> Result<Self> {
         let (address, links) = (format!("127.0.0.1:{}", free_port()?), cluster.home().join("bin"));
         let home = cluster.home().join("batch").display().to_string();
         let mut arguments =
@@ -27,10 +35,8 @@ impl Batch {
         arguments.extend(cluster.auth.flags(Role::Framework));
         cluster.auth.note(&address);
         let process = Process::start("batch", cluster.home(), cluster.binary(), &arguments)?;
-        let linked = Command::new(cluster.binary()).args(["slurm", "link"]).arg(&links).output()?;
-        ensure!(linked.status.success(), "{linked:?}");
         let api = Api::new(&address);
         until("the batch framework answers", async || api.get("/v1/jobs").await.ok()).await?;
-        Ok(Self { api, links, _process: process })
+        Ok(Self { api, links, process })
     }
 }

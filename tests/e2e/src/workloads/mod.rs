@@ -1,4 +1,5 @@
 //! Apps and tasks that tests run on a cluster.
 
+pub mod arrays;
 pub mod large_tasks;
 pub mod web;
