@@ -4,6 +4,7 @@
 //! They measure the binary that `cargo build --release` gives, or the one that `PROFFER_TEST_BINARY` names.
 
 mod batch;
+mod compare;
 mod console;
 mod failover;
 mod floor;
@@ -18,8 +19,8 @@ mod services;
 mod start_up;
 mod traffic;
 
-use anyhow::Result;
-use clap::{Parser, ValueEnum};
+use anyhow::{Result, ensure};
+use clap::{Parser, Subcommand, ValueEnum};
 use e2e::cluster::auth::Auth;
 use floor::hyperqueue::HyperQueue;
 use harness::{environment, figures::Figures};
@@ -67,23 +68,40 @@ enum Name {
 
 #[derive(Debug, Parser)]
 struct Options {
+    #[command(subcommand)]
+    command: Option<Command>,
     /// Which; all if none is named.
     names: Vec<Name>,
     /// Have launch-process and offers keep the registry in a real ZooKeeper instead of a directory.
-    #[arg(long)]
+    #[arg(long, global = true)]
     zk: bool,
     /// Number of runs, of which the medians are taken. Benchmarks that time single calls keep their own numbers.
-    #[arg(long, default_value = "5")]
+    #[arg(long, global = true, default_value = "5")]
     runs: NonZeroUsize,
     /// Work in this directory, and leave the files there. Default: a temporary one.
-    #[arg(long)]
+    #[arg(long, global = true)]
     directory: Option<PathBuf>,
     /// HyperQueue's program, the peer in `arrays`. Default: hq on the PATH, or else the Python package hyperqueue.
     #[arg(long, value_name = "PROGRAM")]
     hq: Option<PathBuf>,
     /// One JSON object a line instead of a table.
-    #[arg(long)]
+    #[arg(long, global = true)]
     json: bool,
+    /// For `compare`: leave out HyperQueue and the failover of the core, which do not depend on the binary.
+    #[arg(long, hide = true)]
+    compared: bool,
+}
+
+#[derive(Debug, Subcommand)]
+enum Command {
+    /// Run benchmarks with the current binary and another one in turns, and print both figures and their ratio.
+    Compare {
+        /// The other binary, of version 0.1 or later. Rows that need a feature which it lacks are left out.
+        binary: PathBuf,
+        /// Benchmarks to run.
+        #[arg(default_values = ["start-up", "arrays", "launch-process", "offers", "failover"])]
+        names: Vec<Name>,
+    },
 }
 
 /// That of the binary, in which the bundled frameworks run.
@@ -106,35 +124,56 @@ async fn run() -> Result<()> {
     }
     let options = Options::parse();
     let _directory = environment::set_directory(options.directory.as_deref())?;
-    let names = if options.names.is_empty() { Name::value_variants().to_vec() } else { options.names };
-    let runs = options.runs.get();
-    for name in names {
+    if let Some(Command::Compare { binary, names }) = &options.command {
+        ensure!(!names.contains(&Name::Growth), "growth does not use the binary, so there is nothing to compare");
+        let names: Vec<String> = names.iter().map(|name| name.text()).collect();
+        return compare::run(binary, &names, options.runs.get(), options.zk, options.json);
+    }
+    let names = if options.names.is_empty() { Name::value_variants() } else { &options.names };
+    for &name in names {
         // Neither the user's logins nor the credential of an earlier benchmark are tried.
         Auth::Open.credential().adopt();
-        let figures = |name| Figures::new(name, options.json);
-        match name {
-            Name::Arrays => {
-                let peer = HyperQueue::find(options.hq.as_deref())?;
-                launch::arrays::run(&figures("arrays"), peer, runs).await?;
-            }
-            Name::StartUp => start_up::run(&figures("start-up"), runs)?,
-            Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk, runs).await?,
-            Name::LaunchDocker => launch::docker::run(&figures("launch-docker"), runs).await?,
-            Name::Latency => launch::latency::run(&figures("latency")).await?,
-            Name::Offers => offers::run(&figures("offers"), options.zk, runs).await?,
-            Name::Idle => idle::run(&figures("idle")).await?,
-            Name::AgentRestart => restart::agent::run(&figures("agent-restart"), runs).await?,
-            Name::LargeAgent => restart::large_agent::run(&figures("large-agent")).await?,
-            Name::Election => failover::election::run(&figures("election"), runs).await?,
-            Name::Failover => failover::run(&figures("failover"), runs).await?,
-            Name::Registry => registry::run(&figures("registry")).await?,
-            Name::Slurm => batch::slurm::run(&figures("slurm")).await?,
-            Name::Jobs => batch::jobs::run(&figures("jobs"), runs).await?,
-            Name::Services => services::run(&figures("services"), runs).await?,
-            Name::Traffic => traffic::run(&figures("traffic")).await?,
-            Name::Console => Box::pin(console::run(&figures("console"))).await?,
-            Name::Growth => growth::run(options.json)?,
-        }
+        Box::pin(measure(name, &options)).await?;
     }
     Ok(())
+}
+
+async fn measure(name: Name, options: &Options) -> Result<()> {
+    let figures = |name| Figures::new(name, options.json);
+    let runs = options.runs.get();
+    match name {
+        Name::Arrays => {
+            let peer = if options.compared { None } else { HyperQueue::find(options.hq.as_deref())? };
+            launch::arrays::run(&figures("arrays"), peer, runs).await
+        }
+        Name::StartUp => start_up::run(&figures("start-up"), runs),
+        Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk, runs).await,
+        Name::LaunchDocker => launch::docker::run(&figures("launch-docker"), runs).await,
+        Name::Latency => launch::latency::run(&figures("latency")).await,
+        Name::Offers => offers::run(&figures("offers"), options.zk, runs).await,
+        Name::Idle => idle::run(&figures("idle")).await,
+        Name::AgentRestart => restart::agent::run(&figures("agent-restart"), runs).await,
+        Name::LargeAgent => restart::large_agent::run(&figures("large-agent")).await,
+        Name::Election => failover::election::run(&figures("election"), runs).await,
+        Name::Failover => {
+            if !options.compared {
+                failover::run_core(&figures("failover"), runs)?;
+            }
+            failover::run(&figures("failover"), runs).await
+        }
+        Name::Registry => registry::run(&figures("registry")).await,
+        Name::Slurm => batch::slurm::run(&figures("slurm")).await,
+        Name::Jobs => batch::jobs::run(&figures("jobs"), runs).await,
+        Name::Services => services::run(&figures("services"), runs).await,
+        Name::Traffic => traffic::run(&figures("traffic")).await,
+        Name::Console => Box::pin(console::run(&figures("console"))).await,
+        Name::Growth => growth::run(options.json),
+    }
+}
+
+impl Name {
+    /// The name on the command line.
+    fn text(self) -> String {
+        self.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
+    }
 }

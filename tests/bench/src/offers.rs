@@ -6,7 +6,7 @@ use crate::{
     floor::echo,
     harness::{
         agents::{Agent, Agents, Lifetime},
-        clusters::{RegistryBackend, size},
+        clusters::{self, RegistryBackend, size},
         enrolment,
         feeder::{Feeder, Until},
         figures::{Figures, median},
@@ -34,19 +34,23 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     let mut backend = RegistryBackend::prepare(zookeeper).await?;
     let figures = backend.figures(figures);
     let (mut rates, mut unary, mut stream, mut pairs) = (Vec::new(), Vec::new(), Vec::new(), Vec::new());
-    let mut secured = Vec::new();
+    let (has_tls, mut secured) = (clusters::has_tls()?, Vec::new());
     for _ in 0..runs {
         let echoes = floor().await?;
         unary.push(echoes.unary);
         stream.push(echoes.stream);
         pairs.push(echoes.pairs());
         rates.push(rate(&mut backend, Security::Open).await?);
-        secured.push(rate(&mut backend, Security::Secured).await?);
+        if has_tls {
+            secured.push(rate(&mut backend, Security::Secured).await?);
+        }
     }
     let (rate, secured) = (median(&mut rates), median(&mut secured));
     figures.print("round_trips_per_second", rate, "1/s");
-    figures.print("round_trips_per_second_tls", secured, "1/s");
-    figures.print("ratio_tls_to_plain", secured / rate, "1");
+    if has_tls {
+        figures.print("round_trips_per_second_tls", secured, "1/s");
+        figures.print("ratio_tls_to_plain", secured / rate, "1");
+    }
     let floor = median(&mut pairs);
     figures.print("floor_per_second", floor, "1/s");
     figures.print("ratio_to_floor", rate / floor, "1");

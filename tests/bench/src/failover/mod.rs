@@ -6,7 +6,7 @@ mod network;
 pub(crate) mod simulated;
 
 use crate::harness::{
-    clusters::Masters,
+    clusters::{self, Masters},
     figures::{Figures, median},
 };
 use anyhow::Result;
@@ -14,15 +14,23 @@ use anyhow::Result;
 /// Of the masters.
 const FLAGS: [&str; 2] = ["--zk-session-timeout", "6s"];
 
-pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
+/// Measures the core alone, inside this program.
+pub(crate) fn run_core(figures: &Figures, runs: usize) -> Result<()> {
     let mut core_seconds = Vec::new();
     for _ in 0..runs {
         core_seconds.push(core::seconds()?);
     }
     figures.print("core_seconds", median(&mut core_seconds), "s");
+    Ok(())
+}
+
+pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let plain = network::run(Masters::start(1, &FLAGS).await?, runs).await?;
     figures.print("seconds", plain.last, "s");
     figures.print("seconds_to_first_offer", plain.first, "s");
+    if !clusters::has_tls()? {
+        return Ok(());
+    }
     let secured = network::run(Masters::start_secured(&FLAGS).await?, runs).await?;
     figures.print("seconds_tls", secured.last, "s");
     figures.print("seconds_to_first_offer_tls", secured.first, "s");

@@ -14,7 +14,7 @@ use e2e::{
     wait::until,
 };
 use nix::sys::signal::Signal;
-use std::path::PathBuf;
+use std::{path::PathBuf, process::Command};
 use tempfile::TempDir;
 
 /// How the binaries are built that are measured: as this program is, so that one that is being written can be tried
@@ -34,6 +34,20 @@ pub(crate) fn plan(agents: usize, resources: &str) -> Plan {
 /// The binary that is measured: the one that `PROFFER_TEST_BINARY` names, or the result of `cargo build --release`.
 pub(crate) fn binary() -> Result<PathBuf> {
     proffer(PROFILE)
+}
+
+/// Whether the binary can secure a cluster. Version 0.1 cannot.
+pub(crate) fn has_tls() -> Result<bool> {
+    accepts(&["master", "--secure", "--help"])
+}
+
+/// Whether the binary has Slurm's commands. Version 0.1 has none.
+pub(crate) fn has_slurm() -> Result<bool> {
+    accepts(&["slurm", "--help"])
+}
+
+fn accepts(arguments: &[&str]) -> Result<bool> {
+    Ok(Command::new(binary()?).args(arguments).output().context("start the binary")?.status.success())
 }
 
 /// Ends a cluster. Its files stay until the end: see [`super::environment::set_directory`].

@@ -25,7 +25,9 @@ const ROWS: [(&str, Array, usize); 3] = [
 ];
 
 pub(crate) async fn run(figures: &Figures, peer: Option<HyperQueue>, runs: usize) -> Result<()> {
-    let mut rows: Vec<_> = ROWS.into_iter().map(|row| (row, Vec::new())).collect();
+    let has_slurm = clusters::has_slurm()?;
+    let rows = ROWS.into_iter().filter(|(_, array, _)| has_slurm || *array != Array::Sbatch);
+    let mut rows: Vec<_> = rows.map(|row| (row, Vec::new())).collect();
     let (mut floors, mut peers) = (Vec::new(), Vec::new());
     for _ in 0..runs {
         let stopwatch = Stopwatch::start()?;

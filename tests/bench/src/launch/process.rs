@@ -20,11 +20,13 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     let mut backend = RegistryBackend::prepare(zookeeper).await?;
     let figures = backend.figures(figures);
     let (mut rates, mut floors, mut wide) = (Vec::new(), Vec::new(), Vec::new());
-    let mut secured = Vec::new();
+    let (has_tls, mut secured) = (clusters::has_tls()?, Vec::new());
     for _ in 0..runs {
         floors.push(xargs::processes_per_second(TASKS)?);
         rates.push(rate(&mut backend, Open, Scalar::from_milli(100), TASKS).await?);
-        secured.push(rate(&mut backend, Secured, Scalar::from_milli(100), TASKS).await?);
+        if has_tls {
+            secured.push(rate(&mut backend, Secured, Scalar::from_milli(100), TASKS).await?);
+        }
         wide.push(rate(&mut backend, Open, Scalar::from_units(1), TASKS / 4).await?);
     }
     let (rate, floor, wide) = (median(&mut rates), median(&mut floors), median(&mut wide));
@@ -33,9 +35,11 @@ pub(crate) async fn run(figures: &Figures, zookeeper: bool, runs: usize) -> Resu
     figures.print("ratio_to_floor", rate / floor, "1");
     figures.print("tasks_per_second_cpus_1", wide, "1/s");
     figures.print("ratio_to_floor_cpus_1", wide / floor, "1");
-    let secured = median(&mut secured);
-    figures.print("tasks_per_second_tls", secured, "1/s");
-    figures.print("ratio_tls_to_plain", secured / rate, "1");
+    if has_tls {
+        let secured = median(&mut secured);
+        figures.print("tasks_per_second_tls", secured, "1/s");
+        figures.print("ratio_tls_to_plain", secured / rate, "1");
+    }
     Ok(())
 }
 
