@@ -25,10 +25,10 @@ pub enum Cost {
 }
 
 impl Cost {
-    /// The time that `work` takes. It is never inlined, so that a profiler can tell the work from its preparations.
+    /// The time that `work` takes, with the processor's caches as the preparations left them. It is never inlined, so
+    /// that a profiler can tell the work from its preparations.
     #[inline(never)]
     pub fn time<T>(work: impl FnOnce() -> T) -> Self {
-        empty_caches();
         let start = Instant::now();
         let result = work();
         let elapsed = start.elapsed();
@@ -96,9 +96,8 @@ impl Operation {
     }
 }
 
-/// Pushes the prepared state out of the processor's caches. Otherwise only the usual size would start with its state in
-/// them, and the factor would show the size of the caches instead of the growth of the work.
-fn empty_caches() {
+/// Pushes the prepared state out of the processor's caches, as other work on the machine would.
+pub(crate) fn empty_caches() {
     const CACHE_LINE: usize = 64;
     static BALLAST: LazyLock<Vec<u8>> = LazyLock::new(|| vec![1; 64 << 20]);
     black_box(black_box(&*BALLAST).iter().step_by(CACHE_LINE).fold(0, |sum, byte| sum ^ byte));

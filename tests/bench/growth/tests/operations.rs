@@ -14,3 +14,14 @@ fn every_operation_runs_at_a_small_size_and_has_a_name_of_its_own() {
         assert!(names.insert(operation.name), "{} is there twice", operation.name);
     }
 }
+
+#[test]
+fn a_whole_name_selects_one_operation_and_a_part_selects_all_that_contain_it() {
+    let names = |word: &str| {
+        growth::select(&[word.to_owned()]).map(|all| all.iter().map(|operation| operation.name).collect::<Vec<_>>())
+    };
+    assert_eq!(names("decline-offers-round").unwrap(), ["decline-offers-round"]);
+    assert_eq!(names("offers-round").unwrap(), ["decline-offers-round", "decline-offers-round-cold"]);
+    assert!(names("nothing").is_err());
+    assert_eq!(growth::select(&[]).unwrap().len(), growth::operations().len());
+}

@@ -7,8 +7,8 @@ use master_core::{
 };
 use proto_types::{
     AgentId, AgentInfo, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Labels, Now, OfferId,
-    Principal, Role, SessionId, TASK_FORMAT, TaskInfo, TaskKey, TaskState, TaskStatus,
-    link::{AgentTask, FromAgent, Registration, ToAgent},
+    Principal, Role, SessionId, TASK_FORMAT, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
+    link::{AgentLaunch, AgentTask, FromAgent, Registration, ToAgent},
     offer::REFUSE_MAX,
     registry::Fact,
     scheduling::{Call, Event, Reply, Subscribe, Wants},
@@ -29,6 +29,8 @@ pub(super) struct Cluster {
     schedulers: Vec<(FrameworkId, SessionId)>,
     /// Unanswered offers, with the index of their scheduler.
     pub(super) offers: Vec<(usize, Vec<OfferId>)>,
+    /// Launches that agents have not answered, with the index of their agent.
+    launches: Vec<(usize, AgentLaunch)>,
     pub(super) seen: Seen,
 }
 
@@ -66,6 +68,7 @@ impl Cluster {
             agents: Vec::new(),
             schedulers: Vec::new(),
             offers: Vec::new(),
+            launches: Vec::new(),
             seen: Seen::default(),
         }
     }
@@ -76,6 +79,9 @@ impl Cluster {
         for effect in &self.effects {
             match &effect.body {
                 Body::ToAgent(_, ToAgent::Registered { id, .. }) => self.agents.push(id.clone()),
+                Body::ToAgent(link, ToAgent::Launch(launch)) => {
+                    self.launches.push((link.0 as usize, (**launch).clone()))
+                }
                 Body::ToScheduler(connection, numbered) => match &numbered.event {
                     Event::Subscribed { framework, session, .. } => {
                         self.schedulers.push((framework.clone(), session.clone()))
@@ -173,6 +179,22 @@ impl Cluster {
 
     pub(super) fn update(&mut self, agent: usize, key: &TaskKey, state: TaskState, sequence: u64) {
         self.say(agent, FromAgent::Updates(vec![(key.framework.clone(), status(key, state, sequence))]));
+    }
+
+    /// Each agent reports in one message that its new tasks have run and finished. Returns the acknowledgements.
+    pub(super) fn finish_launched(&mut self) -> Vec<(TaskId, u64)> {
+        let mut acknowledgements = Vec::new();
+        for (agent, launched) in std::mem::take(&mut self.launches) {
+            let mut updates = Vec::new();
+            for task in &launched.launch.tasks {
+                let key = TaskKey { framework: launched.framework.clone(), task: task.id.clone() };
+                updates.push((key.framework.clone(), status(&key, TaskState::Running, 1)));
+                updates.push((key.framework.clone(), status(&key, TaskState::Finished, 2)));
+                acknowledgements.push((key.task, 2));
+            }
+            self.say(agent, FromAgent::Updates(updates));
+        }
+        acknowledgements
     }
 
     fn say(&mut self, agent: usize, message: FromAgent) {

@@ -1,7 +1,10 @@
 //! Offers that frameworks decline.
 
 use super::cluster::{Cluster, task};
-use crate::{Cost, measure::median};
+use crate::{
+    Cost,
+    measure::{empty_caches, median},
+};
 use anyhow::{Result, ensure};
 use proto_types::Role;
 
@@ -17,8 +20,18 @@ pub(super) fn decline_50_agents(frameworks: usize) -> Result<Cost> {
     Ok(cost)
 }
 
+/// Each round follows the declines immediately.
+pub(super) fn warm_round(agents: usize) -> Result<Cost> {
+    round_after_declines(agents, || ())
+}
+
+/// Each round starts with empty processor caches.
+pub(super) fn cold_round(agents: usize) -> Result<Cost> {
+    round_after_declines(agents, empty_caches)
+}
+
 /// The median of six rounds of Mesos's benchmark DeclineOffers, with one framework for ten agents.
-pub(super) fn round_after_declines(agents: usize) -> Result<Cost> {
+fn round_after_declines(agents: usize, before_round: fn()) -> Result<Cost> {
     const ROUNDS: usize = 6;
     let frameworks = (agents / 10).max(ROUNDS + 1);
     let ports: Vec<String> = (31_000..31_030).step_by(2).map(|port| format!("{port}-{port}")).collect();
@@ -33,6 +46,7 @@ pub(super) fn round_after_declines(agents: usize) -> Result<Cost> {
     let mut costs = Vec::new();
     for _ in 0..ROUNDS {
         cluster.decline();
+        before_round();
         costs.push(cluster.time(Cluster::allocate));
         ensure!(cluster.seen.offers == agents);
     }

@@ -5,7 +5,7 @@ use crate::Cost;
 use anyhow::{Result, ensure};
 use master_core::{Input, OperatorCall};
 use proto_types::{
-    Filters, Role, TaskKey, TaskState,
+    Filters, RequestId, Role, TaskKey, TaskState,
     scheduling::{Accept, Acceptance, Call},
     task::Launch,
 };
@@ -76,6 +76,34 @@ pub(super) fn accept_groups(groups: usize) -> Result<Cost> {
     let accept = Accept { request: "request".parse()?, acceptances, all_or_nothing: false, malformed: BTreeSet::new() };
     let cost = cluster.time(|cluster| cluster.call(0, Call::Accept(accept)));
     ensure!(cluster.seen.launched == 2 * groups);
+    Ok(cost)
+}
+
+/// Tasks go through 40 agents with 8 cpus each, as in `bench offers`: offer, accept, two updates, acknowledgement.
+pub(super) fn launch_and_end(count: usize) -> Result<Cost> {
+    const CPUS: usize = 8;
+    let mut cluster = Cluster::new()?;
+    cluster.add_frameworks(1, &Role::any());
+    cluster.add_agents(40, &format!("cpus:{CPUS};mem:8192;disk:8192;ports:[31000-32000]"))?;
+    let mut tasks = (0..count).map(|index| task(index, "cpus:1")).collect::<Result<Vec<_>>>()?;
+    let requests = (0..count.div_ceil(40 * CPUS)).map(|number| RequestId::new(number.to_string()));
+    let requests = requests.collect::<Result<Vec<_>, _>>()?;
+    let cost = cluster.time(|cluster| {
+        for request in requests {
+            cluster.allocate();
+            let mut acceptances = Vec::new();
+            for offer in cluster.offers.drain(..).flat_map(|(_, offers)| offers) {
+                let tasks = tasks.split_off(tasks.len().saturating_sub(CPUS));
+                let launches = vec![Launch { executor: None, tasks, group: false }];
+                acceptances.push(Acceptance { offers: vec![offer], launches, filters: Filters::default() });
+            }
+            let accept = Accept { request, acceptances, all_or_nothing: false, malformed: BTreeSet::new() };
+            cluster.call(0, Call::Accept(accept));
+            let acknowledgements = cluster.finish_launched();
+            cluster.call(0, Call::Acknowledge(acknowledgements));
+        }
+    });
+    ensure!(cluster.seen.launched == count && cluster.seen.unacknowledged == 0);
     Ok(cost)
 }
 
