@@ -15,6 +15,7 @@ mod metering;
 mod operating;
 mod primes;
 mod recovery;
+mod reported_output;
 mod reserving;
 mod successors;
 mod tasks;
