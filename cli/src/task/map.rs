@@ -130,6 +130,16 @@ impl ProgressDisplay {
         Self { bar, failures: Vec::new(), write_error: None }
     }
 
+    fn show(&self, outcome: &Outcome) -> io::Result<()> {
+        // Suspending the bar draws it again, so empty outputs are skipped.
+        for (sink, bytes) in [(Sink::Stdout, &outcome.stdout), (Sink::Stderr, &outcome.stderr)] {
+            if !bytes.is_empty() {
+                self.bar.suspend(|| Screen::with_colours(sink).show(bytes))?;
+            }
+        }
+        Ok(())
+    }
+
     fn end(self, progress: Progress) -> Result<ExitCode> {
         self.bar.finish_and_clear();
         if let Some(error) = self.write_error {
@@ -157,11 +167,7 @@ impl Observer for ProgressDisplay {
     }
 
     fn outcome(&mut self, outcome: Outcome) {
-        let written = self.bar.suspend(|| {
-            Screen::with_colours(Sink::Stdout).show(&outcome.stdout)?;
-            Screen::with_colours(Sink::Stderr).show(&outcome.stderr)
-        });
-        if let Err(error) = written {
+        if let Err(error) = self.show(&outcome) {
             self.write_error.get_or_insert(error);
         }
         if !outcome.ok {
