@@ -2,6 +2,7 @@
 
 mod demo;
 mod jobs;
+mod map;
 mod names;
 mod releases;
 mod services;

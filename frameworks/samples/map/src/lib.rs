@@ -1,8 +1,11 @@
 //! `map` runs one task per input, in parallel while the cluster has room, and collects the outputs in order.
 //!
 //! It is an ordinary framework that you can read as an example. The module `scheduler` decides which input runs on
-//! which offer, and the module `outputs` fetches each task's output.
+//! which offer. Small outputs come with each task's last update, and the module `outputs` fetches the others. The module
+//! `chains` lets short tasks follow each other without new offers.
 
+mod attempts;
+mod chains;
 mod job;
 mod outputs;
 mod scheduler;

@@ -1,7 +1,7 @@
-//! Fetches the output of tasks.
+//! Fetches the outputs that did not come with their task's last update.
 
 use proffer_framework::{
-    Handle, MasterAddress,
+    Handle, MasterAddress, TaskOutput,
     operator::{FileWanted, Operator, OperatorError},
 };
 use std::{
@@ -22,13 +22,6 @@ const OUTPUT_BYTES_MAX: usize = 256 << 20;
 const FETCH_TIMEOUT: Duration = Duration::from_secs(60);
 const RETRY: Duration = Duration::from_millis(200);
 
-/// A task's standard output and standard error.
-#[derive(Debug)]
-pub(crate) struct Output {
-    pub(crate) stdout: Vec<u8>,
-    pub(crate) stderr: Vec<u8>,
-}
-
 /// Why an output cannot be fetched. Each variant starts with the output's name.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum FetchError {
@@ -44,7 +37,7 @@ pub(crate) enum FetchError {
 #[derive(Debug)]
 pub(crate) enum Message<T> {
     /// A task's output, or why it could not be fetched.
-    Output(T, Result<Output, FetchError>),
+    Output(T, Result<TaskOutput, FetchError>),
     Stalled(proffer_framework::Explanation),
 }
 
@@ -111,7 +104,7 @@ async fn read_both(
     framework: String,
     task: String,
     agent: String,
-) -> Result<Output, FetchError> {
+) -> Result<TaskOutput, FetchError> {
     let wanted = |path: &str| FileWanted {
         framework: framework.clone(),
         task: task.clone(),
@@ -121,7 +114,7 @@ async fn read_both(
     };
     let stdout = read(operator, &wanted("stdout")).await?;
     let stderr = read(operator, &wanted("stderr")).await?;
-    Ok(Output { stdout, stderr })
+    Ok(TaskOutput::new(stdout, stderr))
 }
 
 /// Reads a file, and retries while the agent or the master is unreachable.

@@ -2,15 +2,17 @@
 
 use crate::{
     Error, Job, Observer, Outcome, Progress,
-    outputs::{FetchError, Message, Output, Outputs, Waker},
+    attempts::{Attempt, Queue},
+    chains::Chains,
+    outputs::{FetchError, Message, Outputs, Waker},
 };
 use proffer_framework::{
     Context, ErrorChain, FrameworkId, MasterAddress, Offer, Packing, Rejection, RejectionKind, Resources, Scheduler,
-    Subject, TaskId, TaskState, TaskStatus,
+    Subject, TaskId, TaskInfo, TaskOutput, TaskState, TaskStatus,
 };
 use std::{
-    collections::{BTreeMap, HashMap, VecDeque},
-    time::Duration,
+    collections::{BTreeMap, HashMap},
+    time::{Duration, Instant},
 };
 use tokio::sync::mpsc;
 
@@ -27,17 +29,8 @@ const FETCHING_MAX: usize = 400;
 /// How long offers are declined at that limit. With the default of several seconds, the cluster would stand idle.
 const FETCHING_PAUSE: Duration = Duration::from_millis(50);
 
-/// An attempt at an input.
-#[derive(Debug, Clone)]
-struct Attempt {
-    index: usize,
-    /// The number of this attempt, which is part of the task's id.
-    number: u32,
-    /// How many of the input's attempts the cluster lost.
-    losses: u32,
-    agent: String,
-    running_since: Option<u64>,
-}
+/// Successors are added to a launch up to this size in bytes, which is well below the limit of an Accept.
+const LAUNCH_BYTES_MAX: usize = 1 << 20;
 
 /// A task that has ended.
 #[derive(Debug)]
@@ -53,8 +46,10 @@ pub(crate) struct MapScheduler<'a> {
     outputs: Outputs<Ended>,
     messages: mpsc::Receiver<Message<Ended>>,
     framework: Option<FrameworkId>,
-    queue: VecDeque<Attempt>,
-    running: HashMap<TaskId, Attempt>,
+    queue: Queue,
+    /// The tasks that run or wait on an agent.
+    launched: HashMap<TaskId, Attempt>,
+    chains: Chains,
     /// Outcomes that wait for those of earlier inputs.
     waiting: BTreeMap<usize, Outcome>,
     next_outcome: usize,
@@ -74,8 +69,7 @@ impl<'a> MapScheduler<'a> {
             false => job.task(0, 1)?.resources,
         };
         let (outputs, waker, messages) = Outputs::new(masters.to_vec());
-        let attempt = |index| Attempt { index, number: 1, losses: 0, agent: String::new(), running_since: None };
-        let queue = (0..job.inputs.len()).map(attempt).collect();
+        let queue = Queue::of(job.inputs.len());
         let progress = Progress { total: job.inputs.len(), ..Progress::default() };
         let scheduler = Self {
             job,
@@ -85,7 +79,8 @@ impl<'a> MapScheduler<'a> {
             messages,
             framework: None,
             queue,
-            running: HashMap::new(),
+            launched: HashMap::new(),
+            chains: Chains::default(),
             waiting: BTreeMap::new(),
             next_outcome: 0,
             fetching: 0,
@@ -112,34 +107,60 @@ impl<'a> MapScheduler<'a> {
     }
 
     fn report_progress(&mut self) {
-        self.progress.running = self.running.len();
+        self.progress.running = self.chains.running();
         self.observer.progress(self.progress);
     }
 
-    /// Launches waiting inputs on an offer until it is full.
-    fn fill(&mut self, context: &mut Context<'_>, offer: &Offer) {
+    /// Makes tasks of waiting inputs until the offer is full.
+    fn fill(&mut self, offer: &Offer) -> Vec<TaskInfo> {
         let mut packing = Packing::new(offer);
         let mut tasks = Vec::new();
         while !self.queue.is_empty() && self.fetching < FETCHING_MAX {
             let Some(resources) = packing.take(&self.needs) else { break };
-            let Some(mut attempt) = self.queue.pop_front() else { break };
-            match self.job.task(attempt.index, attempt.number) {
-                Ok(mut task) => {
-                    task.resources = resources;
-                    attempt.agent.clone_from(&offer.agent_info.hostname);
-                    self.running.insert(task.id.clone(), attempt);
-                    tasks.push(task);
-                }
-                Err(error) => self.fail(attempt, None, error.to_string(), None),
+            let Some(attempt) = self.queue.pop() else { break };
+            tasks.extend(self.begin(attempt, offer, resources));
+        }
+        tasks
+    }
+
+    /// Gives each task so many successors. It does so in turns, so that inputs start in their order.
+    fn add_successors(&mut self, offer: &Offer, tasks: &mut Vec<TaskInfo>, successors: usize) {
+        let firsts = tasks.len();
+        let attempts = tasks.iter().filter_map(|task| self.launched.get(&task.id));
+        let mut bytes: usize = attempts.map(|attempt| self.job.task_bytes(attempt.index)).sum();
+        for turn in 0..firsts * successors {
+            let Some(mut attempt) = self.queue.pop() else { break };
+            bytes += self.job.task_bytes(attempt.index);
+            if bytes > LAUNCH_BYTES_MAX {
+                return self.queue.push(attempt);
             }
+            let first = &tasks[turn % firsts];
+            attempt.successor_of = Some(first.id.clone());
+            let successor = self.begin(attempt, offer, first.resources.clone());
+            tasks.extend(successor);
         }
-        if tasks.is_empty() && self.fetching >= FETCHING_MAX {
-            context.decline_for([offer.id.clone()], FETCHING_PAUSE);
-        } else if tasks.is_empty() {
-            context.decline(offer);
-        } else {
-            context.launch(offer, tasks);
+    }
+
+    /// Makes the task for an attempt, and counts it as launched. An input fails here if its task is invalid.
+    fn begin(&mut self, mut attempt: Attempt, offer: &Offer, resources: Resources) -> Option<TaskInfo> {
+        let mut task = match self.job.task(attempt.index, attempt.number()) {
+            Ok(task) => TaskInfo { resources, ..task },
+            Err(error) => {
+                self.fail(attempt, None, error.to_string(), None);
+                return None;
+            }
+        };
+        if let Some(first) = &attempt.successor_of {
+            task.follow(first);
         }
+        self.chains.add(attempt.successor_of.as_ref().unwrap_or(&task.id).clone(), Instant::now());
+        attempt.agent.clone_from(&offer.agent_info.hostname);
+        self.launched.insert(task.id.clone(), attempt);
+        Some(task)
+    }
+
+    fn leave_chain(&mut self, task: &TaskId, attempt: &Attempt, has_run: bool) {
+        self.chains.remove(attempt.successor_of.as_ref().unwrap_or(task), has_run, Instant::now());
     }
 
     /// Asks for offers while inputs are waiting, and suppresses offers otherwise.
@@ -159,26 +180,32 @@ impl<'a> MapScheduler<'a> {
             let message = format!("lost {LOSSES_MAX} times; the last time: {message}");
             return self.fail(attempt, None, message, None);
         }
-        attempt.number += 1;
-        attempt.running_since = None;
-        self.queue.push_back(attempt);
+        self.queue.push(attempt);
     }
 
-    fn on_output(&mut self, ended: Ended, output: Result<Output, FetchError>) {
-        self.fetching -= 1;
+    /// Takes the output from the task's last update, or fetches it if the update has none.
+    fn collect_output(&mut self, mut ended: Ended) {
+        if let Some(output) = ended.status.take_output() {
+            return self.on_output(ended, Ok(output));
+        }
+        let framework = self.framework.as_ref().map(ToString::to_string).unwrap_or_default();
+        let task = ended.status.task.to_string();
+        let agent = ended.status.agent.as_ref().map(ToString::to_string).unwrap_or_default();
+        self.fetching += 1;
+        self.outputs.fetch(ended, framework, task, agent);
+    }
+
+    fn on_output(&mut self, ended: Ended, output: Result<TaskOutput, FetchError>) {
         let Ended { mut attempt, status } = ended;
         let succeeded = status.state == TaskState::Finished;
         match output {
             Ok(output) if succeeded => self.finish(&attempt, &status, true, String::new(), output),
             Err(error) if succeeded => self.lost(attempt, &ErrorChain(&error).to_string()),
             output => {
-                let made = attempt.number - attempt.losses;
-                if made <= self.job.retries {
-                    attempt.number += 1;
-                    attempt.running_since = None;
+                if attempt.failures < self.job.retries {
+                    attempt.failures += 1;
                     self.progress.retried += 1;
-                    self.queue.push_back(attempt);
-                    return;
+                    return self.queue.push(attempt);
                 }
                 let message = describe(&status);
                 self.fail(attempt, Some(&status), message, output.ok());
@@ -186,15 +213,15 @@ impl<'a> MapScheduler<'a> {
         }
     }
 
-    fn fail(&mut self, attempt: Attempt, status: Option<&TaskStatus>, message: String, output: Option<Output>) {
-        let output = output.unwrap_or(Output { stdout: Vec::new(), stderr: Vec::new() });
+    fn fail(&mut self, attempt: Attempt, status: Option<&TaskStatus>, message: String, output: Option<TaskOutput>) {
+        let output = output.unwrap_or_default();
         match status {
             Some(status) => self.finish(&attempt, status, false, message, output),
             None => self.push_outcome(&attempt, None, Duration::ZERO, false, message, output),
         }
     }
 
-    fn finish(&mut self, attempt: &Attempt, status: &TaskStatus, ok: bool, message: String, output: Output) {
+    fn finish(&mut self, attempt: &Attempt, status: &TaskStatus, ok: bool, message: String, output: TaskOutput) {
         let since = attempt.running_since.unwrap_or(status.timestamp.0);
         let duration = Duration::from_millis(status.timestamp.0.saturating_sub(since));
         self.push_outcome(attempt, status.exit_code, duration, ok, message, output);
@@ -207,7 +234,7 @@ impl<'a> MapScheduler<'a> {
         duration: Duration,
         ok: bool,
         message: String,
-        output: Output,
+        output: TaskOutput,
     ) {
         let counted = if ok { &mut self.progress.succeeded } else { &mut self.progress.failed };
         *counted += 1;
@@ -219,7 +246,7 @@ impl<'a> MapScheduler<'a> {
             message,
             stdout: output.stdout,
             stderr: output.stderr,
-            attempts: attempt.number - attempt.losses,
+            attempts: attempt.failures + 1,
             duration,
             agent: attempt.agent.clone(),
         };
@@ -247,15 +274,25 @@ impl Scheduler for MapScheduler<'_> {
     }
 
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
-        for offer in &offers {
-            self.fill(context, offer);
+        // Free resources come first. Only inputs that find no room become successors.
+        let launches: Vec<_> = offers.iter().map(|offer| self.fill(offer)).collect();
+        let successors = self.chains.successors(self.queue.len());
+        for (offer, mut tasks) in offers.iter().zip(launches) {
+            self.add_successors(offer, &mut tasks, successors);
+            if !tasks.is_empty() {
+                context.launch(offer, tasks);
+            } else if self.fetching >= FETCHING_MAX {
+                context.decline_for([offer.id.clone()], FETCHING_PAUSE);
+            } else {
+                context.decline(offer);
+            }
         }
         self.settle(context);
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
         if status.state == TaskState::Running {
-            if let Some(attempt) = self.running.get_mut(&status.task) {
+            if let Some(attempt) = self.launched.get_mut(&status.task) {
                 attempt.running_since.get_or_insert(status.timestamp.0);
             }
             return;
@@ -263,14 +300,13 @@ impl Scheduler for MapScheduler<'_> {
         if !status.state.is_terminal() && status.state != TaskState::Unknown {
             return;
         }
-        let Some(attempt) = self.running.remove(&status.task) else { return };
+        let Some(attempt) = self.launched.remove(&status.task) else { return };
+        let is_unstarted = attempt.ends_unstarted(&status);
+        self.leave_chain(&status.task, &attempt, !is_unstarted);
         match status.state {
+            _ if is_unstarted => self.queue.push(Attempt { unstarted: attempt.unstarted + 1, ..attempt }),
             TaskState::Finished | TaskState::Failed | TaskState::Killed => {
-                let framework = self.framework.as_ref().map(ToString::to_string).unwrap_or_default();
-                let task = status.task.to_string();
-                let agent = status.agent.as_ref().map(ToString::to_string).unwrap_or_default();
-                self.fetching += 1;
-                self.outputs.fetch(Ended { attempt, status }, framework, task, agent);
+                self.collect_output(Ended { attempt, status });
             }
             TaskState::Error => self.fail(attempt, Some(&status), describe(&status), None),
             _ => self.lost(attempt, &describe(&status)),
@@ -279,8 +315,16 @@ impl Scheduler for MapScheduler<'_> {
     }
 
     fn rejected(&mut self, context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
-        let Some(attempt) = self.running.remove(&task) else { return };
+        let Some(attempt) = self.launched.remove(&task) else { return };
+        self.leave_chain(&task, &attempt, false);
         match rejection.kind {
+            kind if attempt.successor_of.is_some() => {
+                // Old masters and agents refuse successors. If the input itself is wrong, its next task shows that.
+                if matches!(kind, RejectionKind::Invalid | RejectionKind::Conflict) {
+                    self.chains.refuse();
+                }
+                self.queue.push(Attempt { unstarted: attempt.unstarted + 1, ..attempt });
+            }
             RejectionKind::Invalid | RejectionKind::Unauthorized => {
                 let message = format!("{} {}", rejection.field, rejection.message);
                 self.fail(attempt, None, message.trim().to_owned(), None);
@@ -295,7 +339,7 @@ impl Scheduler for MapScheduler<'_> {
             return;
         }
         context.after(STALL_CHECK, STALL_TOKEN);
-        if self.running.is_empty() && self.fetching == 0 && !self.queue.is_empty() {
+        if self.launched.is_empty() && self.fetching == 0 && !self.queue.is_empty() {
             let (handle, resources) = (context.handle(), self.needs.clone());
             self.outputs.stalled(async move { handle.explain(Subject::Shape { resources, role: None }).await.ok() });
         }
@@ -304,7 +348,10 @@ impl Scheduler for MapScheduler<'_> {
     fn woken(&mut self, context: &mut Context<'_>) {
         while let Ok(message) = self.messages.try_recv() {
             match message {
-                Message::Output(ended, output) => self.on_output(ended, output),
+                Message::Output(ended, output) => {
+                    self.fetching -= 1;
+                    self.on_output(ended, output);
+                }
                 Message::Stalled(explanation) => self.observer.stalled(&explanation),
             }
         }
