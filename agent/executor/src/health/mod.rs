@@ -2,7 +2,7 @@
 
 use crate::{
     fetch::{io_message, root_cause},
-    host::users::{self, Account},
+    host::{recent_users, users::{self, Account}},
 };
 use bollard::{
     Docker,
@@ -158,7 +158,7 @@ async fn process(
 ) -> Result<(), Error> {
     let (program, arguments) = command.split_first().ok_or(Error::NoCommand)?;
     let user = match user {
-        Some(name) => users::look_up_other(name).await?,
+        Some(name) => recent_users::look_up_other(name).await?,
         None => None,
     };
     let mut starting = tokio::process::Command::new(program);

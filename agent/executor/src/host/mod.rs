@@ -4,6 +4,7 @@ pub(crate) mod descendants;
 pub(crate) mod descriptors;
 pub mod gpus;
 pub mod procfs;
+pub(crate) mod recent_users;
 pub mod rlimits;
 pub mod safe_path;
 pub mod umask;

@@ -147,11 +147,6 @@ pub fn find_other(name: &str) -> Result<Option<Account>, Error> {
     Ok(Some(find(name)?).filter(|account| account.user.as_raw() != own()))
 }
 
-/// The same without holding up the thread: where a directory service knows the users, its answer may take long.
-pub(crate) async fn look_up_other(name: String) -> Result<Option<Account>, Error> {
-    tokio::task::spawn_blocking(move || find_other(&name)).await?
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

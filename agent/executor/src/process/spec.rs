@@ -4,7 +4,7 @@ use super::{Error, ipc::NamespacePaths, mounts};
 use crate::{
     environment::{ExecutorContext, environment, with_machine},
     host::{
-        gpus,
+        gpus, recent_users,
         rlimits::{self, Limit},
         users::{self, Account},
     },
@@ -33,7 +33,7 @@ pub(crate) async fn spec(
         (command.value.clone(), arguments)
     };
     let user = match command.user.as_ref().or(launch.user.as_ref()) {
-        Some(name) => users::look_up_other(name.clone()).await?,
+        Some(name) => recent_users::look_up_other(name.clone()).await?,
         None => None,
     };
     let mut variables = users::variables(user.as_ref());
