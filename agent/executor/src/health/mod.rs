@@ -2,7 +2,10 @@
 
 use crate::{
     fetch::{io_message, root_cause},
-    host::{recent_users, users::{self, Account}},
+    host::{
+        recent_users,
+        users::{self, Account},
+    },
 };
 use bollard::{
     Docker,

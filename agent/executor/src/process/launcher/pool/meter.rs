@@ -3,7 +3,7 @@
 //! The kernel's peak includes the file cache, so it is only an upper bound. The peak without cache comes from samples, and
 //! from the largest process for what the samples miss.
 
-use super::cgroup_files::{USUAL_BYTES, number, read};
+use super::cgroup_files::{Counter, USUAL_BYTES, number};
 use crate::cgroup::Hierarchy;
 use proffer_proto::storage::v1::ProcessExited;
 use std::{
@@ -14,9 +14,8 @@ use std::{
 
 #[derive(Debug)]
 pub(crate) struct Meter {
-    is_unified: bool,
-    /// The directory that counts CPU time, if any.
-    account: Option<PathBuf>,
+    /// What counts CPU time, if anything.
+    account: Option<Account>,
     /// The CPU time of earlier tasks.
     before: CpuTime,
     /// The CPU time at the last measurement, until the reset after it.
@@ -26,6 +25,12 @@ pub(crate) struct Meter {
     /// The largest samples of the memory without cache, and of mapped files.
     used_bytes_max: u64,
     mapped_bytes_max: u64,
+}
+
+#[derive(Debug)]
+enum Account {
+    V1 { usage: Counter, stat: Counter },
+    V2 { stat: Counter },
 }
 
 /// The total is exact. The kernel only samples the two modes, so only their ratio is used.
@@ -42,15 +47,15 @@ impl Meter {
         let file = if is_unified { "memory.peak" } else { "memory.max_usage_in_bytes" };
         let peak = hierarchy.base("memory").join(name).join(file);
         let peak = File::options().read(true).write(true).open(&peak).or_else(|_| File::open(&peak)).ok();
-        Self {
-            is_unified,
-            account,
-            before: CpuTime::default(),
-            measured: None,
-            peak,
-            used_bytes_max: 0,
-            mapped_bytes_max: 0,
-        }
+        let account = account.map(|directory| {
+            let counter = |file| Counter::new(directory.join(file));
+            if is_unified {
+                Account::V2 { stat: counter("cpu.stat") }
+            } else {
+                Account::V1 { usage: counter("cpuacct.usage"), stat: counter("cpuacct.stat") }
+            }
+        });
+        Self { account, before: CpuTime::default(), measured: None, peak, used_bytes_max: 0, mapped_bytes_max: 0 }
     }
 
     /// Prepares for the next task. Returns false if earlier tasks would distort its peak: they left cached files, or the
@@ -91,17 +96,28 @@ impl Meter {
         ended.resident_kib_max = bytes / 1024;
     }
 
-    fn cpu_time(&self) -> Option<CpuTime> {
-        let account = self.account.as_ref()?;
-        if self.is_unified {
-            let stat = read(&account.join("cpu.stat"));
-            let [total_micros, user, system] =
-                ["usage_usec ", "user_usec ", "system_usec "].map(|name| number(&stat, name));
-            return (!stat.is_empty()).then_some(CpuTime { total_micros, user, system });
+    pub(crate) fn close_counters(&mut self) {
+        match &mut self.account {
+            Some(Account::V1 { usage, stat }) => [usage, stat].into_iter().for_each(Counter::close),
+            Some(Account::V2 { stat }) => stat.close(),
+            None => {}
         }
-        let nanos: u64 = read(&account.join("cpuacct.usage")).trim().parse().ok()?;
-        let stat = read(&account.join("cpuacct.stat"));
-        Some(CpuTime { total_micros: nanos / 1000, user: number(&stat, "user "), system: number(&stat, "system ") })
+    }
+
+    fn cpu_time(&mut self) -> Option<CpuTime> {
+        match self.account.as_mut()? {
+            Account::V1 { usage, stat } => {
+                let (nanos, stat) = (usage.value()?, stat.read());
+                let [user, system] = ["user ", "system "].map(|name| number(&stat, name));
+                Some(CpuTime { total_micros: nanos / 1000, user, system })
+            }
+            Account::V2 { stat } => {
+                let stat = stat.read();
+                let [total_micros, user, system] =
+                    ["usage_usec ", "user_usec ", "system_usec "].map(|name| number(&stat, name));
+                (!stat.is_empty()).then_some(CpuTime { total_micros, user, system })
+            }
+        }
     }
 
     fn peak_bytes(&self) -> Option<u64> {

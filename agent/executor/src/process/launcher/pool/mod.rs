@@ -7,6 +7,7 @@ pub(crate) mod meter;
 
 use super::fork_server::ForkServer;
 use crate::cgroup::{self, Hierarchy};
+use cgroup_files::Counters;
 use controllers::remove_everywhere;
 use meter::Meter;
 use nix::unistd::Pid;
@@ -79,11 +80,18 @@ pub(crate) struct Slot {
     /// Whether it was just seen to have no kills for lack of memory. It is not reused after one, so its counters start at 0.
     is_clean: bool,
     is_restricted: bool,
+    counters: Counters,
     /// Lives in the cgroup and starts its processes there.
     pub(crate) fork_server: ForkServer,
 }
 
 impl Slot {
+    /// Saves descriptors. The counters are opened again when the task ends.
+    pub(crate) fn close_counters(&mut self) {
+        self.counters.close();
+        self.meter.iter_mut().for_each(Meter::close_counters);
+    }
+
     /// Asks for a process, whose variables count only the GPUs that it can open here.
     pub(crate) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
         let Some(devices) = spec.devices.as_ref().filter(|_| self.is_restricted) else {
@@ -144,6 +152,7 @@ impl Pool {
         let fork_server = ForkServer::start(&procs_files.collect::<io::Result<Vec<_>>>()?)?;
         let meter = limits.measured.then(|| Meter::new(&self.hierarchy, &name, account));
         Ok(Slot {
+            counters: Counters::new(&self.hierarchy, &name),
             name,
             limits: limits.clone(),
             cpuset,
@@ -166,9 +175,8 @@ impl Pool {
 
     /// The processes of the slot's task that were killed for lack of memory.
     pub(crate) fn oom_kills(&self, slot: &mut Slot) -> OomKills {
-        let kills = self.hierarchy.oom_kills(&slot.name);
-        slot.is_clean = kills.count == 0;
-        kills
+        slot.is_clean = !slot.counters.has_oom_kills();
+        if slot.is_clean { OomKills::default() } else { self.hierarchy.oom_kills(&slot.name) }
     }
 
     pub(crate) fn sample(&self, slot: &mut Slot) {
@@ -181,6 +189,9 @@ impl Pool {
 
     /// The processes in the slot besides its fork server, whose end is noticed.
     pub(crate) fn processes(&self, slot: &mut Slot) -> Vec<i32> {
+        if slot.fork_server.is_alive() && slot.counters.has_one_process() {
+            return Vec::new();
+        }
         let Some(tree) = self.hierarchy.trees().first().map(|tree| tree.join(&slot.name)) else { return Vec::new() };
         let mut processes = cgroup_files::processes(&tree);
         match processes.iter().position(|pid| slot.fork_server.is(Pid::from_raw(*pid))) {
@@ -195,6 +206,7 @@ impl Pool {
         if !empty {
             slot.meter.iter_mut().for_each(Meter::on_leftover_processes);
             slot.is_clean = false;
+            slot.close_counters();
             self.dying.push(slot);
         } else if self.is_reusable(&mut slot) {
             self.idle.push(slot);
@@ -209,13 +221,13 @@ impl Pool {
 
     /// Whether the next task will notice nothing of the last one.
     fn is_reusable(&self, slot: &mut Slot) -> bool {
-        if !std::mem::take(&mut slot.is_clean) && self.hierarchy.oom_kills(&slot.name).count > 0 {
+        if !std::mem::take(&mut slot.is_clean) && slot.counters.has_oom_kills() {
             return false;
         }
         // A peak can only be reset if little memory is in use, and then files need not be asked for.
         let is_clean = match &mut slot.meter {
             Some(meter) if meter.has_peak() => meter.reset(),
-            meter => !cgroup_files::holds_files(&self.hierarchy, &slot.name) && meter.as_mut().is_none_or(Meter::reset),
+            meter => !slot.counters.holds_files(&self.hierarchy, &slot.name) && meter.as_mut().is_none_or(Meter::reset),
         };
         slot.fork_server.is_alive() && is_clean
     }

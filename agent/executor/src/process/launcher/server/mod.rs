@@ -40,6 +40,9 @@ use std::{
 /// How long a launcher without tasks and without an executor stays: an executor that is replaced comes back sooner.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 
+/// Running tasks whose cgroups keep their counters open. With more, descriptors could run out.
+const OPEN_COUNTERS_MAX: usize = 32;
+
 pub(crate) struct Server {
     listener: UnixListener,
     children: SignalFd,
@@ -191,6 +194,9 @@ impl Server {
                 pool.give_back(slot, true);
                 return Err(StartError::ForkServer(error));
             }
+        }
+        if self.processes.len() >= OPEN_COUNTERS_MAX {
+            slot.close_counters();
         }
         self.processes.insert(spec.task_id.clone(), Process::in_cgroup(slot, spec.memory_bytes));
         Ok(())
