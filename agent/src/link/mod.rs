@@ -27,6 +27,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_stream::wrappers::ReceiverStream;
+use tokio_util::task::AbortOnDropHandle;
 use tonic::{Code, Status, Streaming, transport::Channel};
 use tracing::{debug, info, warn};
 
@@ -247,6 +248,8 @@ impl Connector {
             Ok(Err(status)) => return ended_by(&status),
             Err(_) => return Ended::Broken("the master does not answer".to_owned()),
         };
+        let tickets = proffer_client::channel::keep_tickets(address.to_owned(), self.member.credential());
+        let _tickets = AbortOnDropHandle::new(tokio::spawn(tickets));
         let mut leader_change = std::pin::pin!(self.leader_change(address, leader));
         let (mut ping_timeout, mut is_registered) = (PING_TIMEOUT, false);
         loop {

@@ -20,6 +20,9 @@ const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 /// How long such a ping may go unanswered.
 const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
+/// The mean time between two checks whether session tickets are missing.
+const TICKETS_INTERVAL: Duration = Duration::from_secs(600);
+
 /// Why there is no channel.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -65,6 +68,24 @@ pub async fn to_master(address: &str, credential: &Credential) -> Result<Channel
     let credential = credential.clone();
     let connector = tower::service_fn(move |address| open(address, Some(credential.clone())));
     endpoint(address)?.connect_with_connector(connector).await.map_err(failed)
+}
+
+/// Fetches session tickets from the leader, for ever. A connection only gets tickets when it opens, and may be weeks old
+/// when its master fails.
+pub async fn keep_tickets(leader: String, credential: Credential) {
+    let host = leader.rsplit_once(':').map_or(leader.as_str(), |(host, _)| host);
+    loop {
+        let chance = f64::from(u16::from_be_bytes(crate::secrets::random())) / f64::from(u16::MAX);
+        tokio::time::sleep(TICKETS_INTERVAL.mul_f64(0.5 + chance)).await;
+        if !credential.keyring().needs_tickets() {
+            continue;
+        }
+        let fetch = async { tls::fetch_tickets(TcpStream::connect(&leader).await?, host, &credential).await };
+        let fetched = tokio::time::timeout(CONNECT_TIMEOUT, Box::pin(fetch)).await;
+        if let Err(error) = fetched.unwrap_or_else(|elapsed| Err(elapsed.into())) {
+            tracing::debug!(%error, %leader, "cannot fetch session tickets");
+        }
+    }
 }
 
 type Stream = TokioIo<Either<TcpStream, tls::QuietEof<tokio_rustls::client::TlsStream<TcpStream>>>>;

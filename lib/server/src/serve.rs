@@ -65,7 +65,7 @@ enum Endpoints {
 /// requests that a web page of another site sends, and its gate those of callers who lack a permission. With a gate,
 /// clients may speak TLS on the same port.
 pub async fn serve(listener: Listener, origin_check: OriginCheck, router: Router, stop: CancellationToken) {
-    let acceptor = origin_check.gate().map(|gate| Acceptor::new(Arc::clone(gate.keyring())));
+    let acceptor = origin_check.gate().map(gate::Gate::acceptor);
     let router = match origin_check.gate() {
         Some(gate) => router.layer(middleware::from_fn_with_state(gate.clone(), gate::check)),
         None => router.layer(Extension(Caller::unchecked())),

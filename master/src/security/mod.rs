@@ -24,7 +24,7 @@ use access::directory::Refusal;
 use arc_swap::ArcSwapOption;
 use futures::{FutureExt, future::BoxFuture};
 use membership::Member;
-use proffer_server::gate::{Denial, Proof, Verified, Verifier};
+use proffer_server::gate::{Denial, Proof, TicketKey, Verified, Verifier};
 use std::{path::PathBuf, sync::Arc, time::Duration};
 use tokio::sync::watch;
 use tonic::Status;
@@ -136,6 +136,13 @@ impl Verifier for Security {
 
     fn changes(&self) -> watch::Receiver<u64> {
         self.member.changes()
+    }
+
+    /// Only the leader has one, because only it knows whether the authority has been replaced.
+    fn ticket_key(&self) -> Option<TicketKey> {
+        let directory = self.current_access()?.directory();
+        let signer = directory.settings.as_ref()?.signer().filter(|signer| !signer.key.is_empty())?;
+        Some(TicketKey::of_authority(&signer.key))
     }
 }
 

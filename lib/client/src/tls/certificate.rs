@@ -93,6 +93,12 @@ pub fn details(certificate: &CertificateDer<'_>) -> Option<Details> {
     })
 }
 
+/// When the first of these certificates expires, in milliseconds since 1970. 0: there is none, or one is damaged.
+#[must_use]
+pub fn first_expiry(certificates: &[CertificateDer<'_>]) -> u64 {
+    certificates.iter().map(|one| details(one).map_or(0, |details| details.expires_ms)).min().unwrap_or(0)
+}
+
 /// Whether a certificate says that it may sign others.
 pub(super) fn is_authority(certificate: &CertificateDer<'_>) -> bool {
     x509_parser::certificate::X509Certificate::from_der(certificate).is_ok_and(|(_, parsed)| parsed.is_ca())

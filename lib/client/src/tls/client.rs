@@ -1,6 +1,6 @@
 //! The client's side of a handshake.
 
-use super::{InvalidCertificate, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit, trust::Signed};
+use super::{InvalidCertificate, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit, tickets::Session, trust::Signed};
 use crate::credentials::Credential;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, OtherError, SignatureScheme,
@@ -12,7 +12,7 @@ use rustls::{
     pki_types::{CertificateDer, ServerName, UnixTime},
 };
 use std::{error::Error, io, sync::Arc};
-use tokio::{io::AsyncWriteExt, net::TcpStream};
+use tokio::{io::AsyncWriteExt, net::TcpStream, sync::watch};
 use tokio_rustls::{TlsConnector, client::TlsStream};
 
 /// Which server a client wants to reach. Otherwise any agent could pose as a master and collect tokens.
@@ -36,13 +36,17 @@ enum Rejection {
 
 #[derive(Debug)]
 struct Verifier {
-    keyring: Arc<Keyring>,
+    trusted: watch::Receiver<Vec<String>>,
     expected: Expected,
+}
+
+fn verifier(keyring: &Keyring, expected: Expected) -> Arc<dyn ServerCertVerifier> {
+    Arc::new(Verifier { trusted: keyring.trusted(), expected })
 }
 
 impl Verifier {
     fn check(&self, own: &CertificateDer<'_>, others: &[CertificateDer<'_>]) -> Result<(), Rejection> {
-        let signed = Signed::check(own, others, &self.keyring.trusted().borrow()).map_err(Rejection::Invalid)?;
+        let signed = Signed::check(own, others, &self.trusted.borrow()).map_err(Rejection::Invalid)?;
         signed.check_time().map_err(Rejection::Invalid)?;
         match (signed.details.unit, self.expected) {
             (Some(Unit::Master), _) | (Some(Unit::Service), Expected::Framework) | (Some(_), Expected::Anybody) => {
@@ -93,12 +97,16 @@ impl ServerCertVerifier for Verifier {
 
 /// The settings of a client that checks servers by a keyring, and shows its certificate if it has one.
 pub(crate) fn configuration(keyring: &Arc<Keyring>, expected: Expected, protocols: &[&[u8]]) -> ClientConfig {
+    configuration_with(keyring, verifier(keyring, expected), protocols)
+}
+
+fn configuration_with(keyring: &Arc<Keyring>, verifier: Arc<dyn ServerCertVerifier>, protocols: &[&[u8]]) -> ClientConfig {
     let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER));
     let mut configuration = builder
         .with_protocol_versions(&[&rustls::version::TLS13])
         .expect("ring has TLS 1.3")
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(Verifier { keyring: Arc::clone(keyring), expected }))
+        .with_custom_certificate_verifier(verifier)
         .with_client_cert_resolver(Arc::clone(keyring) as _);
     configuration.resumption = Resumption::disabled();
     configuration.alpn_protocols = protocols.iter().chain([&OWN_CLIENT]).map(|protocol| protocol.to_vec()).collect();
@@ -112,18 +120,53 @@ pub async fn connect(
     credential: &Credential,
     expected: Expected,
 ) -> io::Result<TlsStream<TcpStream>> {
-    let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
-    let name = name.unwrap_or(ServerName::IpAddress(stream.peer_addr()?.ip().into()));
+    let keyring = credential.keyring();
+    if expected == Expected::Master && credential.token().is_none() && keyring.own().is_some() {
+        return connect_in(Session::resuming(keyring.tickets()), stream, host, credential).await;
+    }
     let protocols: &[&[u8]] = if credential.token().is_some() { &[WITH_TOKEN, b"h2"] } else { &[b"h2"] };
-    let configuration = configuration(credential.keyring(), expected, protocols);
-    let connected = TlsConnector::from(Arc::new(configuration)).connect(name, stream).await;
-    let mut stream = connected.map_err(|error| io::Error::other(credential.failure(&error)))?;
+    let mut stream = shake_hands(configuration(keyring, expected, protocols), stream, host, credential).await?;
     if let Some(token) = credential.token().filter(|_| stream.get_ref().1.alpn_protocol() == Some(WITH_TOKEN)) {
         let text = token.reveal();
         let length = u16::try_from(text.len()).map_err(io::Error::other)?;
         stream.write_all(&[&length.to_be_bytes(), text.as_bytes()].concat()).await?;
     }
     Ok(stream)
+}
+
+/// Asks a master for session tickets, and closes the connection. Only a leader issues any.
+pub async fn fetch_tickets(stream: TcpStream, host: &str, credential: &Credential) -> io::Result<()> {
+    let mut stream = connect_in(Session::fetching(credential.keyring().tickets()), stream, host, credential).await?;
+    stream.shutdown().await?;
+    tokio::io::copy(&mut super::QuietEof(Box::new(stream)), &mut tokio::io::sink()).await.map(drop)
+}
+
+/// Connects to a master with a certificate. Tickets arrive when the stream is first read.
+async fn connect_in(
+    session: Arc<Session>,
+    stream: TcpStream,
+    host: &str,
+    credential: &Credential,
+) -> io::Result<TlsStream<TcpStream>> {
+    let keyring = credential.keyring();
+    let verifier = Arc::clone(session.tickets.verifier.get_or_init(|| verifier(keyring, Expected::Master)));
+    let mut configuration = configuration_with(keyring, verifier, &[b"h2"]);
+    session.configure(&mut configuration);
+    let stream = shake_hands(configuration, stream, host, credential).await?;
+    session.established(stream.get_ref().1.peer_certificates().unwrap_or_default());
+    Ok(stream)
+}
+
+async fn shake_hands(
+    configuration: ClientConfig,
+    stream: TcpStream,
+    host: &str,
+    credential: &Credential,
+) -> io::Result<TlsStream<TcpStream>> {
+    let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned());
+    let name = name.unwrap_or(ServerName::IpAddress(stream.peer_addr()?.ip().into()));
+    let connected = Box::pin(TlsConnector::from(Arc::new(configuration)).connect(name, stream)).await;
+    connected.map_err(|error| io::Error::other(credential.failure(&error)))
 }
 
 /// Why a handshake failed, and what to do.

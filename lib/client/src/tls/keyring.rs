@@ -1,6 +1,7 @@
 //! The certificates of a process and the authorities that it trusts. Both may change while it runs.
 
-use arc_swap::ArcSwapOption;
+use super::tickets::Tickets;
+use arc_swap::{ArcSwap, ArcSwapOption};
 use rustls::{
     SignatureScheme,
     client::ResolvesClientCert,
@@ -18,6 +19,8 @@ pub struct Keyring {
     /// Other clients see it, if there is one.
     public: ArcSwapOption<CertifiedKey>,
     trusted: watch::Sender<Vec<String>>,
+    /// Replaced after `own` or `trusted` has changed. Open connections put their late tickets into the old one.
+    tickets: ArcSwap<Tickets>,
 }
 
 impl Keyring {
@@ -29,13 +32,27 @@ impl Keyring {
 
     /// Trusts the authorities with these fingerprints, and no others.
     pub fn trust(&self, fingerprints: Vec<String>) {
-        self.trusted.send_if_modified(|trusted| std::mem::replace(trusted, fingerprints) != *trusted);
+        if self.trusted.send_if_modified(|trusted| std::mem::replace(trusted, fingerprints) != *trusted) {
+            self.tickets.store(Arc::default());
+        }
     }
 
     /// Sets the certificate that names this process's role, and another one for browsers and other people's clients.
     pub fn hold(&self, own: Option<Arc<CertifiedKey>>, public: Option<Arc<CertifiedKey>>) {
-        self.own.store(own);
+        let new = own.as_ref().map(Arc::as_ptr);
+        if self.own.swap(own).as_ref().map(Arc::as_ptr) != new {
+            self.tickets.store(Arc::default());
+        }
         self.public.store(public);
+    }
+
+    pub(super) fn tickets(&self) -> Arc<Tickets> {
+        self.tickets.load_full()
+    }
+
+    /// Whether it has a certificate, and too few recent session tickets for an election.
+    pub(crate) fn needs_tickets(&self) -> bool {
+        self.has_certs() && !self.tickets.load().are_enough()
     }
 
     #[must_use]

@@ -7,11 +7,13 @@ pub mod certificate;
 mod client;
 mod keyring;
 mod quiet_eof;
+mod tickets;
 mod trust;
 
-pub use client::{Expected, connect, is_rejection};
+pub use client::{Expected, connect, fetch_tickets, is_rejection};
 pub use keyring::Keyring;
 pub use rustls::{pki_types::CertificateDer, sign::CertifiedKey};
+pub use tickets::TICKETS_PER_HANDSHAKE;
 pub use trust::{InvalidCertificate, Signed, check};
 
 pub(crate) use client::configuration as client_configuration;

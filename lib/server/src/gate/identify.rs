@@ -5,7 +5,7 @@ use super::{
     caller::{CallerInfo, FORWARDED_CALLER},
 };
 use crate::{
-    handshake::TlsCredentials,
+    handshake::{TicketKey, TlsCredentials},
     serve::{Peer, PeerUser},
 };
 use access::{
@@ -52,6 +52,11 @@ pub trait Verifier: Send + Sync {
 
     /// Changes whenever an earlier answer may have become wrong.
     fn changes(&self) -> watch::Receiver<u64>;
+
+    /// None: this server resumes no TLS sessions.
+    fn ticket_key(&self) -> Option<TicketKey> {
+        None
+    }
 }
 
 impl Gate {

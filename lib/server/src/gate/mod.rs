@@ -14,12 +14,14 @@ mod rate_limiter;
 mod routes;
 mod streams;
 
+pub use crate::handshake::TicketKey;
 pub use audit::{Event, Outcome};
 pub use caller::Caller;
 pub use denial::Denial;
 pub use identify::{NO_CREDENTIAL, Proof, Verified, Verifier};
 pub use routes::{GRPC, Need, Route, Table};
 
+use crate::handshake::Acceptor;
 use audit::Pending;
 use axum::{
     body::Body,
@@ -77,6 +79,11 @@ impl Gate {
 
     pub(crate) fn keyring(&self) -> &Arc<Keyring> {
         &self.0.parts.keyring
+    }
+
+    pub(crate) fn acceptor(&self) -> Acceptor {
+        let verifier = Arc::clone(&self.0.parts.verifier);
+        Acceptor::new(Arc::clone(self.keyring()), move || verifier.ticket_key())
     }
 
     /// Tells the audit log the object of a request that no handler will read.
