@@ -1,6 +1,8 @@
 //! The client's side of a handshake.
 
-use super::{InvalidCertificate, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit, tickets::Session, trust::Signed};
+use super::{
+    InvalidCertificate, Keyring, OWN_CLIENT, PROVIDER, WITH_TOKEN, certificate::Unit, tickets::Session, trust::Signed,
+};
 use crate::credentials::Credential;
 use rustls::{
     CertificateError, ClientConfig, DigitallySignedStruct, OtherError, SignatureScheme,
@@ -100,7 +102,11 @@ pub(crate) fn configuration(keyring: &Arc<Keyring>, expected: Expected, protocol
     configuration_with(keyring, verifier(keyring, expected), protocols)
 }
 
-fn configuration_with(keyring: &Arc<Keyring>, verifier: Arc<dyn ServerCertVerifier>, protocols: &[&[u8]]) -> ClientConfig {
+fn configuration_with(
+    keyring: &Arc<Keyring>,
+    verifier: Arc<dyn ServerCertVerifier>,
+    protocols: &[&[u8]],
+) -> ClientConfig {
     let builder = ClientConfig::builder_with_provider(Arc::clone(&PROVIDER));
     let mut configuration = builder
         .with_protocol_versions(&[&rustls::version::TLS13])

@@ -19,7 +19,7 @@ pub use trust::{InvalidCertificate, Signed, check};
 pub(crate) use client::configuration as client_configuration;
 pub use quiet_eof::QuietEof;
 
-use rustls::crypto::CryptoProvider;
+use rustls::{CipherSuite, crypto::CryptoProvider};
 use std::sync::{Arc, LazyLock};
 
 /// The protocol of a connection that begins with a token, which then counts for all its calls: two bytes with the
@@ -30,5 +30,10 @@ pub const WITH_TOKEN: &[u8] = b"proffer-token-h2";
 /// their role, not by their host name.
 const OWN_CLIENT: &[u8] = b"proffer";
 
-pub static PROVIDER: LazyLock<Arc<CryptoProvider>> =
-    LazyLock::new(|| Arc::new(rustls::crypto::ring::default_provider()));
+pub static PROVIDER: LazyLock<Arc<CryptoProvider>> = LazyLock::new(|| {
+    let mut provider = rustls::crypto::ring::default_provider();
+    // Processors have instructions for SHA-256, but few for SHA-384. The keys and the key exchange also have a
+    // strength of 128 bits.
+    provider.cipher_suites.sort_by_key(|suite| suite.suite() != CipherSuite::TLS13_AES_128_GCM_SHA256);
+    Arc::new(provider)
+});

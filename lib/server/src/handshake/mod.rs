@@ -1,8 +1,8 @@
 //! Accepts TLS connections, and reads the client's certificate and token.
 
-mod tickets;
 #[cfg(test)]
 mod tests;
+mod tickets;
 
 pub use tickets::TicketKey;
 
@@ -18,7 +18,10 @@ use rustls::{
         danger::{ClientCertVerified, ClientCertVerifier},
     },
 };
-use std::{io, sync::{Arc, Mutex, MutexGuard, PoisonError}};
+use std::{
+    io,
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
+};
 use tickets::CheckedChain;
 use tokio::{io::AsyncReadExt, net::TcpStream};
 use tokio_rustls::{TlsAcceptor, server::TlsStream};
@@ -153,7 +156,10 @@ impl ClientCertVerifier for Handshake {
 
 impl Acceptor {
     /// `ticket_key` is asked for each connection.
-    pub(crate) fn new(keyring: Arc<Keyring>, ticket_key: impl Fn() -> Option<TicketKey> + Send + Sync + 'static) -> Self {
+    pub(crate) fn new(
+        keyring: Arc<Keyring>,
+        ticket_key: impl Fn() -> Option<TicketKey> + Send + Sync + 'static,
+    ) -> Self {
         Self { keyring, ticket_key: Arc::new(ticket_key) }
     }
 
