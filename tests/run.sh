@@ -58,6 +58,9 @@ console=(
     "nginx-light:/usr/sbin/nginx"
     "prometheus:/usr/bin/promtool"
 )
+counts=(
+    "strace:/usr/bin/strace"
+)
 
 nextest_version=0.9.143
 
@@ -86,7 +89,7 @@ packages_of() {
         haproxy-gen | haproxy-gen-core) entries+=("${traffic[@]}") ;;
         history) entries+=("${database[@]}") ;;
         proffer::cluster) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${mpi[@]}") ;;
-        e2e) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${database[@]}" "${console[@]}") ;;
+        e2e) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${database[@]}" "${console[@]}" "${counts[@]}") ;;
         esac
     done
     printf '%s\n' "${entries[@]}" | sort -u

@@ -56,6 +56,8 @@ pub enum Requirement {
     Mounts,
     /// The test may create network namespaces and link them.
     NetworkNamespaces,
+    /// strace is installed, and the test may attach it to running processes.
+    Strace,
     /// A program is installed: a name in `PATH` or `/usr/sbin`, or an absolute path.
     Program(&'static str),
 }
@@ -75,6 +77,7 @@ impl Requirement {
             Self::Cpusets => cgroups.join("cpuset/cpuset.cpus").exists() || has_controller("cpuset"),
             Self::Mounts => succeeds("unshare --mount mount -t tmpfs tmpfs /tmp"),
             Self::NetworkNamespaces => succeeds("unshare --net ip link add one type veth peer name other"),
+            Self::Strace => Self::Root.is_met() && succeeds("strace -o /dev/null true"),
             Self::Program(name) => {
                 let path = env::var_os("PATH").unwrap_or_default();
                 env::split_paths(&path).chain(["/usr/sbin".into()]).any(|directory| directory.join(name).is_file())
@@ -91,6 +94,7 @@ impl Requirement {
             Self::Cpusets => "the cpuset controller".to_owned(),
             Self::Mounts => "permission to mount file systems".to_owned(),
             Self::NetworkNamespaces => "permission to create network namespaces".to_owned(),
+            Self::Strace => "strace, and permission to trace processes as root".to_owned(),
             Self::Program(name) => format!("the program {name}"),
         }
     }

@@ -4,6 +4,7 @@ mod bad_input;
 mod batch_api;
 mod clients;
 mod containers;
+mod counts;
 mod custom_executor;
 mod discovery;
 mod fetching;
