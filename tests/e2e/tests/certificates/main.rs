@@ -6,6 +6,7 @@ mod masters;
 mod migration;
 mod operators;
 mod renewal;
+mod resumption;
 mod users;
 
 use anyhow::{Context, Result};
