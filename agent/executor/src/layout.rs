@@ -19,6 +19,7 @@
 //!     draft-N, previous                 a custom executor's next sandbox while it is made, and its last one
 //! removed/                              what is just being removed
 //! past                                  tasks that are over and whose sandboxes are still here
+//! proffer-job-tools/                    links to this binary under the names of Slurm's commands, for batch jobs
 //! cache/                                fetched files that are kept
 //! ```
 

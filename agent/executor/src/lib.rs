@@ -25,7 +25,7 @@ pub mod sandbox;
 pub use driver::run;
 pub use executor_core::oom_cause;
 pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, SECCOMP_CONFIG_DIR};
-pub use process::launcher::{Error as LauncherError, launcher};
+pub use process::launcher::{BuiltIn, Error as LauncherError, launcher};
 pub use process::mounts::{COMMAND as MOUNTED, mounted};
 
 /// Names who does TLS for this process: the choice is made once, here, and a second one changes nothing.

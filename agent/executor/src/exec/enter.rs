@@ -80,12 +80,15 @@ impl Task {
         format!("/proc/{}/{name}", self.0).into()
     }
 
-    /// A task with mounts counts as running before it has them.
+    /// A task with mounts counts as running before it has them, and so does a fork of the launcher before it has its
+    /// variables.
     fn wait_for_program(&self) -> io::Result<()> {
         let preparing = format!("proffer\0{}\0", mounts::COMMAND);
         for _ in 0..POLLS_MAX {
             let line = fs::read(self.path("cmdline")).map_err(|_| io::Error::other(NOT_RUNNING))?;
-            if !line.is_empty() && !line.starts_with(preparing.as_bytes()) {
+            let arguments = line.splitn(2, |byte| *byte == 0).nth(1).unwrap_or_default();
+            let is_fork = arguments.starts_with(b"launcher\0--directory\0.\0");
+            if !line.is_empty() && !line.starts_with(preparing.as_bytes()) && !is_fork {
                 return Ok(());
             }
             std::thread::sleep(PAUSE);

@@ -4,6 +4,7 @@
 //! goes on waiting, and writes each start and exit to a file before it tells anybody. It is small so that a fork costs
 //! little.
 
+mod built_in;
 pub(crate) mod children;
 mod fork_server;
 mod frames;
@@ -16,6 +17,7 @@ mod server;
 mod shim;
 mod spawn;
 
+pub use built_in::BuiltIn;
 pub(crate) use fork_server::receive;
 pub(crate) use frames::Frames;
 pub(crate) use records::{Contents, Recorded, read as read_records};

@@ -1,6 +1,6 @@
 //! Starts a task's process with its user, limits, directory and output.
 
-use super::{StartError, output};
+use super::{StartError, built_in::Fork, output};
 use crate::{
     host::{
         procfs::{Stat, boot_ticks},
@@ -25,7 +25,7 @@ use std::{
 };
 
 #[derive(Debug, Clone, Copy)]
-enum Stage {
+pub(super) enum Stage {
     Limits,
     User,
     Directory,
@@ -42,7 +42,7 @@ pub(crate) enum Parent {
 }
 
 /// Everything that the child needs, made before it is there: until its program runs nothing may be allocated.
-struct Prepared {
+pub(super) struct Prepared {
     candidates: Vec<CString>,
     arguments: Vec<*const libc::c_char>,
     environment: Vec<*const libc::c_char>,
@@ -84,13 +84,33 @@ pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarte
     make_sandbox(spec)?;
     let (relay, streams) = output::open(spec)?;
     let prepared = prepare(spec, streams)?;
-    let mut context = ChildContext { prepared: &prepared, failure: None };
-    let mut stack = Vec::<u8>::with_capacity(STACK_BYTES);
     let parentage = if parent == Parent::Launcher { libc::CLONE_PARENT } else { 0 };
+    let before = boot_ticks();
+    let started = match Fork::of(spec) {
+        Some(fork) => fork.start(&prepared, parentage),
+        None => start_program(spec, &prepared, parentage),
+    };
+    match started.map_err(StartError::Fork)? {
+        (pid, None) => {
+            let start_ticks = started_at(pid, before);
+            Ok((ProcessStarted { task_id: spec.task_id.clone(), pid, start_ticks, ..ProcessStarted::default() }, relay))
+        }
+        (pid, Some(failure)) => {
+            if parent == Parent::Starter {
+                let _ = nix::sys::wait::waitpid(Pid::from_raw(pid), None);
+            }
+            Err(StartError::Exec(failure))
+        }
+    }
+}
+
+/// Returns the pid of the new process, and why it has failed if it has.
+fn start_program(spec: &ProcessSpec, prepared: &Prepared, parentage: libc::c_int) -> nix::Result<(i32, Option<String>)> {
+    let mut context = ChildContext { prepared, failure: None };
+    let mut stack = Vec::<u8>::with_capacity(STACK_BYTES);
     // Memory is shared instead of copied, and the parent waits meanwhile: a fork would copy page tables for nothing.
     let flags = libc::CLONE_VM | libc::CLONE_VFORK | libc::SIGCHLD | parentage;
     let shared = (&raw mut context).cast::<libc::c_void>();
-    let before = boot_ticks();
     // SAFETY: the stack and what is shared outlive the child's use of them, which ends with exec or exit, and this
     // process is suspended until then; the child makes only plain system calls.
     #[expect(unsafe_code, reason = "no safe form starts a process with a session, limits and a parent of choice")]
@@ -99,19 +119,7 @@ pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarte
         let aligned = top.sub(top.align_offset(16) % 16);
         libc::clone(child_main, aligned.cast(), flags, shared)
     };
-    let pid = Errno::result(pid).map_err(StartError::Fork)?;
-    match context.failure {
-        None => {
-            let start_ticks = started_at(pid, before);
-            Ok((ProcessStarted { task_id: spec.task_id.clone(), pid, start_ticks, ..ProcessStarted::default() }, relay))
-        }
-        Some((stage, error)) => {
-            if parent == Parent::Starter {
-                let _ = nix::sys::wait::waitpid(Pid::from_raw(pid), None);
-            }
-            Err(StartError::Exec(explain(spec, stage, Errno::from_raw(error))))
-        }
-    }
+    Ok((Errno::result(pid)?, context.failure.map(|failure| explain(spec, failure))))
 }
 
 /// The child's first and last function.
@@ -120,12 +128,13 @@ extern "C" fn child_main(shared: *mut libc::c_void) -> libc::c_int {
     #[expect(unsafe_code, reason = "what the kernel passes on is a bare pointer")]
     unsafe {
         let context = &mut *shared.cast::<ChildContext<'_>>();
-        context.failure = Some(exec_program(context.prepared));
+        context.failure = Some(enter_task(context.prepared).err().unwrap_or_else(|| execute(context.prepared)));
         libc::_exit(127)
     }
 }
 
-fn explain(spec: &ProcessSpec, stage: Stage, error: Errno) -> String {
+pub(super) fn explain(spec: &ProcessSpec, (stage, error): (Stage, i32)) -> String {
+    let error = Errno::from_raw(error);
     let name = spec.environment.get("LOGNAME").map_or("", String::as_str);
     let what = match &spec.user {
         Some(user) if error == Errno::EACCES => format!("{} for the user {name} (uid {})", error.desc(), user.uid),
@@ -197,10 +206,10 @@ fn candidates(spec: &ProcessSpec) -> Result<Vec<CString>, StartError> {
     texts.map_err(|_| StartError::ZeroByte(format!("{:?}", spec.program)))
 }
 
-/// Turns the child into the program; returns only if that fails. Nothing here allocates or locks.
+/// Gives the child the task's session, limits, streams, user and directory. Nothing here allocates or locks.
 #[expect(unsafe_code, reason = "before exec only plain system calls are allowed")]
-fn exec_program(prepared: &Prepared) -> (Stage, i32) {
-    let failed = |stage: Stage| (stage, Errno::last_raw());
+pub(super) fn enter_task(prepared: &Prepared) -> Result<(), (Stage, i32)> {
+    let failed = |stage: Stage| Err((stage, Errno::last_raw()));
     if let Some(affinity) = &prepared.affinity {
         // Also needed in a cpuset, which the inherited affinity would narrow. If its cores are gone, the task runs on others.
         let _ = sched_setaffinity(Pid::from_raw(0), affinity);
@@ -231,16 +240,25 @@ fn exec_program(prepared: &Prepared) -> (Stage, i32) {
         if libc::chdir(prepared.directory.as_ptr()) < 0 {
             return failed(Stage::Directory);
         }
-        let mut error = libc::ENOENT;
-        for candidate in &prepared.candidates {
-            libc::execve(candidate.as_ptr(), prepared.arguments.as_ptr(), prepared.environment.as_ptr());
-            match Errno::last_raw() {
-                libc::ENOENT | libc::ENOTDIR => {}
-                other => error = other,
-            }
-        }
-        (Stage::Execute, error)
     }
+    Ok(())
+}
+
+/// Turns the child into the program; returns only if that fails. Nothing here allocates or locks.
+pub(super) fn execute(prepared: &Prepared) -> (Stage, i32) {
+    let mut error = libc::ENOENT;
+    for candidate in &prepared.candidates {
+        // SAFETY: every pointer is into `prepared`, which lives until exec.
+        #[expect(unsafe_code, reason = "before exec only plain system calls are allowed")]
+        unsafe {
+            libc::execve(candidate.as_ptr(), prepared.arguments.as_ptr(), prepared.environment.as_ptr());
+        }
+        match Errno::last_raw() {
+            libc::ENOENT | libc::ENOTDIR => {}
+            other => error = other,
+        }
+    }
+    (Stage::Execute, error)
 }
 
 /// When a process started that came to be between `before` and now, give or take [`TICKS_TOLERANCE`]. The kernel is asked only
