@@ -49,3 +49,4 @@ pub use status::problems::{Cluster, Findings, ProblemChecker};
 pub use status::progress::{Progress, Submitted};
 pub use store::recover::Unreadable;
 pub use store::restore::{Evidence, Restore, RestoreCheck, SeenTask};
+pub use tasks::redirection::Redirection;

@@ -1,31 +1,68 @@
 //! Runs the command of a job that names its output files, and copies the output there.
 
-use crate::{Error, process::oom, supervisor::exit_with_status};
+use crate::{
+    Error,
+    forked::{
+        handover::{self, Handover},
+        is_plain_file,
+        running::Running,
+        spawn::Program,
+    },
+    process::{child, inherited, oom},
+    supervisor::{exit_with_status, open_output},
+    symlinks,
+};
+use batch_core::{
+    Redirection,
+    slurm::{SCRIPT, SCRIPT_JOB, Variables},
+};
+use nix::{
+    sys::signal::Signal,
+    unistd::{Pid, dup2_stderr, dup2_stdout},
+};
 use proffer_os::{relay::Relay, signals::UsualSignals};
-use std::{fs::File, io, os::fd::AsFd, process::ExitStatus, time::Duration};
+use std::{
+    fs::File,
+    io::{self, Write},
+    os::{
+        fd::AsFd,
+        unix::{fs::OpenOptionsExt, process::CommandExt},
+    },
+    path::{Component, Path, PathBuf},
+    process::{Command, ExitStatus},
+    time::Duration,
+};
 use tokio::{
-    process::Command,
     signal::unix::{SignalKind, signal},
     time::timeout,
 };
+
+/// Signals to the job's process group that are meant for the command.
+const HANDLED: [Signal; 5] = [Signal::SIGTERM, Signal::SIGHUP, Signal::SIGINT, Signal::SIGUSR1, Signal::SIGUSR2];
 
 /// How much later than the command this process may notice a signal that was sent to both.
 const SIGNAL_SPREAD: Duration = Duration::from_millis(50);
 
 /// Runs a command with pipes in place of this process's output files, and ends as the command did. Without a command it
-/// only succeeds, which tells a job that its agent has this program.
+/// takes over the one that the fork has started. Without either it only succeeds, which tells a job that its agent has
+/// this program.
 ///
 /// # Errors
 /// The command cannot be started, or has succeeded but lost output.
 pub async fn run_with_output(command: &[String]) -> Result<i32, Error> {
-    if command.is_empty() {
-        return Ok(0);
-    }
-    let (status, copied) = run(command).await.map_err(Error::here("cannot run the job's command"))?;
+    let running = if command.is_empty() {
+        let Some(Handover { child, relay, .. }) = Handover::<()>::take(&mut inherited::variables())? else {
+            return Ok(0);
+        };
+        Some((child, relay))
+    } else {
+        None
+    };
+    let (status, copied) = run(command, running).await.map_err(Error::here("cannot run the job's command"))?;
     if let Some(line) =
         oom::line(&format!("{}.batch", std::env::var("PROFFER_JOB_ID").unwrap_or_default()), oom::kills())
     {
-        let _ = io::Write::write_all(&mut io::stderr(), line.as_bytes());
+        let _ = io::stderr().write_all(line.as_bytes());
     }
     if status.success() {
         copied.map_err(Error::here("cannot write the job's output"))?;
@@ -33,17 +70,24 @@ pub async fn run_with_output(command: &[String]) -> Result<i32, Error> {
     Ok(exit_with_status(status))
 }
 
-async fn run(command: &[String]) -> io::Result<(ExitStatus, io::Result<()>)> {
-    // Signals to the job's process group are meant for the command.
+async fn run(command: &[String], running: Option<(Pid, Relay)>) -> io::Result<(ExitStatus, io::Result<()>)> {
     let mut ending = signal(SignalKind::terminate())?;
-    for kind in
-        [SignalKind::hangup(), SignalKind::interrupt(), SignalKind::user_defined1(), SignalKind::user_defined2()]
-    {
-        drop(signal(kind)?);
+    for handled in HANDLED {
+        drop(signal(SignalKind::from_raw(handled as i32))?);
     }
-    let mut output = File::from(io::stdout().as_fd().try_clone_to_owned()?);
-    let mut errors = File::from(io::stderr().as_fd().try_clone_to_owned()?);
-    let relay = Relay::insert([&mut output, &mut errors])?.spawn()?;
+    let is_terminated = handover::unblock_signals();
+    let (child, relay) = running.map_or_else(|| start(command), Ok)?;
+    let relay = relay.spawn()?;
+    let status = child::wait(child).await?;
+    // The command's children may still use the grace period.
+    let limit = if status.success() { Duration::ZERO } else { SIGNAL_SPREAD };
+    let is_ending = is_terminated || timeout(limit, ending.recv()).await.is_ok();
+    Ok((status, relay.finish(is_ending).await))
+}
+
+fn start(command: &[String]) -> io::Result<(Pid, Relay)> {
+    let (mut output, mut errors) = (duplicate(io::stdout())?, duplicate(io::stderr())?);
+    let relay = Relay::insert([&mut output, &mut errors])?;
     let (mut shell, score) = (Command::new("/bin/sh"), oom::ChildScore::new());
     // SAFETY: between fork and exec, this only makes system calls.
     unsafe {
@@ -52,12 +96,57 @@ async fn run(command: &[String]) -> io::Result<(ExitStatus, io::Result<()>)> {
             Ok(())
         });
     }
-    let mut child =
-        shell.args(["-c", "exec \"$@\"", "sh"]).args(command).stdout(output).stderr(errors).usual_signals().spawn()?;
-    drop(shell);
-    let status = child.wait().await?;
-    // The command's children may still use the grace period.
-    let limit = if status.success() { Duration::ZERO } else { SIGNAL_SPREAD };
-    let is_ending = timeout(limit, ending.recv()).await.is_ok();
-    Ok((status, relay.finish(is_ending).await))
+    shell.args(["-c", "exec \"$@\"", "sh"]).args(command).stdout(output).stderr(errors).usual_signals();
+    shell.spawn().map(|child| (Pid::from_raw(child.id().cast_signed()), relay))
+}
+
+fn duplicate(file: impl AsFd) -> io::Result<File> {
+    file.as_fd().try_clone_to_owned().map(File::from)
+}
+
+/// Does in a fork of the launcher what the described line does, and returns the exit code. None: the command has not been
+/// started.
+pub(crate) fn run_forked(line: &Redirection, own: &Variables, score: Option<File>) -> Option<i32> {
+    let mut variables = own.clone();
+    enter(line.directory.as_deref(), &mut variables)?;
+    let script = if line.has_script { Some(write_script(&mut variables)?) } else { None };
+    let arguments: Vec<String> = script.into_iter().chain(line.command.iter().cloned()).collect();
+    let path = symlinks::find_in_path(arguments.first()?, variables.get("PATH")?)?;
+    let open = |path: &String| is_plain_file(path).then(|| open_output(Path::new(path), true).ok())?;
+    let output = line.output.as_ref().map_or_else(|| duplicate(io::stdout()).ok(), open)?;
+    let errors = line.error.as_ref().map_or_else(|| duplicate(&output).ok(), open)?;
+    let program = Program { path: &path, arguments: &arguments, variables: &variables, session: None };
+    let files = (duplicate(&output).ok()?, duplicate(&errors).ok()?);
+    let mut running = Running::start(&program, files, &HANDLED, score).ok()?;
+    if let Some(code) = running.wait(None) {
+        return Some(code);
+    }
+    let _ = (dup2_stdout(&output), dup2_stderr(&errors));
+    // The job's libraries may not suit this binary.
+    variables.retain(|name, _| !name.starts_with("LD_"));
+    Some(running.into_handover(()).execute("job-output", variables))
+}
+
+/// Changes the directory and the variables as a shell does. None if it fails, or if the result depends on the shell.
+fn enter(directory: Option<&str>, variables: &mut Variables) -> Option<()> {
+    let mut current = std::env::current_dir().ok()?;
+    if let Some(directory) = directory.map(Path::new) {
+        if directory.is_relative() || directory.components().any(|part| part == Component::ParentDir) {
+            return None;
+        }
+        std::env::set_current_dir(directory).ok()?;
+        variables.insert("OLDPWD".to_owned(), current.to_str()?.to_owned());
+        current = directory.components().collect::<PathBuf>();
+    }
+    variables.insert("PWD".to_owned(), current.to_str()?.to_owned());
+    Some(())
+}
+
+/// Moves the script from its variable into the sandbox, and returns its path.
+fn write_script(variables: &mut Variables) -> Option<String> {
+    let path = format!("{}/{}", variables.get("PROFFER_SANDBOX")?, Redirection::SCRIPT_FILE);
+    variables.remove(SCRIPT_JOB);
+    let mut file = File::options().write(true).create_new(true).mode(0o700).open(&path).ok()?;
+    file.write_all(variables.remove(SCRIPT)?.as_bytes()).ok()?;
+    Some(path)
 }

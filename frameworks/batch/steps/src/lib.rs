@@ -8,9 +8,12 @@
 //!
 //! A job has one supervisor on each agent. Whoever has the job's key can ask it to start a task. Each task has its own
 //! connection, and is killed when that connection breaks. Steps need neither the batch framework nor a master.
+//!
+//! A job with one agent begins in [`forked`], and only gets its supervisor when it needs one.
 
 mod allocation;
 pub mod control;
+pub mod forked;
 mod job_output;
 pub mod mpi;
 pub mod process;

@@ -49,7 +49,8 @@ pub struct BuiltIn {
 
 /// Returns the exit code, or None if the shell must run the line after all. `score` is the process's `oom_score_adj`,
 /// which it could not open itself.
-type Run = fn(line: &str, variables: &BTreeMap<String, String>, work_directory: &Path, score: Option<File>) -> Option<i32>;
+type Run =
+    fn(line: &str, variables: &BTreeMap<String, String>, work_directory: &Path, score: Option<File>) -> Option<i32>;
 
 /// The code, and the path by which tasks know this binary.
 static REGISTERED: OnceLock<(BuiltIn, PathBuf)> = OnceLock::new();

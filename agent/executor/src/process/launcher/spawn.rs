@@ -105,7 +105,11 @@ pub(crate) fn start(spec: &ProcessSpec, parent: Parent) -> Result<(ProcessStarte
 }
 
 /// Returns the pid of the new process, and why it has failed if it has.
-fn start_program(spec: &ProcessSpec, prepared: &Prepared, parentage: libc::c_int) -> nix::Result<(i32, Option<String>)> {
+fn start_program(
+    spec: &ProcessSpec,
+    prepared: &Prepared,
+    parentage: libc::c_int,
+) -> nix::Result<(i32, Option<String>)> {
     let mut context = ChildContext { prepared, failure: None };
     let mut stack = Vec::<u8>::with_capacity(STACK_BYTES);
     // Memory is shared instead of copied, and the parent waits meanwhile: a fork would copy page tables for nothing.

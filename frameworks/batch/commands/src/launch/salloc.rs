@@ -30,7 +30,7 @@ pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
     submission::enter_job(&mut variables, of_job);
     let temporary = tempfile::tempdir()?;
     let tools = symlinks::create_for_job(temporary.path(), &std::env::current_exe()?)?;
-    Launchers::write(&tools, &Allocation::of(&variables)?.hosts)?.apply(&mut variables);
+    Launchers::write(&tools, &tools, &Allocation::of(&variables)?.hosts)?.apply(&mut variables);
     words.extend(words.is_empty().then(|| variables.get("SHELL").map_or("/bin/sh", String::as_str).to_owned()));
     let terminated = termination()?;
     let child = Command::new(&words[0]).args(&words[1..]).envs(variables).current_dir(directory).spawn();

@@ -1,6 +1,6 @@
 //! Builds a task's shell command line, which prepares the task and then executes the job's own command.
 
-use super::{Attempt, program};
+use super::{Attempt, program, redirection::Redirection};
 use crate::Spec;
 use crate::slurm::Placeholders;
 use proto_types::task::Command;
@@ -127,10 +127,10 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
         rank,
         ..Placeholders::default()
     };
-    let file = |pattern: &String| quoted(&placeholders.expand_plain(pattern));
+    let [output, error] = [&spec.output, &spec.error].map(|pattern| Some(placeholders.expand_plain(pattern.as_ref()?)));
     // Tasks that start together may write to one file, and must not empty it for each other.
     let to = if is_gang && !attempt.has_launcher() { ">>" } else { ">" };
-    if let Some(output) = spec.output.as_ref().map(file) {
+    if let Some(output) = output.as_deref().map(quoted) {
         let _ = writeln!(
             line,
             "mkdir -p \"$(dirname {output})\" && command exec {to}{output} >>{output} || exit {NO_OUTPUT}"
@@ -139,7 +139,7 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
             line.push_str("exec 2>&1\n");
         }
     }
-    if let Some(error) = spec.error.as_ref().map(file) {
+    if let Some(error) = error.as_deref().map(quoted) {
         let _ = writeln!(
             line,
             "mkdir -p \"$(dirname {error})\" && command exec 2{to}{error} 2>>{error} || exit {NO_OUTPUT}"
@@ -148,14 +148,23 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
     if line.is_empty() {
         return program(&spec.command);
     }
+    run_last(line, spec, is_gang, [output, error])
+}
+
+/// Ends a line with the job's own command.
+fn run_last(mut line: String, spec: &Spec, is_gang: bool, [output, error]: [Option<String>; 2]) -> Command {
     let script = spec.script.as_ref().map(|_| SCRIPT.to_owned());
     let words: Vec<String> = script.into_iter().chain(spec.command.iter().map(|word| quoted(word))).collect();
-    if spec.output.is_some() || spec.error.is_some() {
-        let _ = write!(line, "{THROUGH_PIPES}exec \"$@\" {}", words.join(" "));
-    } else {
+    if output.is_none() && error.is_none() {
         let _ = write!(line, "exec {}", words.join(" "));
+        return shell(line);
     }
-    shell(line)
+    let _ = write!(line, "{THROUGH_PIPES}exec \"$@\" {}", words.join(" "));
+    if is_gang || spec.docker.is_some() || spec.long_script().is_some() {
+        return shell(line);
+    }
+    let (command, directory) = (spec.command.clone(), spec.directory.clone());
+    shell(Redirection { command, has_script: spec.script.is_some(), directory, output, error }.before(line))
 }
 
 /// What an exit code means if the line itself has returned it. The job's own program may use the same code.

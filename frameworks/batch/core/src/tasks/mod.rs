@@ -5,6 +5,7 @@ mod command_line;
 mod environment;
 mod hostnames;
 pub(crate) mod launch;
+pub(crate) mod redirection;
 mod size;
 mod status_updates;
 pub(crate) mod successors;

@@ -3,7 +3,7 @@
 use super::Attempt;
 use crate::{
     Rank,
-    slurm::{EXPORTED, STEP_KEY, SUPERVISOR_CONFIG, Script, Slurm, SupervisorConfig, Variables},
+    slurm::{EXPORTED, STEP_KEY, SUPERVISOR_CONFIG, SUPERVISOR_LINE, Script, Slurm, SupervisorConfig, Variables},
 };
 use proto_types::task::Command;
 
@@ -35,12 +35,7 @@ pub(super) fn command(attempt: &Attempt<'_>, slurm: &Slurm, node: u32) -> Comman
         ("SLURM_CPUS_ON_NODE", element.ranks[node as usize].capacity().cpus.to_string()),
     ];
     environment.extend(own.map(|(name, value)| (name.to_owned(), value)));
-    Command {
-        value: "exec \"$PROFFER_PROGRAM\" job-supervisor".to_owned(),
-        shell: true,
-        environment,
-        ..Command::default()
-    }
+    Command { value: SUPERVISOR_LINE.to_owned(), shell: true, environment, ..Command::default() }
 }
 
 fn script(attempt: &Attempt<'_>, slurm: &Slurm) -> Script {

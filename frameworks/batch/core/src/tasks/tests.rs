@@ -1,5 +1,5 @@
 use super::*;
-use crate::{JobId, Spec};
+use crate::{JobId, Redirection, Spec};
 
 /// The tasks of a job whose tasks have one placement each, on two agents.
 fn tasks(spec: &str, placements: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {
@@ -32,6 +32,20 @@ fn a_program_needs_no_shell() {
     assert_eq!((task.id.as_str(), task.command.shell, &*task.command.value), ("7.1.0", false, "echo"));
     assert_eq!(task.command.arguments, ["a b"]);
     assert_eq!(task.max_completion_time, Some(Duration::from_secs(9)));
+}
+
+#[test]
+fn the_line_of_a_single_task_with_output_files_describes_itself() {
+    let described = |spec: &str, slots| Redirection::of(&tasks(spec, &[(0, "n1", slots)])[0].command.value);
+    let expected = Redirection {
+        command: vec!["echo".to_owned(), "a\nb".to_owned()],
+        output: Some("/o/7".to_owned()),
+        ..Redirection::default()
+    };
+    assert_eq!(described(r#"{"command": ["echo", "a\nb"], "output": "/o/%j"}"#, 1), Some(expected));
+    assert_eq!(described(r#"{"command": ["a"], "output": "/o", "tasks": 2}"#, 2), None);
+    assert_eq!(described(r#"{"command": ["a"], "directory": "/d"}"#, 1), None);
+    assert_eq!(described(&format!(r#"{{"command": ["{}"], "output": "/o"}}"#, "a".repeat(9000)), 1), None);
 }
 
 #[test]

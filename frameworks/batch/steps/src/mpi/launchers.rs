@@ -10,7 +10,8 @@ use nix::{
     net::if_::InterfaceFlags,
 };
 use std::{
-    fs, io,
+    fs::{self, File},
+    io::{self, Write},
     net::{IpAddr, Ipv4Addr},
     path::Path,
 };
@@ -50,10 +51,10 @@ pub struct Launchers {
 }
 
 impl Launchers {
-    /// Writes the host files into a directory of [`crate::symlinks::create_for_job`].
-    pub fn write(tools: &Path, hosts: &[Host]) -> io::Result<Self> {
+    /// Writes the host files into the job's directory `tools`. `commands` has the links, and may be the same directory.
+    pub fn write(tools: &Path, commands: &Path, hosts: &[Host]) -> io::Result<Self> {
         let file = |path: &Path, lines: fn(&Host) -> String| {
-            fs::write(path, hosts.iter().map(lines).collect::<String>()).map(|()| path.display().to_string())
+            write_once(path, &hosts.iter().map(lines).collect::<String>()).map(|()| path.display().to_string())
         };
         let hydra = file(&tools.join("hosts.hydra"), |host| format!("{}:{}\n", host.name, host.slots))?;
         let open_mpi = file(&tools.join("hosts.open-mpi"), |host| format!("{} slots={}\n", host.name, host.slots))?;
@@ -69,15 +70,15 @@ impl Launchers {
         if has_only_loopback() && hosts.iter().all(|host| is_this_machine(&host.name)) {
             // The daemons of Open MPI 5 never use loopback, so `mpirun` has to start all ranks itself.
             let (path, slots) = (tools.join("hosts.local"), hosts.iter().map(|host| host.slots).sum::<u32>());
-            fs::write(&path, format!("localhost slots={slots}\n"))?;
+            write_once(&path, &format!("localhost slots={slots}\n"))?;
             open_mpi_5 = path.display().to_string();
         }
         let mut variables: Vec<_> = fixed.into_iter().map(|(name, value)| (name, value.to_owned())).collect();
-        variables.extend(SHELLS.map(|name| (name, tools.join(REMOTE_SHELL).display().to_string())));
+        variables.extend(SHELLS.map(|name| (name, commands.join(REMOTE_SHELL).display().to_string())));
         variables.extend(["HYDRA_HOST_FILE", "I_MPI_HYDRA_HOST_FILE"].map(|name| (name, hydra.clone())));
         variables
             .extend([("OMPI_MCA_orte_default_hostfile", open_mpi), ("PRTE_MCA_prte_default_hostfile", open_mpi_5)]);
-        Ok(Self { tools: tools.display().to_string(), variables })
+        Ok(Self { tools: commands.display().to_string(), variables })
     }
 
     /// Adds the variables. The user's own settings stay, and paths of other jobs or agents are replaced.
@@ -94,6 +95,15 @@ impl Launchers {
         let path: Vec<&str> =
             [self.tools.as_str()].into_iter().chain(others.filter(|one| !one.ends_with(JOB_DIRECTORY))).collect();
         environment.insert("PATH".to_owned(), path.join(":"));
+    }
+}
+
+/// Leaves a file alone if it has this text already, because a running script may be reading it.
+fn write_once(path: &Path, text: &str) -> io::Result<()> {
+    match File::create_new(path) {
+        Ok(mut file) => file.write_all(text.as_bytes()),
+        Err(_) if fs::read(path).is_ok_and(|present| present == text.as_bytes()) => Ok(()),
+        Err(_) => fs::write(path, text),
     }
 }
 

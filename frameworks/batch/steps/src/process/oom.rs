@@ -5,10 +5,17 @@ use nix::{
     sys::stat::Mode,
 };
 use proffer_os::memory::{OomKills, field, task_cgroup};
-use std::fs;
+use std::{
+    fs::{self, File},
+    os::unix::fs::FileExt,
+    path::Path,
+};
 
 /// The highest `oom_score_adj`. It adds the whole memory limit to a process's size.
 const SCORE_MAX: u64 = 1000;
+
+/// The usual size of a supervisor, for a fork that may become one.
+const SUPERVISOR_BYTES: u64 = 16 << 20;
 
 /// The counters of the job's cgroup on this agent.
 pub(crate) fn kills() -> OomKills {
@@ -35,15 +42,31 @@ impl ChildScore {
     pub(crate) fn new() -> Self {
         let score = || {
             let cgroup = task_cgroup(std::process::id())?;
-            let limit = fs::read_to_string(cgroup.join("memory.max"));
-            let limit = limit.or_else(|_| fs::read_to_string(cgroup.join("memory.limit_in_bytes"))).ok()?;
             let own_bytes = field(&fs::read_to_string("/proc/self/status").ok()?, "VmRSS:")? * 1024;
-            let inherited: i64 = fs::read_to_string("/proc/self/oom_score_adj").ok()?.trim().parse().ok()?;
-            // This process may still grow.
-            let added = (2 * own_bytes * SCORE_MAX).checked_div(limit.trim().parse::<u64>().ok()?)? + 1;
-            Some(inherited.saturating_add_unsigned(added).min(SCORE_MAX.cast_signed()).to_string())
+            Self::above(&fs::read_to_string("/proc/self/oom_score_adj").ok()?, &cgroup, own_bytes)
         };
         Self(score())
+    }
+
+    fn above(own_score: &str, cgroup: &Path, own_bytes: u64) -> Option<String> {
+        let limit = fs::read_to_string(cgroup.join("memory.max"));
+        let limit = limit.or_else(|_| fs::read_to_string(cgroup.join("memory.limit_in_bytes"))).ok()?;
+        // This process may still grow.
+        let added = (2 * own_bytes * SCORE_MAX).checked_div(limit.trim().parse::<u64>().ok()?)? + 1;
+        let own_score: i64 = own_score.trim().parse().ok()?;
+        Some(own_score.saturating_add_unsigned(added).min(SCORE_MAX.cast_signed()).to_string())
+    }
+
+    /// Gives this process the score while `spawn` runs, so that the child inherits it. `own` is its `oom_score_adj`.
+    pub(crate) fn raised_during<T>(cgroup: &Path, own: &File, spawn: impl FnOnce() -> T) -> T {
+        let mut bytes = [0; 16];
+        let count = own.read_at(&mut bytes, 0).unwrap_or(0);
+        let usual = String::from_utf8_lossy(&bytes[..count]);
+        let Some(raised) = Self::above(&usual, cgroup, SUPERVISOR_BYTES) else { return spawn() };
+        let _ = own.write_at(raised.as_bytes(), 0);
+        let spawned = spawn();
+        let _ = own.write_at(usual.as_bytes(), 0);
+        spawned
     }
 
     /// Sets it for the calling process. This only makes system calls, so it may run between fork and exec.

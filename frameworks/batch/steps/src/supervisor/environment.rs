@@ -35,6 +35,9 @@ const LOCAL: [&str; 19] = [
 /// Variables of the supervisor that apply unless the submitter has them.
 const DEFAULTS: [&str; 4] = ["LANG", "PATH", "PROFFER_BATCH", "TZ"];
 
+/// Variables of the job's user that apply unless the submitter has them.
+const OF_USER: [&str; 4] = ["HOME", "SHELL", "LOGNAME", "USER"];
+
 /// Time that the user's login shell has to print its variables.
 const LOGIN_TIMEOUT: std::time::Duration = std::time::Duration::from_secs(30);
 
@@ -47,6 +50,7 @@ pub(super) struct NodeEnvironment {
     tools: PathBuf,
     overrides: Variables,
     defaults: Variables,
+    user: OnceLock<Variables>,
     /// Written when the first task needs them, because only tasks bring the list of hosts to the other agents.
     launchers: OnceLock<Launchers>,
 }
@@ -59,10 +63,16 @@ impl NodeEnvironment {
 
     /// Prepares the sandbox of the agent at this position in the job.
     pub(super) fn with_tools(own: Variables, node: u32) -> Result<Self, Error> {
+        let bare = Self::bare(own);
+        let tools = symlinks::create_for_job(bare.sandbox(), Path::new(bare.variable("PROFFER_PROGRAM")));
+        let tools = tools.map_err(Error::here("cannot link Slurm's commands into the sandbox"))?;
+        Ok(Self::with_commands(bare.own, node, tools))
+    }
+
+    /// The environment of the agent at this position, with Slurm's commands in an existing directory.
+    pub(super) fn with_commands(own: Variables, node: u32, tools: PathBuf) -> Self {
         proffer_os::rlimits::raise_open_files();
-        let mut node_env = Self::bare(own);
-        let tools = symlinks::create_for_job(node_env.sandbox(), Path::new(node_env.variable("PROFFER_PROGRAM")));
-        node_env.tools = tools.map_err(Error::here("cannot link Slurm's commands into the sandbox"))?;
+        let node_env = Self { tools, ..Self::bare(own) };
         let copied = |name: &&'static str| Some((*name, node_env.own.get(*name)?.clone()));
         let mut overrides: Vec<(&str, String)> = LOCAL.iter().filter_map(copied).collect();
         overrides.extend([
@@ -77,13 +87,18 @@ impl NodeEnvironment {
         }
         let mut defaults: Vec<(&str, String)> = DEFAULTS.iter().filter_map(copied).collect();
         defaults.push(("SLURM_NODEID", node.to_string()));
-        if let Ok(Some(User { name, dir, shell, .. })) = User::from_uid(Uid::current()) {
+        Self { overrides: owned(overrides), defaults: owned(defaults), ..node_env }
+    }
+
+    /// The variables of the job's user. They are looked up when they are first missing, because that can be slow.
+    fn user(&self) -> &Variables {
+        self.user.get_or_init(|| {
+            let Ok(Some(User { name, dir, shell, .. })) = User::from_uid(Uid::current()) else {
+                return Variables::new();
+            };
             let [home, shell] = [dir, shell].map(|path| path.display().to_string());
-            defaults.extend([("HOME", home), ("SHELL", shell), ("LOGNAME", name.clone()), ("USER", name)]);
-        }
-        let owned =
-            |list: Vec<(&str, String)>| list.into_iter().map(|(name, value)| (name.to_owned(), value)).collect();
-        Ok(Self { overrides: owned(overrides), defaults: owned(defaults), ..node_env })
+            owned(OF_USER.into_iter().zip([home, shell, name.clone(), name]))
+        })
     }
 
     /// One of the supervisor's variables, or an empty text.
@@ -115,6 +130,18 @@ impl NodeEnvironment {
 
     /// The environment of the job's script.
     pub(super) async fn of_script(&self) -> io::Result<Variables> {
+        let all = self.of_submitter();
+        let login = if Self::needs_login(&all) { self.of_login().await } else { None };
+        self.localised(login.into_iter().flatten().chain(all).collect())
+    }
+
+    /// Whether a script with these variables also gets those of a login shell.
+    pub(super) fn needs_login(variables: &Variables) -> bool {
+        variables.contains_key("SLURM_GET_USER_ENV")
+    }
+
+    /// The variables that the script gets from its submitter and from the framework.
+    pub(super) fn of_submitter(&self) -> Variables {
         let (exported, own): (Vec<_>, Vec<_>) = self.own.iter().partition(|(name, _)| name.starts_with(EXPORTED));
         let exported = exported.into_iter().filter_map(|(_, pair)| pair.split_once('='));
         let describes_job = |name: &str| {
@@ -129,16 +156,19 @@ impl NodeEnvironment {
             ["SLURM_PROCID", "SLURM_LOCALID", "SLURM_GTIDS", "PROFFER_PROCID", "PROFFER_LOCALID", "PROFFER_NODEID"];
         let all = exported.chain(own).chain(ranks.map(|name| (name, "0")));
         let all = all.chain([("ENVIRONMENT", "BATCH"), ("HOSTNAME", self.host())]);
-        let all: Variables = all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-        let login = if all.contains_key("SLURM_GET_USER_ENV") { self.of_login().await } else { None };
-        self.localised(login.into_iter().flatten().chain(all).collect())
+        all.map(|(name, value)| (name.to_owned(), value.to_owned())).collect()
     }
 
     /// The variables that the user has after logging in, such as `module`. None if the login shell fails or hangs.
     async fn of_login(&self) -> Option<Variables> {
-        let mut shell = tokio::process::Command::new(self.defaults.get("SHELL")?);
+        let mut shell = tokio::process::Command::new(self.user().get("SHELL")?);
         // The first NUL ends whatever the profile prints.
-        shell.args(["-lc", "printf '\\0'; env -0"]).env_clear().envs(&self.defaults).kill_on_drop(true);
+        shell
+            .args(["-lc", "printf '\\0'; env -0"])
+            .env_clear()
+            .envs(&self.defaults)
+            .envs(self.user())
+            .kill_on_drop(true);
         let output = tokio::time::timeout(LOGIN_TIMEOUT, shell.output()).await.ok()?.ok()?.stdout;
         let text = String::from_utf8_lossy(&output);
         let pairs = text.split('\0').skip(1).filter_map(|pair| pair.split_once('='));
@@ -146,9 +176,11 @@ impl NodeEnvironment {
     }
 
     /// An environment from elsewhere in the job, corrected for this agent.
-    pub(super) fn localised(&self, foreign: Variables) -> io::Result<Variables> {
-        let mut variables = self.defaults.clone();
-        variables.extend(foreign);
+    pub(super) fn localised(&self, mut variables: Variables) -> io::Result<Variables> {
+        let lacks_user = OF_USER.iter().any(|name| !variables.contains_key(*name));
+        for (name, value) in self.defaults.iter().chain(lacks_user.then(|| self.user()).into_iter().flatten()) {
+            variables.entry(name.clone()).or_insert_with(|| value.clone());
+        }
         if self.own.contains_key(gpus::INDEXES) {
             // The list for another maker's GPUs would hide those of this agent.
             variables.retain(|name, _| !gpus::VARIABLES.contains(&name.as_str()));
@@ -159,7 +191,11 @@ impl NodeEnvironment {
         }
         if self.launchers.get().is_none() {
             let job = Allocation::of(&variables).map_err(io::Error::other)?;
-            let _ = self.launchers.set(Launchers::write(&self.tools, &job.hosts)?);
+            let _ = self.launchers.set(Launchers::write(
+                &symlinks::job_directory(self.sandbox()),
+                &self.tools,
+                &job.hosts,
+            )?);
         }
         self.launchers.get().into_iter().for_each(|launchers| launchers.apply(&mut variables));
         Ok(variables)
@@ -182,6 +218,10 @@ impl NodeEnvironment {
             }
         }
     }
+}
+
+fn owned<'a>(list: impl IntoIterator<Item = (&'a str, String)>) -> Variables {
+    list.into_iter().map(|(name, value)| (name.to_owned(), value)).collect()
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use std::{
     fs::{self, File},
     io::{self, Write},
     os::unix::fs::{FileExt, MetadataExt},
+    path::Path,
     sync::mpsc::{self, RecvTimeoutError},
     thread::{self, JoinHandle},
     time::Duration,
@@ -32,22 +33,48 @@ struct Followed {
     position: u64,
 }
 
+/// The lengths of a script's output file and error file before it starts.
+pub(super) type Lengths = [u64; 2];
+
+fn paths(script: &Script) -> [Option<&str>; 2] {
+    [script.output.as_deref(), script.error.as_deref().filter(|_| script.error != script.output)]
+}
+
+/// The files must have been opened.
+pub(super) fn lengths(script: &Script) -> Lengths {
+    paths(script).map(|path| path.and_then(|path| fs::metadata(path).ok()).map_or(0, |found| found.len()))
+}
+
+fn follow(script: &Script, sandbox: &Path, lengths: Lengths) -> [Option<Followed>; 2] {
+    std::array::from_fn(|at| Followed::open(paths(script)[at]?, sandbox, lengths[at]))
+}
+
+fn copy([output, errors]: &mut [Option<Followed>; 2], sandbox: &Path) {
+    if has_room(sandbox) {
+        let _ = output.as_mut().map(|output| output.copy(&mut io::stdout()));
+        let _ = errors.as_mut().map(|errors| errors.copy(&mut io::stderr()));
+    }
+}
+
+/// Copies the output of a script that has ended.
+pub(super) fn copy_once(script: &Script, sandbox: &Path, before: Lengths) {
+    if lengths(script) != before {
+        copy(&mut follow(script, sandbox, before), sandbox);
+    }
+}
+
 impl Mirror {
-    /// Follows the files of a script, which must have been opened. Without the copy, the job runs all the same.
-    pub(super) fn start(script: &Script) -> Self {
-        let error = script.error.as_deref().filter(|_| script.error != script.output);
-        let [mut output, mut errors] = [script.output.as_deref(), error].map(|path| Followed::open(path?));
-        if output.is_none() && errors.is_none() {
+    /// Follows the files of a script. Without the copy, the job runs all the same.
+    pub(super) fn start(script: &Script, sandbox: &Path, lengths: Lengths) -> Self {
+        let (mut files, sandbox) = (follow(script, sandbox, lengths), sandbox.to_owned());
+        if files.iter().all(Option::is_none) {
             return Self(None);
         }
         let (stop, stopped) = mpsc::channel();
         let copying = thread::Builder::new().spawn(move || {
             loop {
                 let goes_on = stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout);
-                if has_room() {
-                    let _ = output.as_mut().map(|output| output.copy(&mut io::stdout()));
-                    let _ = errors.as_mut().map(|errors| errors.copy(&mut io::stderr()));
-                }
+                copy(&mut files, &sandbox);
                 if !goes_on {
                     return;
                 }
@@ -58,9 +85,8 @@ impl Mirror {
 }
 
 /// A task fails if its output does not fit on the agent's disk. The job must not fail because of a copy.
-fn has_room() -> bool {
-    let disk = std::env::var("PROFFER_SANDBOX").ok().and_then(|sandbox| statvfs(sandbox.as_str()).ok());
-    disk.is_none_or(|disk| disk.blocks_available().saturating_mul(disk.fragment_size()) >= ROOM_MIN)
+fn has_room(sandbox: &Path) -> bool {
+    statvfs(sandbox).ok().is_none_or(|disk| disk.blocks_available().saturating_mul(disk.fragment_size()) >= ROOM_MIN)
 }
 
 impl Drop for Mirror {
@@ -74,20 +100,14 @@ impl Drop for Mirror {
 
 impl Followed {
     /// None: it is no regular file, cannot be read, or is the task's own output.
-    fn open(path: &str) -> Option<Self> {
+    fn open(path: &str, sandbox: &Path, position: u64) -> Option<Self> {
         let found = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
         // The task's output may go through a pipe to a file of the sandbox.
-        let sandbox = std::env::var("PROFFER_SANDBOX").unwrap_or_default();
-        let own = [
-            "/dev/stdout".to_owned(),
-            "/dev/stderr".to_owned(),
-            format!("{sandbox}/stdout"),
-            format!("{sandbox}/stderr"),
-        ];
+        let own = ["/dev/stdout", "/dev/stderr", "stdout", "stderr"].map(|name| sandbox.join(name));
         if own.iter().flat_map(fs::metadata).any(|own| (own.dev(), own.ino()) == (found.dev(), found.ino())) {
             return None;
         }
-        Some(Self { path: path.to_owned(), file: File::open(path).ok()?, position: found.len() })
+        Some(Self { path: path.to_owned(), file: File::open(path).ok()?, position })
     }
 
     fn copy(&mut self, to: &mut impl Write) -> io::Result<()> {
@@ -113,7 +133,7 @@ mod tests {
     fn new_output_is_copied_and_a_gap_is_named() {
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(b"of an earlier job\n").unwrap();
-        let mut followed = Followed::open(file.path().to_str().unwrap()).unwrap();
+        let mut followed = Followed::open(file.path().to_str().unwrap(), Path::new("/none"), 18).unwrap();
         let mut copied = || {
             let mut copy = Vec::new();
             followed.copy(&mut copy).unwrap();
@@ -126,6 +146,6 @@ mod tests {
         assert_eq!(copied(), format!("\n[3 bytes are only in {}]\n{latest}", file.path().display()));
         fs::write(file.path(), "anew").unwrap();
         assert_eq!(copied(), "anew");
-        assert!(Followed::open("/dev/null").is_none());
+        assert!(Followed::open("/dev/null", Path::new("/none"), 0).is_none());
     }
 }

@@ -1,6 +1,7 @@
 //! The process that runs a job on one agent.
 
 mod environment;
+pub(crate) mod forked;
 mod mirror;
 mod process;
 mod records;
@@ -15,6 +16,7 @@ pub(crate) use process::open_output;
 
 use crate::{
     Error, allocation,
+    forked::handover::{self, Handover},
     process::inherited,
     protocol::{
         connection::{self, Link},
@@ -23,6 +25,7 @@ use crate::{
 };
 use batch_core::slurm::{SUPERVISOR_CONFIG, SupervisorConfig, Variables};
 use environment::NodeEnvironment;
+use forked::Started;
 use nix::{
     libc,
     sys::signal::{SigHandler, Signal},
@@ -87,25 +90,27 @@ struct State {
 /// # Errors
 /// The process is no task of such a job, or the job's files cannot be opened.
 pub async fn supervise() -> Result<i32, Error> {
-    let (own, started) = (inherited::variables(), Instant::now());
+    let (mut own, now) = (inherited::variables(), Instant::now());
+    let running = Handover::<Started>::take(&mut own)?;
+    let started = running.as_ref().and_then(|running| now.checked_sub(running.state.elapsed)).unwrap_or(now);
     let config = own.get(SUPERVISOR_CONFIG).and_then(|text| serde_json::from_str::<SupervisorConfig>(text).ok());
     let config = config.ok_or(Error::Outside(SUPERVISOR_CONFIG))?;
-    let supervisor = Supervisor::start(NodeEnvironment::with_tools(own, config.node)?)?;
+    let supervisor = Supervisor::listen(own, config.node, running.as_ref())?;
     supervisor.state().slots = Slots::new(config.capacities.clone());
-    server::listen_locally(&supervisor, config.node as usize).map_err(Error::here("cannot listen"))?;
     // A framework on loopback has no users on other machines.
     let is_alone = config.capacities.len() == 1 && supervisor.node_env.variable("PROFFER_BATCH").starts_with("127.");
     tokio::spawn(server::listen_on_port(Arc::clone(&supervisor), is_alone));
-    let limit = config.time_limit_seconds.map(Duration::from_secs);
+    let limit = config.time_limit_seconds.and_then(|seconds| started.checked_add(Duration::from_secs(seconds)));
     let work = async {
-        match &config.script {
-            Some(script) => script::run(&supervisor, script, limit.and_then(|limit| started.checked_add(limit))).await,
-            None => Ok(supervisor.wait_for_end(config.node == 0).await),
+        match (&config.script, running) {
+            (Some(script), Some(running)) => script::take_over(&supervisor, script, limit, running).await,
+            (Some(script), None) => script::run(&supervisor, script, limit).await,
+            (None, _) => Ok(supervisor.wait_for_end(config.node == 0).await),
         }
     };
     let status = tokio::select! {
         status = work => status,
-        never = supervisor.warn(&config) => match never {},
+        never = supervisor.warn(&config, started) => match never {},
         never = Box::pin(supervisor.report_changes()) => match never {},
     };
     if let Err(error) = &status {
@@ -136,6 +141,25 @@ pub async fn serve() -> Result<(), Error> {
 }
 
 impl Supervisor {
+    /// Starts one that serves the processes on this machine. `running` is the script, if the fork has started it.
+    fn listen(own: Variables, node: u32, running: Option<&Handover<Started>>) -> Result<Arc<Self>, Error> {
+        let supervisor = Self::start(match running {
+            Some(running) => NodeEnvironment::with_commands(own, node, running.state.commands.clone()),
+            None => NodeEnvironment::with_tools(own, node)?,
+        })?;
+        supervisor.state().script = running.map(|running| running.child.as_raw());
+        if handover::unblock_signals() {
+            supervisor.ending.cancel();
+        }
+        let listener = match running {
+            Some(running) => handover::adopt(running.state.listener),
+            None => server::bind_locally(&supervisor.key, node as usize),
+        };
+        let listening = listener.and_then(|listener| server::listen_locally(&supervisor, listener));
+        listening.map_err(Error::here("cannot listen"))?;
+        Ok(supervisor)
+    }
+
     fn start(node_env: NodeEnvironment) -> Result<Arc<Self>, Error> {
         let mut terminate = signal(SignalKind::terminate()).map_err(Error::here("cannot listen for signals"))?;
         let (key, ending) = (allocation::key(&node_env.own)?, CancellationToken::new());
@@ -195,11 +219,11 @@ impl Supervisor {
     }
 
     /// Sends the signal that announces the time limit.
-    async fn warn(&self, config: &SupervisorConfig) -> std::convert::Infallible {
+    async fn warn(&self, config: &SupervisorConfig, started: Instant) -> std::convert::Infallible {
         if let (Some(warning), Some(limit)) = (config.warning, config.time_limit_seconds) {
             // A signal at the very start would kill the job before it has installed its handler.
             let seconds = if warning.seconds < limit { limit - warning.seconds } else { (limit / 2).min(30) };
-            sleep(Duration::from_secs(seconds)).await;
+            sleep(Duration::from_secs(seconds).saturating_sub(started.elapsed())).await;
             self.signal(warning.signal, if warning.to_script { SignalScope::Script } else { SignalScope::Steps });
         }
         pending().await

@@ -58,6 +58,10 @@ fn cores(positions: &[u32], job_cpus: usize) -> Option<CpuSet> {
 /// Opens an output file, with missing directories. All writers append, so that they don't overwrite each other.
 pub(crate) fn open_output(path: &Path, truncate: bool) -> io::Result<File> {
     let open = || {
+        // A new file is not truncated, because ext4 would then write it to the disk when it is closed.
+        if let Ok(file) = File::options().create_new(true).append(true).open(path) {
+            return Ok(file);
+        }
         path.parent().map_or(Ok(()), fs::create_dir_all)?;
         let file = File::options().create(true).append(true).open(path)?;
         if truncate && file.metadata()?.is_file() {

@@ -2,13 +2,19 @@
 
 use super::{
     Supervisor,
+    environment::NodeEnvironment,
+    forked::Started,
+    mirror::{self, Mirror},
     process::{self, about, open_output},
     records::now_ms,
 };
-use crate::{Error, protocol::messages::Task, script_download};
+use crate::{Error, forked::handover::Handover, process::child, protocol::messages::Task, script_download};
 use batch_core::slurm::{SCRIPT, SCRIPT_JOB, Script};
-use nix::sys::stat::{Mode, umask};
-use proffer_os::relay::Relay;
+use nix::{
+    sys::stat::{Mode, umask},
+    unistd::Pid,
+};
+use proffer_os::relay::{Background, Relay};
 use std::{
     fs::{self, File},
     io::{self, Write},
@@ -20,16 +26,46 @@ use std::{
     process::ExitStatus,
     time::{Duration, Instant},
 };
-use tokio::process::Child;
 
 /// The agent's clock for the time limit starts at most this much earlier than the supervisor's.
 const START_DELAY: Duration = Duration::from_secs(1);
 
 /// The name of the script in the sandbox.
-const FILE: &str = "slurm_script";
+pub(super) const FILE: &str = "slurm_script";
 
 /// Runs the script to its end. `limit` is when the agent will end the job.
 pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<Instant>) -> Result<ExitStatus, Error> {
+    enter(script)?;
+    let (mut output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
+    let _mirror = Mirror::start(script, supervisor.node_env.sandbox(), mirror::lengths(script));
+    let relay = Relay::insert([&mut output, &mut errors]).and_then(Relay::spawn);
+    let relay = relay.map_err(Error::here("cannot create pipes for the job's output"))?;
+    let status = match start(supervisor, script, output, &errors).await {
+        Ok(child) => wait(supervisor, child, limit, errors).await,
+        Err(source) => {
+            let _ = writeln!(errors, "slurmstepd: error: cannot start the script: {source}");
+            drop(errors);
+            Err(Error::Here { what: "cannot start the script", source })
+        }
+    };
+    finish(supervisor, relay, status).await
+}
+
+/// The same for a script that the fork has started.
+pub(super) async fn take_over(
+    supervisor: &Supervisor,
+    script: &Script,
+    limit: Option<Instant>,
+    Handover { child, relay, errors, state }: Handover<Started>,
+) -> Result<ExitStatus, Error> {
+    let _mirror = Mirror::start(script, supervisor.node_env.sandbox(), state.lengths);
+    let relay = relay.spawn().map_err(Error::here("cannot copy the job's output"))?;
+    let status = wait(supervisor, child, limit, errors).await;
+    finish(supervisor, relay, status).await
+}
+
+/// Gives this process the script's directory and umask.
+pub(super) fn enter(script: &Script) -> Result<(), Error> {
     if let Some(directory) = script.directory.as_deref().map(Path::new) {
         let what = "cannot enter the working directory; all agents must share the submitter's files";
         std::env::set_current_dir(directory).map_err(|error| about(directory, &error)).map_err(Error::here(what))?;
@@ -37,11 +73,15 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
     if let Some(mask) = script.inherited.umask {
         umask(Mode::from_bits_truncate(mask));
     }
-    let (mut output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
-    let _mirror = super::mirror::Mirror::start(script);
-    let relay = Relay::insert([&mut output, &mut errors]).and_then(Relay::spawn);
-    let relay = relay.map_err(Error::here("cannot create pipes for the job's output"))?;
-    let status = start_and_wait(supervisor, script, limit, output, errors).await;
+    Ok(())
+}
+
+/// Copies the rest of the output.
+async fn finish(
+    supervisor: &Supervisor,
+    relay: Background,
+    status: Result<ExitStatus, Error>,
+) -> Result<ExitStatus, Error> {
     // The script's children may still use the grace period.
     let copied = relay.finish(supervisor.ending.is_cancelled()).await;
     if status.as_ref().is_ok_and(ExitStatus::success) {
@@ -50,22 +90,16 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
     status
 }
 
-/// Starts the script with these streams, and waits for it.
-async fn start_and_wait(
+/// Waits for the script, and tells its standard error if it was cancelled or ran out of memory.
+async fn wait(
     supervisor: &Supervisor,
-    script: &Script,
+    script: Pid,
     limit: Option<Instant>,
-    output: File,
     mut errors: File,
 ) -> Result<ExitStatus, Error> {
-    let mut child = start(supervisor, script, output, &errors).await.map_err(|error| {
-        let _ = writeln!(errors, "slurmstepd: error: cannot start the script: {error}");
-        Error::Here { what: "cannot start the script", source: error }
-    })?;
-    supervisor.state().script = child.id().map(u32::cast_signed);
-    if let Some(Ok(status)) = supervisor.ending.run_until_cancelled(child.wait()).await
-        && status.signal().is_some()
-    {
+    supervisor.state().script = Some(script.as_raw());
+    let ended = supervisor.ending.run_until_cancelled(child::wait(script)).await;
+    if matches!(&ended, Some(Ok(status)) if status.signal().is_some()) {
         supervisor.is_ending().await;
     }
     if supervisor.ending.is_cancelled() {
@@ -76,7 +110,10 @@ async fn start_and_wait(
         let line = format!("slurmstepd: error: *** JOB {job} ON {host} CANCELLED AT {now:.19}{why} ***\n");
         let _ = errors.write_all(line.as_bytes());
     }
-    let status = child.wait().await.map_err(Error::here("cannot wait for the script"));
+    let status = match ended {
+        Some(status) => status,
+        None => child::wait(script).await,
+    };
     supervisor.state().script = None;
     let step = format!("{}.batch", supervisor.node_env.variable("SLURM_JOB_ID"));
     if let Some(line) = crate::process::oom::line(&step, crate::process::oom::kills()) {
@@ -86,10 +123,10 @@ async fn start_and_wait(
         // The sandboxes of an array would fill the disk with copies.
         let _ = fs::remove_file(supervisor.node_env.sandbox().join(FILE));
     }
-    status
+    status.map_err(Error::here("cannot wait for the script"))
 }
 
-fn outputs(script: &Script) -> io::Result<(File, File)> {
+pub(super) fn outputs(script: &Script) -> io::Result<(File, File)> {
     let open = |path: &String| open_output(Path::new(path), !script.append);
     let output =
         script.output.as_ref().map_or_else(|| io::stdout().as_fd().try_clone_to_owned().map(File::from), open)?;
@@ -106,17 +143,24 @@ async fn text(supervisor: &Supervisor) -> io::Result<String> {
     download.ok_or(io::ErrorKind::Interrupted)?.map_err(|error| io::Error::other(proffer_client::exit::chain(&error)))
 }
 
-async fn start(supervisor: &Supervisor, script: &Script, output: File, errors: &File) -> io::Result<Child> {
-    let (path, text) = (supervisor.node_env.sandbox().join(FILE), text(supervisor).await?);
+/// Writes the script into the sandbox, and returns the command that runs it.
+pub(super) fn write(node_env: &NodeEnvironment, script: &Script, text: &str) -> io::Result<Vec<String>> {
+    let path = node_env.sandbox().join(FILE);
     fs::OpenOptions::new().write(true).create_new(true).mode(0o700).open(&path)?.write_all(text.as_bytes())?;
+    let start = login_shell(text, node_env.tools()).unwrap_or_default();
+    Ok([&start, &[path.display().to_string()][..], &script.arguments].concat())
+}
+
+async fn start(supervisor: &Supervisor, script: &Script, output: File, errors: &File) -> io::Result<Pid> {
+    let text = text(supervisor).await?;
+    let command = write(&supervisor.node_env, script, &text)?;
     let input = Path::new(script.input.as_deref().unwrap_or("/dev/null"));
-    let start = login_shell(&text, supervisor.node_env.tools()).unwrap_or_default();
-    let command = [&start, &[path.display().to_string()][..], &script.arguments].concat();
     let task = Task { command, inherited: script.inherited.clone(), ..Task::default() };
     let mut command = process::command(&task, &supervisor.node_env.of_script().await?, 0, None);
     command.stdin(File::open(input).map_err(|error| about(input, &error))?).stdout(output).stderr(errors.try_clone()?);
+    let spawned = command.as_std_mut().spawn().map(|child| Pid::from_raw(child.id().cast_signed()));
     // The script exists, so a failure concerns its interpreter.
-    command.spawn().map_err(|error| about(Path::new(text.lines().next().unwrap_or_default()), &error))
+    spawned.map_err(|error| about(Path::new(text.lines().next().unwrap_or_default()), &error))
 }
 
 /// The start of the command line for a script that begins like `#!/bin/bash -l`. Debian's profile replaces `PATH`, so the

@@ -10,6 +10,7 @@ use crate::protocol::{
 use std::{
     io,
     net::{IpAddr, Ipv4Addr},
+    os::{linux::net::SocketAddrExt, unix::net},
     sync::Arc,
     time::Duration,
 };
@@ -25,10 +26,16 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Pause after a failure that may pass, such as a taken port or too many open files.
 const PAUSE: Duration = Duration::from_secs(1);
 
-/// Serves the processes of the job's user on this machine.
-pub(super) fn listen_locally(supervisor: &Arc<Supervisor>, node: usize) -> io::Result<()> {
-    let (listener, supervisor) =
-        (UnixListener::bind(connection::socket_name(&supervisor.key, node))?, Arc::clone(supervisor));
+/// Creates the socket for the processes of the job's user on this machine.
+pub(super) fn bind_locally(key: &str, node: usize) -> io::Result<net::UnixListener> {
+    let name = connection::socket_name(key, node);
+    net::UnixListener::bind_addr(&net::SocketAddr::from_abstract_name(name.trim_start_matches('\0'))?)
+}
+
+/// Serves the socket of [`bind_locally`].
+pub(super) fn listen_locally(supervisor: &Arc<Supervisor>, listener: net::UnixListener) -> io::Result<()> {
+    listener.set_nonblocking(true)?;
+    let (listener, supervisor) = (UnixListener::from_std(listener)?, Arc::clone(supervisor));
     tokio::spawn(async move {
         loop {
             admit(&supervisor, listener.accept().await.map(|(stream, _)| Plain::Left(stream))).await;

@@ -1,0 +1,48 @@
+//! Starts a job in a fork of the agent's launcher, so that a short job never loads this binary.
+//!
+//! The fork starts the job's command, copies its output, and ends with its exit code. For anything else it executes the
+//! program that the task's shell line names, which takes over: a step, a signal, a failure, or a command that runs longer.
+//! If the command cannot be started, the shell line runs instead and reports why.
+//!
+//! The fork has the launcher's memory. It must not start threads, use the network or read files that the job names.
+
+pub(crate) mod handover;
+pub(crate) mod running;
+pub(crate) mod spawn;
+
+use crate::{job_output, supervisor, symlinks};
+use batch_core::{
+    Redirection,
+    slurm::{SUPERVISOR_LINE, Variables},
+};
+use std::{fs::File, io::ErrorKind, path::Path};
+
+/// Whether [`run`] knows this shell line.
+#[must_use]
+pub fn accepts(line: &str) -> bool {
+    line == SUPERVISOR_LINE || Redirection::is_in(line)
+}
+
+/// Creates the links to Slurm's commands that the jobs of an agent share. Without them, each job creates its own.
+pub fn prepare(line: &str, work_directory: &Path, program: &Path) {
+    if line == SUPERVISOR_LINE {
+        let _ = symlinks::share(work_directory, program);
+    }
+}
+
+/// Does what the shell line would do, and returns the exit code. None: the command has not been started.
+/// `score` is this process's `oom_score_adj`.
+#[must_use]
+pub fn run(line: &str, variables: &Variables, work_directory: &Path, score: Option<File>) -> Option<i32> {
+    if line == SUPERVISOR_LINE {
+        supervisor::forked::run(variables, work_directory, score)
+    } else {
+        job_output::run_forked(&Redirection::of(line)?, variables, score)
+    }
+}
+
+/// Whether an output file can be opened twice without harm, and without waiting. A named pipe cannot.
+pub(crate) fn is_plain_file(path: &str) -> bool {
+    path == "/dev/null"
+        || std::fs::metadata(path).map_or_else(|error| error.kind() == ErrorKind::NotFound, |found| found.is_file())
+}
