@@ -1,5 +1,6 @@
 //! Process tasks of a real executor and a real launcher, which are this very program, started as their agent would.
 
+mod built_in;
 mod harness;
 mod metering;
 mod output;
@@ -18,6 +19,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
     let words: Vec<&str> = arguments.iter().map(String::as_str).collect();
     match words[..] {
         ["launcher", "--directory", directory, "--isolation", isolation] => {
+            built_in::BUILT_IN.register();
             agent_executor::launcher(Path::new(directory), isolation.parse()?)?;
         }
         ["executor"] => {
@@ -30,7 +32,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         _ => {
             return Ok(harness::run(
                 &words,
-                &[tasks::TESTS, taking_over::TESTS, metering::TESTS, output::TESTS, secured::TESTS].concat(),
+                &[tasks::TESTS, taking_over::TESTS, metering::TESTS, output::TESTS, secured::TESTS, built_in::TESTS].concat(),
             ));
         }
     }
