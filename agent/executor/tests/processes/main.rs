@@ -32,7 +32,8 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         _ => {
             return Ok(harness::run(
                 &words,
-                &[tasks::TESTS, taking_over::TESTS, metering::TESTS, output::TESTS, secured::TESTS, built_in::TESTS].concat(),
+                &[tasks::TESTS, taking_over::TESTS, metering::TESTS, output::TESTS, secured::TESTS, built_in::TESTS]
+                    .concat(),
             ));
         }
     }

@@ -85,6 +85,11 @@ fn output_is_complete_if_a_job_opens_its_streams_again() {
 }
 
 #[test]
+fn a_job_behaves_the_same_before_and_after_its_supervisor_takes_over() {
+    check("handover");
+}
+
+#[test]
 fn srun_handles_signals_while_its_output_is_blocked() {
     check("blocked");
 }
