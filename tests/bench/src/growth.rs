@@ -3,8 +3,8 @@
 use crate::harness::figures::Figures;
 use anyhow::Result;
 
-pub(crate) fn run(json: bool) -> Result<()> {
-    for operation in ::growth::operations() {
+pub(crate) fn run(words: &[String], json: bool) -> Result<()> {
+    for operation in ::growth::select(words)? {
         let growth = operation.measure()?;
         let figures = Figures::new(operation.name, json);
         let unit = growth.usual.unit();

@@ -84,6 +84,9 @@ struct Options {
     /// HyperQueue's program, the peer in `arrays`. Default: hq on the PATH, or else the Python package hyperqueue.
     #[arg(long, value_name = "PROGRAM")]
     hq: Option<PathBuf>,
+    /// An operation that `growth` measures, or a part of its name. Default: all.
+    #[arg(long, value_name = "NAME")]
+    operation: Vec<String>,
     /// One JSON object a line instead of a table.
     #[arg(long, global = true)]
     json: bool,
@@ -167,7 +170,7 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
         Name::Services => services::run(&figures("services"), runs).await,
         Name::Traffic => traffic::run(&figures("traffic")).await,
         Name::Console => Box::pin(console::run(&figures("console"))).await,
-        Name::Growth => growth::run(options.json),
+        Name::Growth => growth::run(&options.operation, options.json),
     }
 }
 
