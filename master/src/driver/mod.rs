@@ -27,7 +27,8 @@ use proto_types::{
 };
 use queue::{PushError, Writer};
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
+    pin::pin,
     sync::Arc,
     time::{Duration, SystemTime, UNIX_EPOCH},
 };
@@ -48,6 +49,9 @@ const HELD_MAX: usize = 100_000;
 
 /// A driver that slept for longer did not run, such as in a process that was stopped.
 const STALL_MIN: Duration = Duration::from_secs(1);
+
+/// How long acknowledgements wait for another message to the same agent. Each write wakes the agent up.
+const ACKNOWLEDGEMENT_DELAY: Duration = Duration::from_millis(10);
 
 /// Something for the driver. Streams and calls come with where their answers go.
 #[derive(Debug)]
@@ -108,6 +112,8 @@ pub(crate) struct Driver {
     model: Arc<ReadModel>,
     metrics: Arc<Metrics>,
     links: BTreeMap<LinkId, Writer<LinkMessage>>,
+    /// Links on which acknowledgements may be waiting.
+    unflushed: BTreeSet<LinkId>,
     connections: BTreeMap<ConnectionId, Writer<Arc<NumberedEvent>>>,
     calls: BTreeMap<CallId, oneshot::Sender<Result<Reply, Refusal>>>,
     operator_calls: BTreeMap<CallId, oneshot::Sender<Result<OperatorReply, Refusal>>>,
@@ -142,6 +148,7 @@ impl Driver {
             model,
             metrics,
             links: BTreeMap::new(),
+            unflushed: BTreeSet::new(),
             connections: BTreeMap::new(),
             calls: BTreeMap::new(),
             operator_calls: BTreeMap::new(),
@@ -172,7 +179,9 @@ impl Driver {
         let mut ticks = tokio::time::interval(master_core::config::TICK);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut batch = Vec::with_capacity(BATCH_MAX);
+        let mut flush = pin!(tokio::time::sleep(Duration::ZERO));
         loop {
+            let was_flushed = self.unflushed.is_empty();
             let wants_round = self.core.wants_allocation();
             let next_round = self.pacing.next_round();
             let takes_inputs = self.outbox.held() < HELD_MAX;
@@ -184,6 +193,7 @@ impl Driver {
                 error = self.lease.ended() => return Err(error),
                 // While inputs wait, time stands still for the core: the next tick is late, and it knows what that means.
                 _ = ticks.tick(), if takes_inputs => self.tick(),
+                () = &mut flush, if !was_flushed => self.flush_links(),
                 count = self.inputs.recv_many(&mut batch, BATCH_MAX), if takes_inputs => {
                     if count == 0 {
                         return Ok(());
@@ -202,6 +212,9 @@ impl Driver {
                 self.allocate();
             }
             self.carry_out();
+            if was_flushed && !self.unflushed.is_empty() {
+                flush.as_mut().reset(Instant::now() + ACKNOWLEDGEMENT_DELAY);
+            }
             if let Some(seen) = self.later_epoch {
                 return Err(TermError::StaleEpoch(seen));
             }
@@ -348,12 +361,21 @@ impl Driver {
 
     fn send_agent(&mut self, link: LinkId, message: LinkMessage) {
         let Some(messages) = self.links.get(&link) else { return };
-        if let Err(error) = message.split().into_iter().try_for_each(|part| messages.push(part)) {
+        let may_wait = matches!(message, LinkMessage::Control(ToAgent::Acknowledge(_)));
+        if may_wait {
+            self.unflushed.insert(link);
+        }
+        let push = if may_wait { Writer::push_delayed } else { Writer::push };
+        if let Err(error) = message.split().into_iter().try_for_each(|part| push(messages, part)) {
             // It is gone, or reads so slowly that it is as good as gone; it comes back with all it has.
             tracing::warn!(link = link.0, "disconnected an agent: {error}");
             self.links.remove(&link);
             self.broken.push(Input::AgentLinkClosed { link });
         }
+    }
+
+    fn flush_links(&mut self) {
+        std::mem::take(&mut self.unflushed).iter().filter_map(|link| self.links.get(link)).for_each(Writer::flush);
     }
 
     fn send_scheduler(&mut self, connection: ConnectionId, event: Arc<NumberedEvent>) {

@@ -77,6 +77,11 @@ fn lock<T>(shared: &Shared<T>) -> MutexGuard<'_, State<T>> {
 impl<T: Item> Writer<T> {
     /// Puts an item into the queue. If it is full, the reader is cut off.
     pub(crate) fn push(&self, item: T) -> Result<(), PushError> {
+        self.push_delayed(item).inspect(|()| self.flush())
+    }
+
+    /// The same, but a waiting reader only learns of it with the next push or flush.
+    pub(crate) fn push_delayed(&self, item: T) -> Result<(), PushError> {
         let mut state = lock(&self.0);
         if state.gone {
             return Err(PushError::Gone);
@@ -95,8 +100,14 @@ impl<T: Item> Writer<T> {
             None => Some(item),
         };
         state.waiting.extend(item);
-        state.wake();
         Ok(())
+    }
+
+    pub(crate) fn flush(&self) {
+        let mut state = lock(&self.0);
+        if !state.waiting.is_empty() {
+            state.wake();
+        }
     }
 }
 
@@ -212,6 +223,25 @@ mod tests {
         writer.close(None);
         assert_eq!(read(&mut reader), [[4]]);
         assert!(matches!(reader.next().now_or_never(), Some(None)), "it ends in order");
+    }
+
+    #[tokio::test]
+    async fn a_delayed_item_wakes_the_reader_only_with_the_next_push_or_flush() {
+        let (writer, reader) = queue();
+        let (sender, mut received) = tokio::sync::mpsc::unbounded_channel();
+        tokio::spawn(reader.for_each(move |item| {
+            sender.send(item.unwrap()).unwrap();
+            std::future::ready(())
+        }));
+        tokio::task::yield_now().await;
+        writer.push_delayed(vec![1]).unwrap();
+        tokio::task::yield_now().await;
+        assert!(received.is_empty());
+        writer.push(vec![2]).unwrap();
+        assert_eq!([received.recv().await, received.recv().await], [Some(vec![1]), Some(vec![2])]);
+        writer.push_delayed(vec![3]).unwrap();
+        writer.flush();
+        assert_eq!(received.recv().await, Some(vec![3]));
     }
 
     #[test]
