@@ -80,16 +80,23 @@ fn main() -> ExitCode {
 /// waking another thread for each costs more than the work.
 fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = match command {
-        Command::Master(_)
-        | Command::Marathon(_)
-        | Command::Batch(_)
-        | Command::HaproxyGen(_)
-        | Command::Dns(_)
-        | Command::Map(_)
-        | Command::Demo(_) => tokio::runtime::Builder::new_multi_thread(),
+        Command::Master(_) | Command::Batch(_) => on_half_of_the_cores(),
+        Command::Marathon(_) | Command::HaproxyGen(_) | Command::Dns(_) | Command::Map(_) | Command::Demo(_) => {
+            tokio::runtime::Builder::new_multi_thread()
+        }
         _ => tokio::runtime::Builder::new_current_thread(),
     };
     builder.enable_all().build()
+}
+
+/// For servers with one task that owns the state. Idle threads are woken for each message, and take time from the tasks
+/// on the same machine.
+fn on_half_of_the_cores() -> tokio::runtime::Builder {
+    let mut builder = tokio::runtime::Builder::new_multi_thread();
+    if std::env::var_os("TOKIO_WORKER_THREADS").is_none() {
+        builder.worker_threads(std::thread::available_parallelism().map_or(1, |cores| cores.get().div_ceil(2)));
+    }
+    builder
 }
 
 async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
