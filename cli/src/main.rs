@@ -5,6 +5,7 @@
 //! an operator has given it up.
 
 mod admin;
+mod allocator;
 mod arguments;
 mod daemons;
 mod demo;
@@ -26,11 +27,6 @@ use arguments::{Cli, Command, Lazy};
 use clap::FromArgMatches;
 use failure::Usage;
 use std::{ffi::OsString, process::ExitCode};
-
-/// Messages are many small pieces of memory that one thread takes and another gives back, at which the C library's
-/// allocator spends a tenth of the time.
-#[global_allocator]
-static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 fn main() -> ExitCode {
     let arguments: Vec<OsString> = std::env::args_os().collect();
