@@ -53,7 +53,7 @@ impl Master {
         if late {
             self.restart_clocks();
         }
-        while let Some((expired, id)) = self.offers.pop_expired(now) {
+        while let Some((expired, id)) = self.offers.first_expired(now) {
             self.on_offer_expired(&id, expired);
         }
         while let Some(timer) = self.timers.pop(now) {

@@ -173,7 +173,8 @@ impl<'a> Round<'a> {
         let master = &mut *self.master;
         let need_changes = master.roles.need_changes();
         master.hold(offer);
-        master.offers.insert(Arc::clone(offer), master.now.monotonic + master.config.offer_timeout);
+        let expires = master.now.monotonic + master.config.offer_timeout;
+        master.offers.insert(master.ids.offers_made(), Arc::clone(offer), expires);
         if master.roles.need_changes() != need_changes && has_inherited_reservation(offer) {
             self.allocator.wake_behind_guarantees(master);
         }

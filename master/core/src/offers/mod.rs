@@ -5,59 +5,127 @@ pub(crate) mod expiry_backoff;
 pub(crate) mod plan;
 pub(crate) mod verdicts;
 
-use crate::state::collections::Map;
 use proto_types::{Offer, OfferId, time::Monotonic};
 use std::{collections::VecDeque, sync::Arc};
 
 #[derive(Debug, Default)]
 pub(crate) struct Offers {
-    outstanding: Map<OfferId, Arc<Offer>>,
-    /// In the order made, which is the order in which they expire. Those gone by then are passed over.
-    expiring: VecDeque<(Monotonic, OfferId)>,
+    /// In the order made, which is the order of their numbers and of their expiries. The first one is outstanding.
+    made: VecDeque<Entry>,
+    outstanding: usize,
+}
+
+#[derive(Debug)]
+struct Entry {
+    /// The number in the offer's id.
+    number: u64,
+    expires: Monotonic,
+    /// None: it is gone.
+    offer: Option<Arc<Offer>>,
 }
 
 impl Offers {
-    pub(crate) fn insert(&mut self, offer: Arc<Offer>, expires: Monotonic) {
-        self.expiring.push_back((expires, offer.id.clone()));
-        self.outstanding.insert(offer.id.clone(), offer);
-        self.compact();
+    /// Adds an offer whose number is higher than all before.
+    pub(crate) fn insert(&mut self, number: u64, offer: Arc<Offer>, expires: Monotonic) {
+        if self.made.len() > 64 + 2 * self.outstanding {
+            self.made.retain(|entry| entry.offer.is_some());
+        }
+        self.made.push_back(Entry { number, expires, offer: Some(offer) });
+        self.outstanding += 1;
     }
 
     pub(crate) fn get(&self, id: &OfferId) -> Option<&Arc<Offer>> {
-        self.outstanding.get(id)
+        self.made[self.position(id)?].offer.as_ref()
     }
 
     pub(crate) fn remove(&mut self, id: &OfferId) -> Option<Arc<Offer>> {
-        let offer = self.outstanding.swap_remove(id);
-        if self.outstanding.is_empty() {
-            self.expiring.clear();
+        let position = self.position(id)?;
+        let offer = self.made[position].offer.take();
+        self.outstanding -= 1;
+        while self.made.front().is_some_and(|entry| entry.offer.is_none()) {
+            self.made.pop_front();
         }
         offer
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = &Arc<Offer>> {
-        self.outstanding.values()
+        self.made.iter().filter_map(|entry| entry.offer.as_ref())
     }
 
-    /// The next offer that has expired, and when it did.
-    pub(crate) fn pop_expired(&mut self, now: Monotonic) -> Option<(Monotonic, OfferId)> {
-        while let Some((expires, id)) = self.expiring.front() {
-            if !self.outstanding.contains_key(id) {
-                self.expiring.pop_front();
-            } else if *expires <= now {
-                return self.expiring.pop_front();
-            } else {
-                return None;
+    /// The oldest offer if it has expired, and when it did.
+    pub(crate) fn first_expired(&self, now: Monotonic) -> Option<(Monotonic, OfferId)> {
+        let entry = self.made.front().filter(|entry| entry.expires <= now)?;
+        Some((entry.expires, entry.offer.as_ref()?.id.clone()))
+    }
+
+    /// Where the offer is, if it is outstanding.
+    fn position(&self, id: &OfferId) -> Option<usize> {
+        let digits = id.as_str().bytes().skip_while(|byte| *byte != b'-').skip(1);
+        let number = digits.fold(0_u64, |number, digit| number.wrapping_mul(10).wrapping_add(u64::from(digit & 0xf)));
+        // The numbers since the last compaction have no gaps, so a search is seldom needed.
+        let later = usize::try_from(self.made.back()?.number.checked_sub(number)?).ok()?;
+        let expected = (self.made.len() - 1).checked_sub(later).filter(|index| self.made[*index].number == number);
+        let position = expected.or_else(|| self.made.binary_search_by_key(&number, |entry| entry.number).ok())?;
+        // Ids of other epochs, and texts that are no numbers, can lead to the same entry.
+        self.made[position].offer.as_ref().filter(|offer| offer.id == *id).map(|_| position)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto_types::{Resources, Role};
+    use std::time::Duration;
+
+    fn id(text: &str) -> OfferId {
+        text.parse().unwrap()
+    }
+
+    fn at(seconds: u64) -> Monotonic {
+        Monotonic(Duration::from_secs(seconds))
+    }
+
+    fn insert(offers: &mut Offers, number: u64) {
+        let offer = Offer {
+            id: id(&format!("O2-{number}")),
+            framework: "F2-1".parse().unwrap(),
+            role: Role::any(),
+            agent: "A2-1".parse().unwrap(),
+            agent_info: Arc::default(),
+            resources: Resources::default(),
+            unavailability: None,
+        };
+        offers.insert(number, Arc::new(offer), at(number));
+    }
+
+    #[test]
+    fn offers_that_stay_are_found_and_expire_while_many_others_come_and_go() {
+        let mut offers = Offers::default();
+        for number in 1..=1000 {
+            insert(&mut offers, number);
+            if number % 100 != 1 {
+                assert!(offers.remove(&id(&format!("O2-{number}"))).is_some());
             }
         }
-        None
+        assert!(offers.made.len() < 100);
+        for number in 0..=1001 {
+            let is_outstanding = number % 100 == 1 && number < 1000;
+            assert_eq!(offers.get(&id(&format!("O2-{number}"))).is_some(), is_outstanding, "{number}");
+        }
+        assert_eq!(offers.first_expired(at(100)), Some((at(1), id("O2-1"))));
+        offers.remove(&id("O2-1"));
+        assert_eq!(offers.first_expired(at(100)), None);
+        assert_eq!(offers.first_expired(at(101)), Some((at(101), id("O2-101"))));
     }
 
-    /// Forgets expiries of offers that are gone, once they are most of the queue.
-    fn compact(&mut self) {
-        if self.expiring.len() > 64 + 2 * self.outstanding.len() {
-            let outstanding = &self.outstanding;
-            self.expiring.retain(|(_, id)| outstanding.contains_key(id));
+    #[test]
+    fn other_ids_with_the_same_number_name_no_offer() {
+        let mut offers = Offers::default();
+        insert(&mut offers, 7);
+        for other in ["O1-7", "O2-07", "O2-+7", "A2-7", "7", "é-7", "O2-18446744073709551615"] {
+            assert_eq!(offers.remove(&id(other)), None, "{other}");
         }
+        assert!(offers.remove(&id("O2-7")).is_some());
+        assert_eq!(offers.remove(&id("O2-7")), None);
     }
 }

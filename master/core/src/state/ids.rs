@@ -60,6 +60,11 @@ impl IdGenerator {
 }
 
 impl IdGenerator {
+    /// The number in the latest id of an offer.
+    pub(crate) fn offers_made(&self) -> u64 {
+        self.offers.count
+    }
+
     /// Whether an agent's id is of this epoch, and yet was never given: another master of the same epoch gave it.
     pub(crate) fn has_not_given(&self, id: &AgentId) -> bool {
         let number = id.as_str().rsplit_once('-').and_then(|(_, number)| number.parse::<u64>().ok());
