@@ -17,7 +17,7 @@ use crate::{
     effect::{AgentState, AgentView, LogIndex},
     input::LinkId,
     state::{
-        collections::{Map, Table, Touched},
+        collections::{Handle, Map, Table, Touched},
         timers::TimerKey,
     },
     tasks::orphans::Orphan,
@@ -47,7 +47,7 @@ pub(crate) struct Agents {
     /// Those with something to offer, and some that had it. An offer that is declined does not change this set.
     offerable: BTreeSet<AgentId>,
     /// Those of which a round of allocation must look at anew.
-    pub(crate) dirty: BTreeSet<AgentId>,
+    pub(crate) dirty: BTreeMap<AgentId, Handle>,
     pub(crate) touched: Touched<AgentId>,
     pub(crate) draining: BTreeSet<AgentId>,
     /// Those whose drain or maintenance has changed since schedulers were last told.
@@ -275,6 +275,11 @@ impl Agents {
         self.by_id.get(id)
     }
 
+    /// See [`Table::select`].
+    pub(crate) fn select(&mut self, handle: Handle) {
+        self.by_id.select(handle);
+    }
+
     pub(crate) fn change(&mut self, id: &AgentId) -> Option<&mut Agent> {
         let agent = self.by_id.get_mut(id)?;
         self.touched.insert(id.clone());
@@ -395,9 +400,15 @@ impl Agents {
             self.dirty.remove(id);
             return;
         }
-        self.dirty.insert(id.clone());
         if !std::mem::replace(&mut agent.is_listed, true) {
             self.offerable.insert(id.clone());
+        }
+        self.mark_for_allocation(id);
+    }
+
+    pub(crate) fn mark_for_allocation(&mut self, id: &AgentId) {
+        if let Some(handle) = self.by_id.handle(id) {
+            self.dirty.insert(id.clone(), handle);
         }
     }
 

@@ -5,12 +5,14 @@
 //! and a framework that refuses an agent costs one bit. A set of such bits contains the entry of a role only if it contains
 //! all active frameworks below that role.
 
+mod batch;
 mod round;
 mod rules;
 mod search;
 mod skipped_frameworks;
 mod waiting;
 
+pub(crate) use batch::Batch;
 pub(crate) use rules::{Headroom, WhyNot, offerable};
 pub(crate) use skipped_frameworks::Refusals;
 

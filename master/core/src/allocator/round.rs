@@ -1,12 +1,8 @@
 //! Which agents a round looks at, and in which order.
 
 use super::{Allocator, RoundReport, search::Candidate};
-use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, state::collections::Map};
-use proto_types::{
-    AgentId, FrameworkId, Offer, Role,
-    scheduling::Event,
-    weight::{BATCH_MAX, Weigh},
-};
+use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, state::collections::Handle};
+use proto_types::{AgentId, FrameworkId, Offer, Role};
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound,
@@ -18,27 +14,9 @@ pub(super) struct Round<'a> {
     allocator: &'a mut Allocator,
     /// Frameworks that may take offers of unchanged agents, with their entries in the ranking.
     wanting: BTreeMap<FrameworkId, Vec<Slot>>,
-    made: Map<FrameworkId, Batch>,
+    /// The frameworks that got offers, in the order of their first ones.
+    served: Vec<FrameworkId>,
     report: RoundReport,
-}
-
-/// Offers to one framework that leave as one event.
-struct Batch {
-    offers: Vec<Offer>,
-    weight: usize,
-    /// The last write about their agents, which they have to wait for.
-    after: Option<LogIndex>,
-}
-
-impl Batch {
-    fn new() -> Self {
-        // The session keeps the event, and most events have one offer.
-        Self { offers: Vec::with_capacity(1), weight: 0, after: None }
-    }
-
-    fn send(self, master: &mut Master, framework: &FrameworkId) {
-        master.send_event(framework, self.after, Event::Offers(self.offers));
-    }
 }
 
 impl<'a> Round<'a> {
@@ -46,11 +24,11 @@ impl<'a> Round<'a> {
     pub(super) fn run(master: &'a mut Master, allocator: &'a mut Allocator) -> RoundReport {
         master.roles.refresh();
         let report = RoundReport::default();
-        let mut round = Self { master, allocator, wanting: BTreeMap::new(), made: Map::default(), report };
+        let mut round = Self { master, allocator, wanting: BTreeMap::new(), served: Vec::new(), report };
         let roles = round.review_headroom();
         round.wake_frameworks();
         let changed = std::mem::take(&mut round.master.agents.dirty);
-        changed.iter().for_each(|agent| round.offer_agent(agent));
+        round.offer_changed(&changed);
         round.serve_wanting(&changed);
         for role in &roles {
             while let Some(agent) = round.allocator.waiting.pop_agent(role, &round.master.room(role)) {
@@ -58,8 +36,10 @@ impl<'a> Round<'a> {
             }
         }
         round.allocator.free = round.master.agents.free.clone();
-        for (framework, batch) in round.made {
-            batch.send(round.master, &framework);
+        for id in round.served {
+            if let Some(framework) = round.master.frameworks.change(&id) {
+                std::mem::take(&mut framework.batch).send(round.master, &id);
+            }
         }
         round.report
     }
@@ -90,9 +70,16 @@ impl<'a> Round<'a> {
         self.report.frameworks = self.wanting.len();
     }
 
+    fn offer_changed(&mut self, changed: &BTreeMap<AgentId, Handle>) {
+        for (id, handle) in changed {
+            self.master.agents.select(*handle);
+            self.offer_agent(id);
+        }
+    }
+
     /// Offers the unchanged agents. A framework that let its offers expire gets one at a time. It starts after the agent
     /// that it was offered last, so that each agent has its turn: only one of them may be of use to it.
-    fn serve_wanting(&mut self, changed: &BTreeSet<AgentId>) {
+    fn serve_wanting(&mut self, changed: &BTreeMap<AgentId, Handle>) {
         let (mut taking, mut later) = (Vec::new(), BTreeSet::new());
         for (id, slots) in &self.wanting {
             match self.master.frameworks.get(id).and_then(|framework| framework.expiry.last_agent()) {
@@ -118,7 +105,7 @@ impl<'a> Round<'a> {
         &mut self,
         mut start: Bound<AgentId>,
         end: Bound<&AgentId>,
-        changed: &BTreeSet<AgentId>,
+        changed: &BTreeMap<AgentId, Handle>,
         taking: &mut Vec<Slot>,
     ) {
         while let Some(slot) = taking.last() {
@@ -127,7 +114,7 @@ impl<'a> Round<'a> {
                 continue;
             }
             let Some(agent) = self.master.agents.first_offerable((start.as_ref(), end)) else { return };
-            if !changed.contains(&agent) {
+            if !changed.contains_key(&agent) {
                 self.offer_agent(&agent);
             }
             start = Bound::Excluded(agent);
@@ -141,7 +128,7 @@ impl<'a> Round<'a> {
         let Some(agent) = self.master.agents.change_unseen(id) else { return };
         let mut refusals = std::mem::take(&mut agent.refusals);
         while let Some(agent) = self.master.agents.get(id)
-            && let Some(Candidate { role, framework, resources }) =
+            && let Some(Candidate { role, framework, slot, resources }) =
                 self.allocator.next_candidate(self.master, id, agent, &mut refusals)
         {
             let (takes_all, after) = (resources == agent.free, agent.written);
@@ -154,7 +141,7 @@ impl<'a> Round<'a> {
                 resources,
                 unavailability: agent.unavailability,
             });
-            self.hold(&offer);
+            self.hold(&offer, slot);
             self.announce(offer, after);
             if takes_all {
                 // Another search would forget the refusals, which still hold if the offer is declined.
@@ -169,10 +156,10 @@ impl<'a> Round<'a> {
         self.master.publish_agents();
     }
 
-    fn hold(&mut self, offer: &Arc<Offer>) {
+    fn hold(&mut self, offer: &Arc<Offer>, slot: Slot) {
         let master = &mut *self.master;
         let need_changes = master.roles.need_changes();
-        master.hold(offer);
+        master.hold(offer, slot);
         let expires = master.now.monotonic + master.config.offer_timeout;
         master.offers.insert(master.ids.offers_made(), Arc::clone(offer), expires);
         if master.roles.need_changes() != need_changes && has_inherited_reservation(offer) {
@@ -183,13 +170,13 @@ impl<'a> Round<'a> {
 
     /// Shows the offer, and adds it to its framework's batch. A full batch leaves at once.
     fn announce(&mut self, offer: Arc<Offer>, after: Option<LogIndex>) {
-        let (batch, weight) = (self.made.entry(offer.framework.clone()).or_insert_with(Batch::new), offer.weight());
-        if batch.weight + weight > BATCH_MAX && !batch.offers.is_empty() {
-            std::mem::replace(batch, Batch::new()).send(self.master, &offer.framework);
+        let Some(framework) = self.master.frameworks.change_unseen(&offer.framework) else { return };
+        if framework.batch.is_empty() {
+            self.served.push(offer.framework.clone());
         }
-        batch.offers.push(Offer::clone(&offer));
-        batch.weight += weight;
-        batch.after = batch.after.max(after);
+        if let Some(full) = framework.batch.add(&offer, after) {
+            full.send(self.master, &offer.framework);
+        }
         self.master.out.push(after, Body::Changed(Change::Offer(offer.id.clone(), offer)));
     }
 }

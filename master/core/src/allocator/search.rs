@@ -14,6 +14,8 @@ use proto_types::{AgentId, FrameworkId, Resources, Role};
 pub(super) struct Candidate {
     pub(super) role: Role,
     pub(super) framework: FrameworkId,
+    /// The framework's entry in the role.
+    pub(super) slot: Slot,
     pub(super) resources: Resources,
 }
 
@@ -87,9 +89,9 @@ impl Search<'_> {
         let mut position = 0;
         while let Some(slot) = self.next_open(parent, &mut position) {
             let Member::Framework(id) = master.roles.ranking().member(slot) else { continue };
-            let Some(framework) = master.frameworks.get(id) else { continue };
+            let Some(framework) = master.frameworks.get_by(master.roles.framework_at(slot), id) else { continue };
             match offerable(self.agent, id, framework, role, &room) {
-                Ok(resources) => return Some(Candidate { role: role.clone(), framework: id.clone(), resources }),
+                Ok(resources) => return Some(Candidate { role: role.clone(), framework: id.clone(), slot, resources }),
                 Err(WhyNot::NoCredit | WhyNot::OffersExpired) => self.parked.insert(slot),
                 Err(WhyNot::Limit | WhyNot::Guaranteed) if master.is_starved(framework, role, &room) => {
                     self.parked.insert(slot);

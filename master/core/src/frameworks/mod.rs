@@ -7,11 +7,12 @@ pub(crate) mod subscribe;
 pub(crate) mod teardown;
 
 use crate::{
+    allocator::Batch,
     effect::{FrameworkView, LogIndex, TaskView},
     input::ConnectionId,
     offers::{expiry_backoff::ExpiryBackoff, verdicts::VerdictCache},
     state::{
-        collections::{Map, Set, Table, Touched},
+        collections::{Handle, Map, Set, Table, Touched},
         timers::TimerKey,
     },
     tasks::Task,
@@ -79,6 +80,8 @@ pub(crate) struct Framework {
     /// The agents under which the table lists it.
     listed_on: BTreeSet<AgentId>,
     pub(crate) offers: BTreeSet<OfferId>,
+    /// The offers of the present round that have not been sent yet.
+    pub(crate) batch: Batch,
     /// Where it has filters, so that reviving costs what there is to revive.
     pub(crate) filtered: Set<(AgentId, Role)>,
     pub(crate) used: Quantities,
@@ -153,6 +156,7 @@ impl Framework {
             agents: BTreeSet::new(),
             listed_on: BTreeSet::new(),
             offers: BTreeSet::new(),
+            batch: Batch::default(),
             filtered: Set::default(),
             used: Quantities::default(),
             offered: Quantities::default(),
@@ -211,6 +215,19 @@ impl Framework {
 impl Frameworks {
     pub(crate) fn get(&self, id: &FrameworkId) -> Option<&Framework> {
         self.by_id.get(id)
+    }
+
+    pub(crate) fn handle(&self, id: &FrameworkId) -> Option<Handle> {
+        self.by_id.handle(id)
+    }
+
+    pub(crate) fn get_by(&self, handle: Handle, id: &FrameworkId) -> Option<&Framework> {
+        self.by_id.get_by(handle, id)
+    }
+
+    /// See [`Table::select`].
+    pub(crate) fn select(&mut self, handle: Handle) {
+        self.by_id.select(handle);
     }
 
     pub(crate) fn change(&mut self, id: &FrameworkId) -> Option<&mut Framework> {

@@ -169,7 +169,7 @@ impl Master {
         changed.filters.swap_remove(&(framework.clone(), role.clone()));
         changed.refusals.forget_filter(&self.roles, framework, role);
         if !changed.free.is_empty() {
-            self.agents.dirty.insert(agent.clone());
+            self.agents.mark_for_allocation(agent);
         }
         if let Some(framework) = self.frameworks.change_unseen(framework) {
             framework.filtered.swap_remove(&(agent.clone(), role.clone()));
@@ -221,7 +221,7 @@ impl Master {
             if let Some(framework) = self.frameworks.change(id) {
                 framework.suppressed.insert(role.clone());
             }
-            self.roles.set_active(&role, id, false);
+            self.roles.deactivate(&role, id);
         }
         Ok(Reply::Done)
     }

@@ -198,8 +198,13 @@ impl Master {
     pub(crate) fn activate(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else { return };
         let connected = framework.is_connected() && !framework.removed;
+        let handle = self.frameworks.handle(id).unwrap_or_default();
         for role in &framework.info.roles {
-            self.roles.set_active(role, id, connected && !framework.suppressed.contains(role));
+            if connected && !framework.suppressed.contains(role) {
+                self.roles.activate(role, id, handle);
+            } else {
+                self.roles.deactivate(role, id);
+            }
         }
         if connected {
             self.frameworks.dirty.insert(id.clone());

@@ -7,11 +7,12 @@
 mod bounds;
 mod members;
 pub(crate) mod ranking;
+mod shares;
 pub(crate) mod slots;
 
 use crate::{
     effect::RoleView,
-    state::collections::{Keys, Map, Table, Touched},
+    state::collections::{Handle, Keys, Map, Table, Touched},
 };
 use imbl::OrdSet;
 use proto_types::{
@@ -19,7 +20,8 @@ use proto_types::{
     registry::Fact,
     resources::{Limits, Quantities},
 };
-use ranking::{Member, ROOT, Ranking, Share};
+use ranking::{Member, ROOT, Ranking};
+use shares::{WHOLE, dominant, share};
 use slots::Slot;
 use std::collections::BTreeSet;
 
@@ -32,14 +34,12 @@ pub(crate) struct Settings {
     pub(crate) guarantee: Quantities,
 }
 
-/// One whole cluster at weight 1. Finer would overflow with the smallest weight, coarser would take small tasks of a
-/// large cluster for equal.
-const WHOLE: u128 = 1_000_000_000_000;
-
 #[derive(Debug, Default)]
 pub(crate) struct Roles {
     nodes: Table<Role, Node>,
     ranking: Ranking,
+    /// By the entries of the ranking. Only those of frameworks are used.
+    clients: Vec<Client>,
     /// Roles to which something is allocated.
     holding: BTreeSet<Role>,
     total: Quantities,
@@ -89,15 +89,17 @@ pub(crate) struct Node {
     /// The entry of its own frameworks.
     pub(crate) own_slot: Slot,
     children: usize,
-    clients: Map<FrameworkId, Client>,
+    clients: Map<FrameworkId, Slot>,
     /// Views share this set, so showing a change of the role doesn't copy it.
     subscribed: OrdSet<FrameworkId>,
 }
 
-#[derive(Debug)]
+/// A framework in one role.
+#[derive(Debug, Default)]
 struct Client {
     allocated: Quantities,
-    slot: Slot,
+    /// Set when it is activated.
+    framework: Handle,
 }
 
 impl Settings {
@@ -211,7 +213,7 @@ impl Roles {
 
     /// Ends it. What the framework still has in the role stays accounted.
     pub(crate) fn unsubscribe(&mut self, role: &Role, framework: &FrameworkId) {
-        self.set_active(role, framework, false);
+        self.deactivate(role, framework);
         if let Some(node) = self.nodes.get_mut(role) {
             node.subscribed.remove(framework);
         }
@@ -219,32 +221,46 @@ impl Roles {
         self.drop_client_if_unused(role, framework);
     }
 
-    pub(crate) fn set_active(&mut self, role: &Role, framework: &FrameworkId, active: bool) {
+    pub(crate) fn activate(&mut self, role: &Role, framework: &FrameworkId, handle: Handle) {
         let slot = self.ensure_client(role, framework);
-        if active {
-            self.ranking.activate(slot);
-        } else {
-            self.ranking.deactivate(slot);
-        }
+        self.clients[slot as usize].framework = handle;
+        self.ranking.activate(slot);
+    }
+
+    pub(crate) fn deactivate(&mut self, role: &Role, framework: &FrameworkId) {
+        let slot = self.ensure_client(role, framework);
+        self.ranking.deactivate(slot);
+    }
+
+    /// The handle of the framework with this active entry.
+    pub(crate) fn framework_at(&self, slot: Slot) -> Handle {
+        self.clients[slot as usize].framework
     }
 
     /// The framework's entry in the ranking, if it is served for the role.
     pub(crate) fn active_slot(&self, role: &Role, framework: &FrameworkId) -> Option<Slot> {
-        Some(self.nodes.get(role)?.clients.get(framework)?.slot).filter(|slot| self.ranking.is_active(*slot))
+        self.nodes.get(role)?.clients.get(framework).copied().filter(|slot| self.ranking.is_active(*slot))
     }
 
     pub(crate) fn allocate(&mut self, role: &Role, framework: &FrameworkId, resources: &Resources) {
+        let slot = self.ensure_client(role, framework);
+        self.allocate_to(role, slot, resources);
+    }
+
+    /// The same for the framework with this entry in the role.
+    pub(crate) fn allocate_to(&mut self, role: &Role, slot: Slot, resources: &Resources) {
         self.count_reserved(resources, |node, amounts| node.reserved_allocated.join(amounts));
-        self.change(role, framework, |amounts| amounts.add(resources));
+        self.change(role, slot, |amounts| amounts.add(resources));
     }
 
     pub(crate) fn release(&mut self, role: &Role, framework: &FrameworkId, resources: &Resources) {
-        let idle = self.change(role, framework, |amounts| amounts.subtract(resources));
+        let slot = self.ensure_client(role, framework);
+        self.change(role, slot, |amounts| amounts.subtract(resources));
         self.count_reserved(resources, |node, amounts| {
             node.reserved_allocated = node.reserved_allocated.minus(amounts);
         });
         self.relax(role);
-        if idle {
+        if self.is_idle(slot) {
             self.drop_client_if_unused(role, framework);
         }
     }
@@ -294,19 +310,14 @@ impl Roles {
         std::iter::successors(first, move |(_, node)| known(node.parent.as_ref()?))
     }
 
-    /// Changes what is allocated to the framework in the role. Returns whether it is inactive and has nothing left.
-    fn change(&mut self, role: &Role, framework: &FrameworkId, apply: impl Fn(&mut Quantities)) -> bool {
-        let found = self.nodes.get_mut(role).and_then(|node| Some((node.clients.get_index_of(framework)?, node)));
-        let Some((index, mut node)) = found else {
-            self.ensure_client(role, framework);
-            return self.change(role, framework, apply);
-        };
-        let client = &mut node.clients[index];
-        for (allocated, slot) in [(&mut client.allocated, client.slot), (&mut node.own, node.own_slot)] {
+    /// Changes what is allocated to the framework with this entry in the role.
+    fn change(&mut self, role: &Role, client: Slot, apply: impl Fn(&mut Quantities)) {
+        let Some(mut node) = self.nodes.get_mut(role) else { return };
+        let of_client = &mut self.clients[client as usize].allocated;
+        for (allocated, slot) in [(of_client, client), (&mut node.own, node.own_slot)] {
             apply(allocated);
             self.ranking.set_share(slot, share(allocated, &self.total, WEIGHT_DEFAULT_MILLI));
         }
-        let idle = client.allocated.is_empty() && !self.ranking.is_active(client.slot);
         let mut ancestor = role.clone();
         loop {
             if node.allocated.is_empty() {
@@ -323,7 +334,11 @@ impl Roles {
             (ancestor, node) = (parent, above);
         }
         self.update_needs(role);
-        idle
+    }
+
+    /// Whether the framework with this entry is inactive and has nothing left.
+    fn is_idle(&self, slot: Slot) -> bool {
+        !self.ranking.is_active(slot) && self.clients[slot as usize].allocated.is_empty()
     }
 
     /// Computes the shares again if the cluster's total changed.
@@ -335,20 +350,22 @@ impl Roles {
             self.touched.insert(role.clone());
             self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
             self.ranking.set_share(node.own_slot, share(&node.own, &self.total, WEIGHT_DEFAULT_MILLI));
-            for client in node.clients.values() {
-                self.ranking.set_share(client.slot, share(&client.allocated, &self.total, WEIGHT_DEFAULT_MILLI));
+            for slot in node.clients.values() {
+                let allocated = &self.clients[*slot as usize].allocated;
+                self.ranking.set_share(*slot, share(allocated, &self.total, WEIGHT_DEFAULT_MILLI));
             }
         }
     }
 
     fn ensure_client(&mut self, role: &Role, framework: &FrameworkId) -> Slot {
-        let node = self.ensure(role);
-        if let Some(client) = node.clients.get(framework) {
-            return client.slot;
+        if let Some(slot) = self.nodes.get_mut(role).and_then(|node| node.clients.get(framework)) {
+            return *slot;
         }
-        let above = node.own_slot;
+        let above = self.ensure(role).own_slot;
         let slot = self.ranking.add(above, Member::Framework(framework.clone()));
-        self.ensure(role).clients.insert(framework.clone(), Client { allocated: Quantities::default(), slot });
+        // An entry that is used again was idle.
+        self.clients.resize_with(self.clients.len().max(slot as usize + 1), Client::default);
+        self.ensure(role).clients.insert(framework.clone(), slot);
         slot
     }
 
@@ -369,11 +386,10 @@ impl Roles {
     }
 
     fn drop_client_if_unused(&mut self, role: &Role, framework: &FrameworkId) {
-        let Some(node) = self.nodes.get_mut(role).filter(|node| !node.subscribed.contains(framework)) else { return };
-        let blank = |client: &&Client| !self.ranking.is_active(client.slot) && client.allocated.is_empty();
-        if let Some(client) = node.clients.get(framework).filter(blank) {
-            self.ranking.remove(client.slot);
-            node.clients.swap_remove(framework);
+        let Some(node) = self.nodes.get(role).filter(|node| !node.subscribed.contains(framework)) else { return };
+        if let Some(slot) = node.clients.get(framework).copied().filter(|slot| self.is_idle(*slot)) {
+            self.ranking.remove(slot);
+            self.ensure(role).clients.swap_remove(framework);
             self.prune(role);
         }
     }
@@ -391,28 +407,9 @@ impl Roles {
     }
 }
 
-fn share(allocated: &Quantities, total: &Quantities, weight_milli: u64) -> Share {
-    let mut share = dominant(allocated, total);
-    if weight_milli != WEIGHT_DEFAULT_MILLI {
-        share = share * u128::from(WEIGHT_DEFAULT_MILLI) / u128::from(weight_milli.max(1));
-    }
-    Share::try_from(share).unwrap_or(Share::MAX)
-}
-
 /// The role and all above it, upwards.
 pub(crate) fn ancestors(role: &Role) -> impl Iterator<Item = Role> {
     std::iter::successors(Some(role.clone()), Role::parent)
-}
-
-/// The largest fraction that the amounts are of the total, over all names.
-fn dominant(amounts: &Quantities, total: &Quantities) -> u128 {
-    // Fractions are compared by multiplying, because dividing such large numbers is slow.
-    let (part, whole) = amounts.iter().fold((0, 1), |(part, whole), (name, amount)| {
-        let (amount, all) = (amount.milli(), total.get(name).milli());
-        let is_larger = all > 0 && u128::from(amount) * u128::from(whole) > u128::from(part) * u128::from(all);
-        if is_larger { (amount, all) } else { (part, whole) }
-    });
-    (u128::from(part) * WHOLE / u128::from(whole)).min(u128::from(u64::MAX))
 }
 
 #[cfg(test)]
@@ -450,7 +447,7 @@ mod tests {
         roles.add_total(&resources("cpus:100;mem:1000"));
         for (name, id) in clients {
             roles.subscribe(&role(name), &framework(id));
-            roles.set_active(&role(name), &framework(id), true);
+            roles.activate(&role(name), &framework(id), Handle::default());
         }
         roles
     }

@@ -1,6 +1,6 @@
 //! Resource accounting. The accounts of agents, frameworks and roles only change together, and only here.
 
-use crate::{Master, agents::volumes::borrowed_by, tasks::Task};
+use crate::{Master, agents::volumes::borrowed_by, roles::slots::Slot, tasks::Task};
 use proto_types::{AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskKey, VolumeId, scheduling::Event};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -86,17 +86,19 @@ impl Master {
         self.discharge(&agent, &key.framework, &role, &resources);
     }
 
-    /// The offer holds its resources from now on.
-    pub(crate) fn hold(&mut self, offer: &Arc<Offer>) {
+    /// The offer holds its resources from now on. `slot` is its framework's entry in its role. The framework is shown
+    /// when the offer is sent.
+    pub(crate) fn hold(&mut self, offer: &Offer, slot: Slot) {
         self.agents.account_after(&offer.agent, |agent| {
             agent.offered.add(&offer.resources);
             agent.offers.push(offer.id.clone());
         });
-        if let Some(framework) = self.frameworks.change(&offer.framework) {
+        self.frameworks.select(self.roles.framework_at(slot));
+        if let Some(framework) = self.frameworks.change_unseen(&offer.framework) {
             framework.offered.add(&offer.resources);
             framework.offers.insert(offer.id.clone());
         }
-        self.roles.allocate(&offer.role, &offer.framework, &offer.resources);
+        self.roles.allocate_to(&offer.role, slot, &offer.resources);
     }
 
     pub(crate) fn release_offer(&mut self, id: &OfferId) -> Option<Arc<Offer>> {

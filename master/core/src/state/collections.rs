@@ -11,6 +11,11 @@ pub(crate) type Map<K, V> = IndexMap<K, V, FxBuildHasher>;
 /// The same for a set.
 pub(crate) type Set<K> = IndexSet<K, FxBuildHasher>;
 
+/// The position of a record in a [`Table`], which saves the lookup of its key. Removing a record moves another one,
+/// whose old handles then only cost that lookup.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub(crate) struct Handle(u32);
+
 /// A map with lookups in constant time that lists its records in the order of their keys.
 #[derive(Debug)]
 pub(crate) struct Table<K, V> {
@@ -40,9 +45,27 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
         Some(&mut self.records[self.recent])
     }
 
+    pub(crate) fn handle(&self, key: &K) -> Option<Handle> {
+        self.position(key).map(|position| Handle(position as u32))
+    }
+
+    pub(crate) fn get_by(&self, handle: Handle, key: &K) -> Option<&V> {
+        Some(&*self.records[self.position_from(handle.0 as usize, key)?])
+    }
+
+    /// Makes the next lookups of this record as fast as those of the one that was changed last.
+    pub(crate) fn select(&mut self, handle: Handle) {
+        self.recent = handle.0 as usize;
+    }
+
     fn position(&self, key: &K) -> Option<usize> {
-        let is_recent = self.records.get_index(self.recent).is_some_and(|(recent, _)| recent == key);
-        if is_recent { Some(self.recent) } else { self.records.get_index_of(key) }
+        self.position_from(self.recent, key)
+    }
+
+    #[inline]
+    fn position_from(&self, expected: usize, key: &K) -> Option<usize> {
+        let is_there = self.records.get_index(expected).is_some_and(|(found, _)| found == key);
+        if is_there { Some(expected) } else { self.records.get_index_of(key) }
     }
 
     pub(crate) fn get_or_insert_with(&mut self, key: &K, make: impl FnOnce() -> V) -> &mut V {
@@ -114,5 +137,17 @@ mod tests {
         assert_eq!(table.get_mut(&1), Some(&mut "one"));
         table.remove(&1);
         assert_eq!((table.get(&1), table.get(&2)), (None, Some(&"two")));
+    }
+
+    #[test]
+    fn handles_of_removed_and_moved_records_never_find_another_record() {
+        let mut table = Table::default();
+        table.insert(1, "one");
+        table.insert(2, "two");
+        let [one, two] = [1, 2].map(|key| table.handle(&key).unwrap());
+        table.remove(&1);
+        assert_eq!((table.get_by(one, &1), table.get_by(two, &2)), (None, Some(&"two")));
+        table.select(one);
+        assert_eq!(table.get_mut(&1), None);
     }
 }
