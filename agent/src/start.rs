@@ -4,7 +4,8 @@ use crate::{
     completed_tasks::CompletedTasks,
     driver::{Clock, Event, terms::Terms},
     executors::{
-        ExecutorCgroups, ExecutorLimits, Scope, server,
+        ExecutorCgroups, ExecutorLimits, Scope,
+        server::ExecutorServer,
         socket::Socket,
         supervisor::{Launcher, Supervisor},
     },
@@ -174,7 +175,8 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         isolation = %config.info.isolation, directory = %layout.root().display(), %address, "the agent starts"
     );
     let socket = Socket::of(&layout).map_err(AgentError::Socket)?;
-    let executors = socket.listen()?;
+    // In this order, so that no built-in executor finds only the slower one.
+    let executors = (socket.listen_framed()?, socket.listen()?);
     let (events, incoming) = mpsc::channel(EVENTS_MAX);
     let stop = CancellationToken::new();
     let model = Model::default();
@@ -226,12 +228,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, completed_tasks);
     tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
     let origin_check = OriginCheck::new(&options.host_options);
-    tokio::spawn(proffer_server::serve::serve(
-        executors,
-        origin_check.clone(),
-        server::router(events.clone()),
-        stop.clone(),
-    ));
+    ExecutorServer::new(events.clone()).spawn(executors, origin_check.clone(), &stop);
     let origin_check = origin_check.with_gate(member.gate(http::routes(), format!("agent {address}")));
     let router =
         http::router(model.clone(), usages.clone()).merge(console::router(model.clone(), usages, member.clone()));

@@ -4,7 +4,7 @@ mod world;
 
 use agent::{Options, journal::Journal};
 use agent_core::Fact;
-use agent_executor::host::procfs::Stat;
+use agent_executor::{framed, host::procfs::Stat};
 use nix::{
     mount::{MntFlags, MsFlags, mount, umount2},
     sched::{CloneFlags, unshare},
@@ -488,6 +488,33 @@ async fn an_executor_that_cannot_be_started_fails_its_tasks() {
     let status = updates.updates[0].status.clone().unwrap();
     assert_eq!(status.state(), TaskState::TaskFailed);
     assert!(status.message.starts_with("the executor ended: it cannot be started: "), "{}", status.message);
+    running.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_built_in_executor_is_served_in_plain_frames_too() {
+    use proffer_proto::v1::{ExecutorCall, ExecutorEvent, ExecutorSubscribe, executor_call::Call};
+    let directory = tempfile::tempdir().unwrap();
+    let _cleanup = KillExecutorsOnDrop::of(directory.path());
+    let mut master = Master::start().await;
+    let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
+    let (link, _) = master.admit(1).await;
+    link.send(1, launch(&["a"])).await;
+    let environment = Executor::environment(directory.path(), None).await;
+    let subscribe = async |token: &str| {
+        let socket = framed::socket_beside(Path::new(&environment["PROFFER_AGENT_SOCKET"]));
+        let stream = tokio::net::UnixStream::connect(socket).await.unwrap();
+        let (reader, writer) = proffer_client::unix_stream::split(stream).unwrap();
+        let (framework_id, executor_id, token) = ("f".to_owned(), "built-in".to_owned(), token.to_owned());
+        let subscribe = ExecutorSubscribe { framework_id, executor_id, token, ..ExecutorSubscribe::default() };
+        let call = futures::stream::iter([Ok(ExecutorCall { call: Some(Call::Subscribe(subscribe)) })]);
+        tokio::spawn(framed::send(writer, futures::StreamExt::chain(call, futures::stream::pending())));
+        let mut events = framed::Receiver::new(reader, 1 << 20);
+        within("an answer", events.message::<ExecutorEvent>()).await
+    };
+    assert_eq!(subscribe("earlier").await.unwrap_err().code(), tonic::Code::FailedPrecondition);
+    let answer = subscribe(&environment["PROFFER_EXECUTOR_TOKEN"]).await.unwrap().unwrap();
+    assert!(matches!(answer.event, Some(Event::Subscribed(_))));
     running.stop().await;
 }
 

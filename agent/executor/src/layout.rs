@@ -4,6 +4,7 @@
 //! lock                                  held by the agent that runs
 //! origin                                tells the directory from copies of it
 //! agent.sock                            where executors connect (or a short link to it elsewhere)
+//! agent.raw                             beside it: the same for built-in executors, without HTTP/2
 //! secured                               there while the cluster has users, whose tasks are kept apart more strictly
 //! security/, history/                   the agent's credentials and its audit log
 //! gpus                                  the GPUs of the machine, for executors; missing if it has none

@@ -13,6 +13,7 @@ mod environment;
 mod event;
 pub mod exec;
 pub mod fetch;
+pub mod framed;
 mod health;
 pub mod host;
 pub mod isolation;

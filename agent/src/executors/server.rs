@@ -1,23 +1,35 @@
-//! Where executors connect: `ExecutorService` on the agent's Unix socket.
+//! Where executors connect: `ExecutorService` on the agent's Unix socket, and the same in plain frames on a second one.
 
 use crate::driver::Event;
 use agent_core::{ConnectionId, Input};
-use agent_executor::host::users;
+use agent_executor::{framed, host::users};
 use futures::{
-    StreamExt,
+    Stream, StreamExt,
     stream::{self, BoxStream},
 };
+use proffer_client::unix_stream;
 use proffer_proto::v1::{
     ExecutorCall, ExecutorEvent,
     executor_service_server::{ExecutorService, ExecutorServiceServer},
 };
-use proffer_server::serve::PeerUser;
+use proffer_server::{
+    listen::{Connection, Listener},
+    origin_check::OriginCheck,
+    serve::{PeerUser, serve},
+    shutdown::CancellationToken,
+};
 use proto_types::executor_messages::FromExecutor;
-use std::sync::atomic::{AtomicU64, Ordering};
-use tokio::sync::mpsc;
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+    time::Duration,
+};
+use tokio::{net::UnixStream, sync::mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status, Streaming};
-use tracing::debug;
+use tracing::{debug, warn};
 
 /// Batches of messages to an executor that may wait. A slower executor has to reconnect. One batch can hand over all
 /// its tasks, whose descriptions are copied only when they are sent.
@@ -26,28 +38,82 @@ const BATCHES_MAX: usize = 4096;
 /// An executor may report as much at once as it has tasks; but one update must fit into a record of the journal.
 const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
-#[derive(Debug)]
-struct ExecutorServer {
+/// Before the next try when a connection could not be accepted, such as for lack of descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+
+type Events = BoxStream<'static, Result<ExecutorEvent, Status>>;
+
+#[derive(Debug, Clone)]
+pub(crate) struct ExecutorServer {
     events: mpsc::Sender<Event>,
-    connections: AtomicU64,
+    connections: Arc<AtomicU64>,
 }
 
 #[tonic::async_trait]
 impl ExecutorService for ExecutorServer {
-    type AttachStream = BoxStream<'static, Result<ExecutorEvent, Status>>;
+    type AttachStream = Events;
 
     async fn attach(&self, request: Request<Streaming<ExecutorCall>>) -> Result<Response<Self::AttachStream>, Status> {
+        let is_other_user = request.extensions().get().is_some_and(|PeerUser(user)| *user != users::own());
+        self.open(is_other_user, request.into_inner()).await.map(Response::new)
+    }
+}
+
+impl ExecutorServer {
+    pub(crate) fn new(events: mpsc::Sender<Event>) -> Self {
+        Self { events, connections: Arc::new(AtomicU64::new(1)) }
+    }
+
+    /// Serves plain frames and gRPC on their listeners.
+    pub(crate) fn spawn(self, (framed, grpc): (Listener, Listener), check: OriginCheck, stop: &CancellationToken) {
+        tokio::spawn(stop.clone().run_until_cancelled_owned(self.clone().serve_framed(framed)));
+        let service = ExecutorServiceServer::new(self).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        let router = tonic::service::Routes::new(service).prepare().into_axum_router();
+        tokio::spawn(serve(grpc, check, router, stop.clone()));
+    }
+
+    async fn serve_framed(self, listener: Listener) {
+        loop {
+            let opened = match listener.accept().await {
+                Ok(Connection::Unix(stream)) => self.open_framed(stream).await,
+                Ok(Connection::Tcp(_)) => Ok(()),
+                Err(error) => Err(error.into()),
+            };
+            if let Err(status) = opened {
+                warn!("cannot accept an executor's connection: {}", status.message());
+                tokio::time::sleep(ACCEPT_PAUSE).await;
+            }
+        }
+    }
+
+    async fn open_framed(&self, stream: UnixStream) -> Result<(), Status> {
+        let is_other_user = stream.peer_cred()?.uid() != users::own();
+        let (reader, writer) = unix_stream::split(stream)?;
+        let calls = stream::try_unfold(framed::Receiver::new(reader, MESSAGE_BYTES_MAX), |mut receiver| async move {
+            let call = receiver.message::<ExecutorCall>().await;
+            call.map(|call| call.map(|call| (call, receiver)))
+        });
+        let events = self.open(is_other_user, calls).await?;
+        tokio::spawn(framed::send(writer, events));
+        Ok(())
+    }
+
+    /// Connects an executor to the driver, and returns what it is to receive.
+    async fn open(
+        &self,
+        is_other_user: bool,
+        calls: impl Stream<Item = Result<ExecutorCall, Status>> + Send + 'static,
+    ) -> Result<Events, Status> {
         let connection = ConnectionId(self.connections.fetch_add(1, Ordering::Relaxed));
         let (sender, receiver) = mpsc::channel(BATCHES_MAX);
         let stopping = |_| Status::unavailable("the agent is stopping");
         self.events.send(Event::ExecutorOpened(connection, sender)).await.map_err(stopping)?;
-        let is_other_user = request.extensions().get().is_some_and(|PeerUser(user)| *user != users::own());
-        tokio::spawn(listen(connection, is_other_user, request.into_inner(), self.events.clone()));
+        tokio::spawn(listen(connection, is_other_user, calls.boxed(), self.events.clone()));
         let events = ReceiverStream::new(receiver).flat_map(|batch| match batch {
             Ok(messages) => stream::iter(messages).map(ExecutorEvent::from).map(Ok).left_stream(),
             Err(status) => stream::iter([Err(status)]).right_stream(),
         });
-        Ok(Response::new(events.boxed()))
+        Ok(events.boxed())
     }
 }
 
@@ -55,11 +121,11 @@ impl ExecutorService for ExecutorServer {
 async fn listen(
     connection: ConnectionId,
     is_other_user: bool,
-    mut calls: Streaming<ExecutorCall>,
+    mut calls: BoxStream<'static, Result<ExecutorCall, Status>>,
     events: mpsc::Sender<Event>,
 ) {
     loop {
-        let call = match calls.message().await {
+        let call = match calls.next().await.transpose() {
             Ok(Some(call)) => {
                 FromExecutor::try_from(call).map_err(|invalid| Status::invalid_argument(invalid.to_string()))
             }
@@ -97,10 +163,4 @@ fn check_user(message: FromExecutor, is_other_user: bool) -> Result<FromExecutor
         }
         _ => Ok(message),
     }
-}
-
-pub(crate) fn router(events: mpsc::Sender<Event>) -> axum::Router {
-    let service = ExecutorServiceServer::new(ExecutorServer { events, connections: AtomicU64::new(1) })
-        .max_decoding_message_size(MESSAGE_BYTES_MAX);
-    tonic::service::Routes::new(service).prepare().into_axum_router()
 }

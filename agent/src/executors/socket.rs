@@ -1,6 +1,6 @@
 //! The socket on which executors connect: where it lies and who may open it.
 
-use agent_executor::layout::Layout;
+use agent_executor::{framed, layout::Layout};
 use nix::unistd::geteuid;
 use proffer_server::listen::{Error, Listener};
 use std::{
@@ -51,6 +51,11 @@ impl Socket {
         &self.path
     }
 
+    /// Listens for built-in executors, which run as the agent's user.
+    pub(crate) fn listen_framed(&self) -> Result<Listener, Error> {
+        proffer_server::listen::unix(&framed::socket_beside(&self.path))
+    }
+
     /// Listens. Where executors may be of other users, these may connect; the token says whether it is an executor.
     pub(crate) fn listen(&self) -> Result<Listener, Error> {
         let listener = proffer_server::listen::unix(&self.path)?;
@@ -67,6 +72,7 @@ impl Drop for Socket {
         if self.outside {
             // It may never have been made.
             let _ = fs::remove_file(&self.path);
+            let _ = fs::remove_file(framed::socket_beside(&self.path));
         }
     }
 }

@@ -1,12 +1,13 @@
 //! The connection to the agent. It is retried without limit, because agents restart.
 
 use super::agent_messages;
-use crate::{event::Event, options::Options};
+use crate::{event::Event, framed, options::Options};
 use futures::StreamExt;
-use proffer_proto::v1::{ExecutorCall, executor_service_client::ExecutorServiceClient};
+use proffer_client::unix_stream;
+use proffer_proto::v1::{ExecutorCall, ExecutorEvent, executor_service_client::ExecutorServiceClient};
 use proto_types::retry::Backoff;
 use std::{os::unix::fs::MetadataExt, path::PathBuf, time::Duration};
-use tokio::sync::mpsc;
+use tokio::{net::UnixStream, sync::mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 
 /// Messages that may wait for the agent. Fuller, and the connection is given up: everything is sent again.
@@ -67,16 +68,47 @@ fn is_rejected(error: &LinkError) -> bool {
 }
 
 async fn run_session(socket: PathBuf, events: &mpsc::Sender<Event>) -> Result<(), LinkError> {
+    match UnixStream::connect(framed::socket_beside(&socket)).await {
+        Ok(stream) => run_framed(stream, events).await,
+        // Agents before version 0.3 speak only gRPC.
+        Err(_) => Box::pin(run_grpc(socket, events)).await,
+    }
+}
+
+async fn run_framed(stream: UnixStream, events: &mpsc::Sender<Event>) -> Result<(), LinkError> {
+    let (reader, writer) = unix_stream::split(stream)?;
+    // A task of its own, which the set ends with the session.
+    let mut sending = tokio::task::JoinSet::new();
+    let outgoing = connected(events).await?;
+    sending.spawn(framed::send(writer, outgoing.map(Ok)));
+    let mut incoming = framed::Receiver::new(reader, MESSAGE_BYTES_MAX);
+    while let Some(message) = incoming.message().await? {
+        pass_on(message, events).await?;
+    }
+    Ok(())
+}
+
+async fn run_grpc(socket: PathBuf, events: &mpsc::Sender<Event>) -> Result<(), LinkError> {
     let channel = proffer_client::channel::unix(socket).await?;
-    let (calls, outgoing) = mpsc::channel::<ExecutorCall>(CALLS_MAX);
-    // The driver says first who this is: the agent answers only then.
-    events.send(Event::Connected(calls)).await?;
+    let outgoing = connected(events).await?;
     let mut client = ExecutorServiceClient::new(channel).max_decoding_message_size(MESSAGE_BYTES_MAX);
-    let mut incoming = client.attach(ReceiverStream::new(outgoing)).await?.into_inner();
-    while let Some(message) = incoming.next().await {
-        for event in agent_messages::events(message?)? {
-            events.send(event).await?;
-        }
+    let mut incoming = client.attach(outgoing).await?.into_inner();
+    while let Some(message) = incoming.message().await? {
+        pass_on(message, events).await?;
+    }
+    Ok(())
+}
+
+/// Returns the driver's calls. It says first who this is: the agent answers only then.
+async fn connected(events: &mpsc::Sender<Event>) -> Result<ReceiverStream<ExecutorCall>, LinkError> {
+    let (calls, outgoing) = mpsc::channel(CALLS_MAX);
+    events.send(Event::Connected(calls)).await?;
+    Ok(ReceiverStream::new(outgoing))
+}
+
+async fn pass_on(message: ExecutorEvent, events: &mpsc::Sender<Event>) -> Result<(), LinkError> {
+    for event in agent_messages::events(message)? {
+        events.send(event).await?;
     }
     Ok(())
 }
