@@ -36,8 +36,10 @@ pub(crate) async fn spec(
         Some(name) => recent_users::look_up_other(name.clone()).await?,
         None => None,
     };
-    let mut variables = users::variables(user.as_ref());
-    variables.extend(with_machine(environment(context, launch, sandbox), sandbox));
+    let mut variables = with_machine(environment(context, launch, sandbox), sandbox);
+    for (name, value) in users::variables(user.as_ref()) {
+        variables.entry(name).or_insert(value);
+    }
     let is_confined = || user.is_some() && Layout::around(sandbox).is_secured();
     let mut spec = ProcessSpec {
         task_id: task.id.to_string(),

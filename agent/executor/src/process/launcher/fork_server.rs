@@ -85,15 +85,16 @@ impl ForkServer {
         self.stream.as_fd()
     }
 
-    pub(crate) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
+    /// Asks for the process of this encoded [`ProcessSpec`].
+    pub(crate) fn ask(&mut self, spec: &[u8]) -> io::Result<()> {
         // The last task may have stopped it.
         self.resume();
         self.send(spec)
     }
 
-    /// Asks it to copy the rest of its task's output, and to close the pipes. A description without a task means that.
+    /// Asks it to copy the rest of its task's output, and to close the pipes. An empty description means that.
     pub(crate) fn ask_to_flush(&mut self) -> io::Result<()> {
-        self.send(&ProcessSpec::default())
+        self.send(&[])
     }
 
     /// Whether its next reply can be read without waiting.
@@ -101,10 +102,8 @@ impl ForkServer {
         !self.frames.is_empty() || is_readable(&self.stream, PollTimeout::ZERO)
     }
 
-    fn send(&mut self, message: &impl prost::Message) -> io::Result<()> {
-        let mut bytes = Vec::new();
-        Frames::write(message, &mut bytes);
-        self.stream.write_all(&bytes).inspect_err(|_| self.alive = false)
+    fn send(&mut self, spec: &[u8]) -> io::Result<()> {
+        self.stream.write_all(&Frames::of(spec)).inspect_err(|_| self.alive = false)
     }
 
     /// Why output is missing, or an empty text, once the stream is readable.
@@ -148,7 +147,7 @@ impl ForkServer {
 }
 
 pub(crate) fn receive<M: prost::Message + Default>(stream: &mut UnixStream, frames: &mut Frames) -> io::Result<M> {
-    let mut bytes = [0_u8; 16384];
+    let mut bytes = [0_u8; 4096];
     loop {
         if let Some(message) = frames.next().map_err(|_| io::ErrorKind::InvalidData)? {
             return Ok(message);

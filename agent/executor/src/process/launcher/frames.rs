@@ -24,6 +24,11 @@ impl Frames {
         message.encode_raw(to);
     }
 
+    /// The frame of a message that is already encoded.
+    pub(crate) fn of(body: &[u8]) -> Vec<u8> {
+        [u32::try_from(body.len()).unwrap_or(u32::MAX).to_le_bytes().as_slice(), body].concat()
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.start == self.bytes.len()
     }
@@ -37,6 +42,10 @@ impl Frames {
     }
 
     pub(crate) fn next<M: Message + Default>(&mut self) -> Result<Option<M>, InvalidFrame> {
+        self.next_body()?.map(|body| M::decode(body).map_err(|_| InvalidFrame)).transpose()
+    }
+
+    pub(crate) fn next_body(&mut self) -> Result<Option<&[u8]>, InvalidFrame> {
         let rest = &self.bytes[self.start..];
         let Some((length, rest)) = rest.split_first_chunk::<4>() else { return Ok(None) };
         let length = u32::from_le_bytes(*length) as usize;
@@ -44,8 +53,7 @@ impl Frames {
             return Err(InvalidFrame);
         }
         let Some(body) = rest.get(..length) else { return Ok(None) };
-        let message = M::decode(body).map_err(|_| InvalidFrame)?;
         self.start += 4 + length;
-        Ok(Some(message))
+        Ok(Some(body))
     }
 }

@@ -13,6 +13,7 @@ mod output;
 mod pool;
 mod process;
 mod records;
+mod requests;
 mod server;
 mod shim;
 mod spawn;
@@ -66,6 +67,8 @@ pub(crate) enum StartError {
     Cgroup(#[source] std::io::Error),
     #[error("cannot start it in its cgroup")]
     ForkServer(#[source] std::io::Error),
+    #[error("cannot read its description")]
+    Description(#[source] prost::DecodeError),
     #[error("cannot start a process")]
     Shim(#[source] std::io::Error),
     #[error(transparent)]

@@ -157,8 +157,11 @@ fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, 
     let text = |text: &str, what: &str| CString::new(text).map_err(|_: NulError| StartError::ZeroByte(what.to_owned()));
     let argument = |argument: &String| text(argument, "an argument");
     let arguments = spec.arguments.iter().map(argument).collect::<Result<Vec<_>, _>>()?;
-    let variable =
-        |(name, value): (&String, &String)| text(&format!("{name}={value}"), &format!("the variable {name:?}"));
+    let variable = |(name, value): (&String, &String)| {
+        // With the zero byte, so that it is allocated only once.
+        let bytes = [name.as_bytes(), b"=", value.as_bytes(), b"\0"].concat();
+        CString::from_vec_with_nul(bytes).map_err(|_| StartError::ZeroByte(format!("the variable {name:?}")))
+    };
     let variables = spec.environment.iter().map(variable).collect::<Result<Vec<_>, _>>()?;
     let pointers = |texts: &[CString]| {
         texts.iter().map(|text| text.as_ptr()).chain([std::ptr::null()]).collect::<Vec<*const libc::c_char>>()

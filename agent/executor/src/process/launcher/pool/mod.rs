@@ -5,14 +5,17 @@ pub(crate) mod cgroup_files;
 pub(crate) mod controllers;
 pub(crate) mod meter;
 
-use super::fork_server::ForkServer;
+use super::{
+    fork_server::ForkServer,
+    requests::{Placement, Start},
+};
 use crate::cgroup::{self, Hierarchy};
 use cgroup_files::Counters;
 use controllers::remove_everywhere;
 use meter::Meter;
 use nix::unistd::Pid;
 use proffer_os::memory::OomKills;
-use proffer_proto::storage::v1::{DeviceNumber, ProcessSpec};
+use proffer_proto::storage::v1::DeviceNumber;
 use std::{
     collections::BTreeSet,
     fs::{self, OpenOptions},
@@ -40,7 +43,7 @@ pub(crate) struct Limits {
 }
 
 impl Limits {
-    pub(crate) fn of(spec: &ProcessSpec) -> Self {
+    pub(crate) fn of(spec: &Placement) -> Self {
         Self {
             cpus_milli: spec.cpus_milli,
             memory_bytes: spec.memory_bytes,
@@ -93,13 +96,12 @@ impl Slot {
     }
 
     /// Asks for a process, whose variables count only the GPUs that it can open here.
-    pub(crate) fn ask(&mut self, spec: &ProcessSpec) -> io::Result<()> {
-        let Some(devices) = spec.devices.as_ref().filter(|_| self.is_restricted) else {
-            return self.fork_server.ask(spec);
-        };
-        let mut spec = spec.clone();
-        spec.environment.extend(devices.environment.clone());
-        self.fork_server.ask(&spec)
+    pub(crate) fn ask(&mut self, start: &Start) -> io::Result<()> {
+        if self.is_restricted {
+            self.fork_server.ask(&start.restricted())
+        } else {
+            self.fork_server.ask(&start.encoded)
+        }
     }
 }
 

@@ -1,7 +1,7 @@
 //! The launcher's end of its connection to the executor.
 
-use crate::process::launcher::Frames;
-use proffer_proto::storage::v1::{LauncherRecord, LauncherRequest};
+use crate::process::launcher::{Frames, requests::Incoming};
+use proffer_proto::storage::v1::LauncherRecord;
 use std::{
     io::{self, ErrorKind, Read, Write},
     os::{
@@ -44,7 +44,7 @@ impl Connection {
     }
 
     /// Takes in what has arrived; an error is the connection's end.
-    pub(crate) fn read(&mut self, requests: &mut Vec<LauncherRequest>) -> io::Result<()> {
+    pub(crate) fn read(&mut self, requests: &mut Vec<Incoming>) -> io::Result<()> {
         loop {
             let count = match self.stream.read(&mut self.arrived) {
                 Ok(0) => return Err(ErrorKind::UnexpectedEof.into()),
@@ -54,8 +54,8 @@ impl Connection {
                 Err(error) => return Err(error),
             };
             self.frames.push(&self.arrived[..count]);
-            while let Some(request) = self.frames.next().map_err(|_| ErrorKind::InvalidData)? {
-                requests.push(request);
+            while let Some(body) = self.frames.next_body().map_err(|_| ErrorKind::InvalidData)? {
+                requests.push(Incoming::decode(body).map_err(|_| ErrorKind::InvalidData)?);
             }
             if count < self.arrived.len() {
                 return Ok(());

@@ -12,6 +12,7 @@ use super::{
     pool::{Limits, Pool, Slot},
     process::Process,
     records::Records,
+    requests::{Incoming, Start},
     shim::Shim,
 };
 use crate::host::procfs::Parents;
@@ -26,9 +27,10 @@ use nix::{
 };
 use proffer_client::exit::chain;
 use proffer_proto::storage::v1::{
-    LauncherRecord, LauncherRequest, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
+    LauncherRecord, ProcessExited, ProcessFailed, ProcessForgotten, ProcessSpec, ProcessStarted,
     launcher_record::Record, launcher_request::Request,
 };
+use prost::Message;
 use std::{
     collections::{BTreeMap, BTreeSet},
     fs,
@@ -147,13 +149,15 @@ impl Server {
         }
         let parents = Parents::default();
         for request in requests {
-            self.on_request(request, &parents);
+            match request {
+                Incoming::Start(start) => self.start(&start),
+                Incoming::Other(request) => self.on_request(request, &parents),
+            }
         }
     }
 
-    fn on_request(&mut self, request: LauncherRequest, parents: &Parents) {
-        match request.request {
-            Some(Request::Start(spec)) => self.start(&spec),
+    fn on_request(&mut self, request: Option<Request>, parents: &Parents) {
+        match request {
             Some(Request::Signal(signal)) => self.signal(&signal.task_id, signal.signal, parents),
             Some(Request::Forget(forgotten)) => {
                 let record = Record::Forgotten(ProcessForgotten { task_id: forgotten.task_id });
@@ -163,34 +167,36 @@ impl Server {
                 self.ending = true;
                 self.connection = None;
             }
-            None => {}
+            Some(Request::Start(_)) | None => {}
         }
     }
 
-    fn start(&mut self, spec: &ProcessSpec) {
+    fn start(&mut self, start: &Start) {
+        let spec = &start.placement;
         if self.processes.contains_key(&spec.task_id) || self.orphans.contains(&spec.task_id) {
             return;
         }
         // What cannot be written down could not be found again.
         let begun = match self.records.put(&[]) {
             Err(error) => Err(StartError::Record(error)),
-            Ok(()) if self.pool.is_some() => self.start_in_cgroup(spec),
-            Ok(()) => self.start_with_shim(spec),
+            Ok(()) if self.pool.is_some() => self.start_in_cgroup(start),
+            Ok(()) => self.start_with_shim(start),
         };
         if let Err(error) = begun {
             self.failed(&spec.task_id, chain(&error));
         }
     }
 
-    fn start_in_cgroup(&mut self, spec: &ProcessSpec) -> Result<(), StartError> {
+    fn start_in_cgroup(&mut self, start: &Start) -> Result<(), StartError> {
+        let spec = &start.placement;
         let limits = Limits::of(spec);
         let Some(pool) = &mut self.pool else { return Ok(()) };
         let mut slot = pool.take(&limits).map_err(StartError::Cgroup)?;
-        if slot.ask(spec).is_err() {
+        if slot.ask(start).is_err() {
             // It was killed while it had nothing to do, which is not this task's fault.
             pool.give_back(slot, true);
             slot = pool.take_fresh(&limits).map_err(StartError::Cgroup)?;
-            if let Err(error) = slot.ask(spec) {
+            if let Err(error) = slot.ask(start) {
                 pool.give_back(slot, true);
                 return Err(StartError::ForkServer(error));
             }
@@ -202,10 +208,11 @@ impl Server {
         Ok(())
     }
 
-    fn start_with_shim(&mut self, spec: &ProcessSpec) -> Result<(), StartError> {
-        let shim = Shim::start(spec).map_err(StartError::Shim)?;
+    fn start_with_shim(&mut self, start: &Start) -> Result<(), StartError> {
+        let spec = ProcessSpec::decode(start.encoded.as_slice()).map_err(StartError::Description)?;
+        let shim = Shim::start(&spec).map_err(StartError::Shim)?;
         self.shims.insert(shim.pid);
-        self.processes.insert(spec.task_id.clone(), Process::with_shim(shim));
+        self.processes.insert(spec.task_id, Process::with_shim(shim));
         Ok(())
     }
 
