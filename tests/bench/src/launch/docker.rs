@@ -9,10 +9,16 @@ use crate::{
     },
 };
 use anyhow::Result;
-use e2e::external::image;
+use bollard::{
+    Docker,
+    models::ContainerSummary,
+    query_parameters::{ListContainersOptionsBuilder, RemoveContainerOptionsBuilder},
+};
+use e2e::{external::image, wait::until};
 use proffer_framework::{Scalar, task};
+use std::path::Path;
 
-const CONTAINERS: usize = 50;
+const CONTAINERS: usize = if cfg!(debug_assertions) { 5 } else { 50 };
 
 pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     let docker = image::engine().await?;
@@ -22,7 +28,7 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     engine::containers_per_second(&docker, image::BUSYBOX, 2).await?;
     for _ in 0..runs {
         floors.push(engine::containers_per_second(&docker, image::BUSYBOX, CONTAINERS).await?);
-        rates.push(rate().await?);
+        rates.push(rate(&docker).await?);
     }
     let (rate, floor) = (median(&mut rates), median(&mut floors));
     figures.print("tasks_per_second", rate, "1/s");
@@ -31,10 +37,32 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     Ok(())
 }
 
-async fn rate() -> Result<f64> {
+async fn rate(docker: &Docker) -> Result<f64> {
     let cluster = clusters::plan(1, "cpus:50;mem:16384").start().await?;
     let feeder = Feeder::new(CONTAINERS, Scalar::from_units(1), Until::Running, |index| {
         task(format!("c{index}")).command(["sleep", "600"]).docker(image::BUSYBOX)
     });
-    Ok(feeder.run(&cluster.address).await?.rate())
+    let outcome = feeder.run(&cluster.address).await;
+    let directory = cluster.end();
+    remove_containers(docker, directory.path()).await?;
+    Ok(outcome?.rate())
+}
+
+/// Removes the containers whose sandboxes are below this directory. The next cluster gives its own the same names.
+async fn remove_containers(docker: &Docker, directory: &Path) -> Result<()> {
+    let is_ours = |container: &&ContainerSummary| {
+        let sandbox = container.labels.as_ref().and_then(|labels| labels.get("proffer.sandbox"));
+        sandbox.is_some_and(|sandbox| Path::new(sandbox).starts_with(directory))
+    };
+    until("the containers are removed", || async {
+        let all = docker.list_containers(Some(ListContainersOptionsBuilder::default().all(true).build())).await.ok()?;
+        let ours: Vec<&str> = all.iter().filter(is_ours).filter_map(|container| container.id.as_deref()).collect();
+        for id in &ours {
+            // This fails while the engine is already removing it.
+            let _ =
+                docker.remove_container(id, Some(RemoveContainerOptionsBuilder::default().force(true).build())).await;
+        }
+        ours.is_empty().then_some(())
+    })
+    .await
 }
