@@ -39,6 +39,9 @@ impl LastLines {
 ///
 /// It does not wait while parts are moved, because a task can make its output look like that for ever.
 fn tail(path: &Path) -> Option<String> {
+    if is_untouched(path) {
+        return Some(String::new());
+    }
     let (begin, end) = segments::extent(path).ok()??;
     let from = end.saturating_sub(BYTES_MAX).max(begin);
     let mut bytes = Vec::new();
@@ -58,6 +61,12 @@ fn tail(path: &Path) -> Option<String> {
     Some(lines[lines.len().saturating_sub(LINES_MAX)..].concat())
 }
 
+/// Whether nothing was ever written to the file. Being empty is not enough, because rotation may have emptied it.
+fn is_untouched(path: &Path) -> bool {
+    let Ok(file) = path.symlink_metadata() else { return false };
+    file.len() == 0 && file.created().is_ok_and(|created| file.modified().is_ok_and(|modified| modified == created))
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -75,5 +84,8 @@ mod tests {
         fs::write(directory.path().join("stdout.1"), "one\ntw").unwrap();
         fs::write(directory.path().join(".stdout.parts"), "6 0\n").unwrap();
         assert_eq!(of("o".to_owned()), "one\ntwo\n");
+        let emptied = fs::File::create(&path).unwrap();
+        emptied.set_modified(std::time::SystemTime::UNIX_EPOCH).unwrap();
+        assert_eq!(tail(&path).unwrap(), "one\ntw\n");
     }
 }
