@@ -7,7 +7,7 @@ use super::{
 use crate::host::procfs::Parents;
 use nix::{errno::Errno, sys::signal::killpg, unistd::Pid};
 use proffer_proto::storage::v1::ProcessExited;
-use std::os::fd::BorrowedFd;
+use std::{os::fd::BorrowedFd, time::Instant};
 
 #[derive(Debug)]
 pub(crate) struct Process {
@@ -18,6 +18,7 @@ pub(crate) struct Process {
     /// Its shim, where there are no cgroups. None: somebody killed it.
     pub(crate) shim: Option<Shim>,
     pub(crate) memory_bytes: u64,
+    pub(crate) begun: Instant,
     /// Whether it was asked to end.
     pub(crate) asked: bool,
     /// How the first one ended, while others still take the time that they have.
@@ -28,11 +29,15 @@ pub(crate) struct Process {
 
 impl Process {
     pub(crate) fn in_cgroup(slot: Slot, memory_bytes: u64) -> Self {
-        Self { pid: None, slot: Some(slot), shim: None, memory_bytes, asked: false, ended: None, flushing: None }
+        Self::new(Some(slot), None, memory_bytes)
     }
 
     pub(crate) fn with_shim(shim: Shim) -> Self {
-        Self { pid: None, slot: None, shim: Some(shim), memory_bytes: 0, asked: false, ended: None, flushing: None }
+        Self::new(None, Some(shim), 0)
+    }
+
+    fn new(slot: Option<Slot>, shim: Option<Shim>, memory_bytes: u64) -> Self {
+        Self { pid: None, slot, shim, memory_bytes, begun: Instant::now(), asked: false, ended: None, flushing: None }
     }
 
     pub(crate) const fn is_starting_in_cgroup(&self) -> bool {

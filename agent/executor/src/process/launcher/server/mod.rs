@@ -89,7 +89,7 @@ impl Server {
             unnamed: BTreeMap::new(),
             shims: BTreeSet::new(),
             fresh: Vec::new(),
-            batching: Batching::default(),
+            batching: Batching::new(),
             sample_due: None,
             idle_since: Some(Instant::now()),
             ending: false,
@@ -411,7 +411,8 @@ impl Server {
         {
             tracing::error!(%error, "cannot record the state of processes; no process starts until this works again");
         }
-        let is_due = self.batching.is_due(&fresh, Instant::now());
+        let running = self.processes.values().map(|process| process.begun);
+        let is_due = self.batching.is_due(&fresh, running, Instant::now());
         let Some(connection) = &mut self.connection else { return };
         fresh.iter().for_each(|record| connection.send_record(record));
         if is_due && connection.write().is_err() {
