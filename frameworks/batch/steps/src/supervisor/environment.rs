@@ -33,7 +33,7 @@ const LOCAL: [&str; 19] = [
 ];
 
 /// Variables of the supervisor that apply unless the submitter has them.
-const DEFAULTS: [&str; 4] = ["LANG", "PATH", "PROFFER_BATCH", "TZ"];
+const DEFAULTS: [&str; 7] = ["LANG", "LOGNAME", "PATH", "PROFFER_BATCH", "SHELL", "TZ", "USER"];
 
 /// Variables of the job's user that apply unless the submitter has them.
 const OF_USER: [&str; 4] = ["HOME", "SHELL", "LOGNAME", "USER"];
@@ -177,7 +177,8 @@ impl NodeEnvironment {
 
     /// An environment from elsewhere in the job, corrected for this agent.
     pub(super) fn localised(&self, mut variables: Variables) -> io::Result<Variables> {
-        let lacks_user = OF_USER.iter().any(|name| !variables.contains_key(*name));
+        let lacks_user =
+            OF_USER.iter().any(|name| !variables.contains_key(*name) && !self.defaults.contains_key(*name));
         for (name, value) in self.defaults.iter().chain(lacks_user.then(|| self.user()).into_iter().flatten()) {
             variables.entry(name.clone()).or_insert_with(|| value.clone());
         }
