@@ -5,7 +5,7 @@ use crate::{
     dependencies::DependencyTracker,
     scheduler::{end_times::EndTimes, fair_share::Shares, maintenance::Maintenance, nodes::Nodes, queue::Queue},
     store::restore::{Check, Restore},
-    tasks::attempts::Attempt,
+    tasks::{attempts::Attempt, successors::ChainProgress},
 };
 use durable_core::{Effect, Machine, Outbox};
 use imbl::{OrdMap, OrdSet};
@@ -89,8 +89,8 @@ pub struct Batch {
     pub(crate) dependencies: DependencyTracker,
     /// What is launched or runs.
     pub(crate) attempts: BTreeMap<ElementId, Attempt>,
-    /// The number of unfinished tasks in each chain of successors, less one, by the chain's first task.
-    pub(crate) chains: BTreeMap<TaskId, u32>,
+    /// The chains of successors that this leader has launched, by their first tasks.
+    pub(crate) chains: BTreeMap<TaskId, ChainProgress>,
     pub(crate) nodes: Nodes,
     /// The agents that run something, and others that were offered lately.
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,

@@ -215,8 +215,8 @@ impl Batch {
         }
         let (Some(attempt), Some(mut element)) = (self.attempts.remove(&id), self.element(id).cloned()) else { return };
         let now = self.now.wall.0;
-        self.leave_chain(id.job, &attempt);
-        self.update_chain_length(id, &mut element, &attempt);
+        let chain_started = self.leave_chain(id.job, &attempt);
+        self.update_chain_length(id, &mut element, &attempt, chain_started);
         let Some(job) = self.job(id.job).cloned() else { return };
         let ending = match element.phase {
             Phase::Active { ending } => ending,

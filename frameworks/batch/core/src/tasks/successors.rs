@@ -7,7 +7,7 @@ use crate::{
     scheduler::round::{Round, TURNS_MAX},
     tasks::Placement,
 };
-use proto_types::TaskId;
+use proto_types::{TaskId, time::Wall};
 
 /// The time that a chain is meant to take, in milliseconds. Other jobs and frameworks wait that long for its resources.
 const CHAIN_MS: u64 = 200;
@@ -44,6 +44,15 @@ pub(crate) struct ChainHead {
     /// The number of its node in the round.
     pub(crate) node: usize,
     pub(crate) placement: Placement,
+}
+
+/// A chain that was launched.
+#[derive(Debug, Default)]
+pub(crate) struct ChainProgress {
+    /// The number of its unfinished tasks, less one.
+    others: u32,
+    /// When the first of its ended tasks started, by its agent's clock.
+    started: Option<Wall>,
 }
 
 /// A chain that is being filled.
@@ -96,7 +105,7 @@ impl Batch {
         let next = self.job(*job).and_then(|job| job.ready.get_min()).filter(|_| has_room);
         let Some(id) = next.map(|index| ElementId { job: *job, index: *index }) else { return false };
         // First, so that the successor never counts against the array's limit.
-        *self.chains.entry(task.clone()).or_default() += 1;
+        self.chains.entry(task.clone()).or_default().others += 1;
         self.view.job_mut(*job).into_iter().for_each(|job| job.chained += 1);
         self.begin_attempt(round, id, (std::slice::from_ref(placement), &[*node]), self.key_for(*job), Some(task));
         round.turns += 1;
@@ -122,21 +131,34 @@ impl Batch {
     }
 
     /// An attempt has ended. Its chain counts as one running element until all its tasks have ended, in any order.
-    pub(crate) fn leave_chain(&mut self, job: JobId, attempt: &Attempt) {
-        let Some(first) = &attempt.chain else { return };
-        let Some(others) = self.chains.get_mut(first) else { return };
-        *others -= 1;
-        if *others == 0 {
-            self.chains.remove(first);
+    /// Returns when the chain started, by its agent's clock.
+    pub(crate) fn leave_chain(&mut self, job: JobId, attempt: &Attempt) -> Option<Wall> {
+        let Some(first) = &attempt.chain else { return attempt.started };
+        let chain = self.chains.get_mut(first)?;
+        if chain.others == 0 {
+            return self.chains.remove(first)?.started;
         }
+        chain.others -= 1;
+        chain.started = chain.started.or(attempt.started);
         self.view.job_mut(job).into_iter().for_each(|job| job.chained -= 1);
+        chain.started
     }
 
     /// Learns from an attempt that ends now. In a chain, its run includes neither its own wait nor that of its last update.
-    pub(crate) fn update_chain_length(&mut self, id: ElementId, element: &mut Element, attempt: &Attempt) {
+    pub(crate) fn update_chain_length(
+        &mut self,
+        id: ElementId,
+        element: &mut Element,
+        attempt: &Attempt,
+        chain_started: Option<Wall>,
+    ) {
         let (now, ran_ms) = (self.now.wall.0, attempt.ran_ms());
         if let Some((tasks, job)) = attempt.ends_chain.zip(self.view.job_mut(id.job)) {
-            job.chain_length.note(tasks, ran_ms.map_or(u64::MAX, |_| now.saturating_sub(element.begun_ms)));
+            // The round trip does not count, or chains would be shortest where they save the most. For containers it
+            // does, because their slow start comes before their first update.
+            let on_agent = chain_started.zip(attempt.terminal_updates.last()).filter(|_| job.spec.docker.is_none());
+            let (from, to) = on_agent.map_or((element.begun_ms, now), |(started, last)| (started.0, last.timestamp.0));
+            job.chain_length.note(tasks, ran_ms.map_or(u64::MAX, |_| to.saturating_sub(from)));
         }
         if element.is_successor || attempt.is_followed {
             element.running_ms = ran_ms.map(|ran| now.saturating_sub(ran).max(element.begun_ms)).or(element.running_ms);

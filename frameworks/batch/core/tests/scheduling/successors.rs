@@ -51,6 +51,18 @@ fn no_chain_takes_the_rest_of_an_array_while_another_cpu_runs_out_of_work() {
 }
 
 #[test]
+fn a_slow_round_trip_does_not_make_a_process_count_as_long() {
+    for (spec, has_successors) in [(ARRAY.to_owned(), true), (ARRAY.replace('{', r#"{"docker": "debian", "#), false)] {
+        let mut world = World::new(&[("a", "cpus:1;mem:4000")]);
+        world.submit("ann", &spec);
+        world.end("1_1.1.0", TaskState::Finished, None);
+        world.now.wall.0 += 150;
+        world.settle();
+        assert_eq!(!world.waiting().is_empty(), has_successors, "{spec}");
+    }
+}
+
+#[test]
 fn jobs_without_requeue_get_none() {
     let (world, _) = after_short_elements(&ARRAY.replace('{', r#"{"requeue": false, "#));
     assert!(world.tasks.values().all(|task| task.info.successor_of().is_none()));
