@@ -282,7 +282,7 @@ impl Job {
     #[must_use]
     pub fn free_array_slots(&self) -> u32 {
         let at_once = self.spec.array.as_ref().and_then(|array| array.at_once);
-        at_once.map_or(u32::MAX, |at_once| at_once.get().saturating_sub(self.counts().active))
+        at_once.map_or(u32::MAX, |at_once| at_once.get().saturating_sub(self.tally.active))
     }
 
     /// With what it is over: the worst of its elements; none: it is not.

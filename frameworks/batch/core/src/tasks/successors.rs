@@ -65,15 +65,17 @@ struct Chain {
 impl Job {
     /// The number of successors for each task that is launched now.
     ///
-    /// If an agent is lost, nobody knows which of them ran, so the job must allow running them again.
+    /// If an agent is lost, nobody knows which of them ran, so the job must allow running them again. An array with
+    /// a limit gets none, so that a hold stops it exactly and a lost agent repeats no more than the limit.
     pub(crate) fn successors(&self) -> u32 {
+        let is_unlimited = self.spec.array.as_ref().is_some_and(|array| array.at_once.is_none());
         let is_single = self.spec.pieces() == 1 && !self.spec.exclusive;
         let ChainLength { successors, is_refused } = self.chain_length;
-        if self.spec.array.is_some() && is_single && self.spec.requeue && !is_refused { successors } else { 0 }
+        if is_unlimited && is_single && self.spec.requeue && !is_refused { successors } else { 0 }
     }
 
     /// The number of elements for each of its chains with which all of them would end together.
-    fn share(&self) -> u32 {
+    fn elements_per_chain(&self) -> u32 {
         let ready = u32::try_from(self.ready.len()).unwrap_or(u32::MAX);
         ready.saturating_add(self.tally.active).div_ceil(self.counts().active.max(1))
     }
@@ -88,7 +90,8 @@ impl Batch {
         let count = chain_heads.len() as u64;
         // Chains of different lengths end at different times, so the others work while one waits for its next offer.
         let chain = |(number, first): (u64, ChainHead)| {
-            let (most, share) = self.job(first.element.job).map_or((0, 0), |job| (job.successors(), job.share()));
+            let (most, share) =
+                self.job(first.element.job).map_or((0, 0), |job| (job.successors(), job.elements_per_chain()));
             let less = u32::try_from(u64::from(most) * number / (2 * count)).unwrap_or(0);
             Chain { last: first.element, first, wanted: (most - less).min(share.saturating_sub(1)) }
         };
@@ -104,7 +107,6 @@ impl Batch {
         let has_room = round.nodes[*node].is_open() && round.turns < TURNS_MAX;
         let next = self.job(*job).and_then(|job| job.ready.get_min()).filter(|_| has_room);
         let Some(id) = next.map(|index| ElementId { job: *job, index: *index }) else { return false };
-        // First, so that the successor never counts against the array's limit.
         self.chains.entry(task.clone()).or_default().others += 1;
         self.view.job_mut(*job).into_iter().for_each(|job| job.chained += 1);
         self.begin_attempt(round, id, (std::slice::from_ref(placement), &[*node]), self.key_for(*job), Some(task));

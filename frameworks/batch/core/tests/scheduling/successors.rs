@@ -63,16 +63,18 @@ fn a_slow_round_trip_does_not_make_a_process_count_as_long() {
 }
 
 #[test]
-fn jobs_without_requeue_get_none() {
-    let (world, _) = after_short_elements(&ARRAY.replace('{', r#"{"requeue": false, "#));
-    assert!(world.tasks.values().all(|task| task.info.successor_of().is_none()));
+fn jobs_with_a_limit_or_without_requeue_get_none() {
+    for spec in [ARRAY.replace("1-200", "1-200%50"), ARRAY.replace('{', r#"{"requeue": false, "#)] {
+        let (world, _) = after_short_elements(&spec);
+        assert!(world.tasks.values().all(|task| task.info.successor_of().is_none()), "{spec}");
+    }
 }
 
 #[test]
-fn a_chain_counts_as_one_element_for_the_limit_of_its_array() {
+fn a_chain_counts_as_one_running_element() {
     for crash_after in (0..400).step_by(13).map(Some).chain([None]) {
-        let mut world = World::new(&[("a", "cpus:8;mem:4000")]);
-        let job = world.submit("ann", &ARRAY.replace("1-200", "1-200%2"));
+        let mut world = World::new(&[("a", "cpus:2;mem:4000")]);
+        let job = world.submit("ann", ARRAY);
         (0..12).for_each(|_| world.finish_all());
         assert!(!world.waiting().is_empty());
         assert_eq!(world.view().show(&world.job(job), world.now).elements.active, 2);

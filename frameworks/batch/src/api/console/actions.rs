@@ -39,7 +39,7 @@ pub(super) fn offered(context: &PageContext, job: &Job) -> Vec<Action> {
 }
 
 fn requeue_effect(job: &Job) -> String {
-    match (job.spec.array.is_some(), job.tally.active) {
+    match (job.spec.array.is_some(), job.counts().active) {
         (true, active) => {
             let (stopped, ended) =
                 (count(active.into(), "running element"), count(job.tally.over().into(), "ended element"));
@@ -51,13 +51,13 @@ fn requeue_effect(job: &Job) -> String {
 }
 
 fn cancel_effect(job: &Job) -> String {
-    let effect = match (job.spec.array.is_some(), job.tally.active) {
+    let effect = match (job.spec.array.is_some(), job.counts().active) {
         _ if job.spec.schedule.is_some() => "Ends the schedule. A run that has started continues.".to_owned(),
         (true, active) => {
             let stopped = count(active.into(), "running element");
             format!(
                 "Stops {stopped} and removes {} from the queue.",
-                count(job.tally.waiting().into(), "waiting element")
+                count(job.counts().waiting().into(), "waiting element")
             )
         }
         (false, 0) => "Removes this job from the queue.".to_owned(),
