@@ -15,6 +15,7 @@ use batch_core::{
     Redirection,
     slurm::{SUPERVISOR_LINE, Variables},
 };
+use nix::unistd::{AccessFlags, eaccess};
 use std::{fs::File, io::ErrorKind, path::Path};
 
 /// Whether [`run`] knows this shell line.
@@ -34,6 +35,8 @@ pub fn prepare(line: &str, work_directory: &Path, program: &Path) {
 /// `score` is this process's `oom_score_adj`.
 #[must_use]
 pub fn run(line: &str, variables: &Variables, work_directory: &Path, score: Option<File>) -> Option<i32> {
+    // The handover would fail if the job's user may not execute this binary.
+    eaccess("/proc/self/exe", AccessFlags::X_OK).ok()?;
     if line == SUPERVISOR_LINE {
         supervisor::forked::run(variables, work_directory, score)
     } else {
