@@ -1,7 +1,7 @@
 //! Passes a running command from the fork to the full program, across `execve`. The command stays the child of the same
 //! process. Both sides are the same binary, so the format may change freely.
 
-use super::spawn::Texts;
+use super::spawn::{Texts, pending};
 use crate::Error;
 use batch_core::slurm::Variables;
 use nix::{
@@ -113,11 +113,7 @@ pub(crate) fn adopt<T: From<OwnedFd>>(descriptor: RawFd) -> io::Result<T> {
 
 /// Lets the signals arrive that the fork has blocked. Their handlers must exist. Returns whether SIGTERM has been waiting.
 pub(crate) fn unblock_signals() -> bool {
-    // SAFETY: the set is plain numbers, and lives through the calls.
-    let is_terminated = unsafe {
-        let mut pending = std::mem::zeroed::<libc::sigset_t>();
-        libc::sigpending(&raw mut pending) == 0 && libc::sigismember(&raw const pending, Signal::SIGTERM as i32) == 1
-    };
+    let is_terminated = pending(&[Signal::SIGTERM]).next().is_some();
     let _ = SigSet::empty().thread_set_mask();
     is_terminated
 }

@@ -62,7 +62,7 @@ impl Running {
         let timer = TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC)?;
         timer.set(Expiration::OneShot(TimeSpec::from_duration(HANDOVER_AFTER)), TimerSetTimeFlags::empty())?;
         let cgroup = task_cgroup(std::process::id());
-        let spawn = || program.spawn([&output, &errors]);
+        let spawn = || program.spawn([&output, &errors], handled);
         let child = match cgroup.as_ref().zip(score) {
             Some((cgroup, score)) => ChildScore::raised_during(cgroup, &score, spawn)?,
             None => spawn()?,

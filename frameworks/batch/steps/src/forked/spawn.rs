@@ -5,7 +5,10 @@ use batch_core::slurm::{Inherited, Variables};
 use nix::{
     errno::Errno,
     libc,
-    sys::{signal::SigSet, wait::waitpid},
+    sys::{
+        signal::{SigSet, Signal},
+        wait::waitpid,
+    },
     unistd::Pid,
 };
 use std::{
@@ -76,7 +79,8 @@ impl Texts {
 
 impl Program<'_> {
     /// Starts it with this standard output and standard error. This process must have no signal handlers.
-    pub(super) fn spawn(&self, streams: [&File; 2]) -> io::Result<Pid> {
+    /// It is not started if one of the `blocked` signals is pending.
+    pub(super) fn spawn(&self, streams: [&File; 2], blocked: &[Signal]) -> io::Result<Pid> {
         let arguments = Texts::new(self.arguments.iter().map(|argument| [argument.as_str()]))?;
         let variables = Texts::of_variables(self.variables)?;
         let mut shared = Shared {
@@ -89,6 +93,9 @@ impl Program<'_> {
         };
         let mut stack = Vec::<u128>::with_capacity(STACK_BYTES / size_of::<u128>());
         let flags = libc::CLONE_VM | libc::CLONE_VFORK | libc::SIGCHLD;
+        if pending(blocked).next().is_some() {
+            return Err(io::ErrorKind::Interrupted.into());
+        }
         // SAFETY: this process is suspended while the child uses the stack and what is shared, which ends with exec or exit.
         let pid = unsafe {
             let top = stack.as_mut_ptr().add(stack.capacity());
@@ -99,6 +106,18 @@ impl Program<'_> {
         let _ = waitpid(pid, None);
         Err(error.into())
     }
+}
+
+/// Those of the signals that have arrived while they were blocked.
+pub(super) fn pending(signals: &[Signal]) -> impl Iterator<Item = Signal> {
+    // SAFETY: the set is plain numbers, and lives through the call.
+    let set = unsafe {
+        let mut set = std::mem::zeroed::<libc::sigset_t>();
+        libc::sigpending(&raw mut set);
+        set
+    };
+    // SAFETY: the closure owns the set.
+    signals.iter().copied().filter(move |signal| unsafe { libc::sigismember(&raw const set, *signal as c_int) == 1 })
 }
 
 extern "C" fn child_main(shared: *mut c_void) -> c_int {
@@ -116,5 +135,22 @@ extern "C" fn child_main(shared: *mut c_void) -> c_int {
         libc::execve(shared.path.as_ptr(), shared.arguments.as_ptr(), shared.variables.as_ptr());
         shared.failure = Some(Errno::last());
         libc::_exit(127)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_is_not_started_after_a_signal() {
+        let (null, arguments, variables) = (File::open("/dev/null").unwrap(), ["sh".to_owned()], Variables::new());
+        let program = Program { path: Path::new("/none"), arguments: &arguments, variables: &variables, session: None };
+        let signals: SigSet = std::iter::once(Signal::SIGUSR2).collect();
+        signals.thread_block().unwrap();
+        nix::sys::signal::raise(Signal::SIGUSR2).unwrap();
+        let error = program.spawn([&null, &null], &[Signal::SIGUSR2]).unwrap_err();
+        assert_eq!(error.kind(), io::ErrorKind::Interrupted);
+        assert_eq!(signals.wait(), Ok(Signal::SIGUSR2), "it stays pending");
     }
 }
