@@ -269,10 +269,24 @@ impl Driver {
         if must {
             self.sync_now().await?;
         }
-        if self.journal.is_large() && self.journal.compact(&self.agent.snapshot())? {
+        if self.journal.is_large() && self.compact().await? {
             self.durability.synced_all();
         }
         Ok(())
+    }
+
+    /// Compacts the journal on the blocking pool, because the agent has one thread. Says whether there is a new file.
+    ///
+    /// `self.journal` is outdated if this fails or is cancelled. Both end [`Self::run`], which drops it.
+    async fn compact(&mut self) -> Result<bool, JournalError> {
+        let (mut journal, snapshot) = (self.journal.clone(), self.agent.snapshot());
+        let compacting =
+            tokio::task::spawn_blocking(move || journal.compact(&snapshot).map(|is_new| (journal, is_new)));
+        let (journal, is_new) = compacting.await.map_err(|broken| self.journal.unsynced(broken.into()))??;
+        let old = std::mem::replace(&mut self.journal, journal);
+        // Closing the removed file frees its blocks, which can be slow too.
+        drop(tokio::task::spawn_blocking(move || drop(old)));
+        Ok(is_new)
     }
 
     /// Sends the master what is safe, in order.

@@ -87,7 +87,8 @@ pub struct Opened {
     decrypted: bool,
 }
 
-#[derive(Debug)]
+/// A clone shares the file, so only one of the two may be used from then on.
+#[derive(Debug, Clone)]
 pub struct Journal {
     directory: PathBuf,
     boot_id: String,

@@ -18,7 +18,7 @@ const BYTES: i64 = 1 << 20;
 const RETRY_PAUSE: Duration = Duration::from_secs(10);
 
 /// A file that takes up space until that is needed.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(super) struct ReservedSpace {
     path: PathBuf,
     kept: bool,
