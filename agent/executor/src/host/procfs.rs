@@ -68,16 +68,29 @@ pub fn boot_id() -> String {
 
 /// Kills all processes that were started with this variable, in whichever session they are now; says how many.
 pub fn kill_all_with(name: &str, value: &str) -> usize {
-    let variable = format!("{name}={value}");
+    let (variable, marked) = (format!("{name}={value}"), format!("{}\n", process_name_for(name, value)));
+    // The name is read first, because exec replaces it with the variable.
+    let matches = |pid: i32| {
+        std::fs::read(format!("/proc/{pid}/comm")).is_ok_and(|found| found == marked.as_bytes())
+            || has(pid, variable.as_bytes())
+    };
     let mut killed = BTreeSet::new();
     for _ in 0..POLLS_MAX {
-        let found: Vec<i32> = pids().filter(|pid| !killed.contains(pid) && has(*pid, variable.as_bytes())).collect();
+        let found: Vec<i32> = pids().filter(|pid| !killed.contains(pid) && matches(*pid)).collect();
         if found.is_empty() {
             break;
         }
         killed.extend(found.into_iter().filter(|pid| kill(Pid::from_raw(*pid), Signal::SIGKILL).is_ok()));
     }
     killed.len()
+}
+
+/// The name by which [`kill_all_with`] finds a process that cannot have the variable in its environment yet.
+pub(crate) fn process_name_for(name: &str, value: &str) -> String {
+    // FNV-1a, which is the same in every release. A name has at most 15 bytes.
+    let add = |hash: u64, byte: u8| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3);
+    let hash = name.bytes().chain(value.bytes()).fold(0xcbf2_9ce4_8422_2325, add);
+    format!("job-{:011x}", hash & ((1 << 44) - 1))
 }
 
 /// The parents of all processes, as they were when this was first asked. Looking at all processes takes a while, so those
@@ -154,5 +167,18 @@ mod tests {
         .unwrap();
         assert!(Stat::of(pid).unwrap().ended);
         child.wait().unwrap();
+    }
+
+    #[test]
+    fn a_process_without_the_variable_is_found_by_its_name() {
+        let value = std::process::id().to_string();
+        let line = format!("printf {} > /proc/$$/comm; echo; read line", process_name_for("NAMED", &value));
+        let mut shell = std::process::Command::new("/bin/sh");
+        shell.args(["-c", &line]).stdin(std::process::Stdio::piped()).stdout(std::process::Stdio::piped());
+        let mut child = shell.spawn().unwrap();
+        std::io::Read::read_exact(child.stdout.as_mut().unwrap(), &mut [0]).unwrap();
+        let killed = kill_all_with("NAMED", &value);
+        child.wait().unwrap();
+        assert_eq!(killed, 1);
     }
 }

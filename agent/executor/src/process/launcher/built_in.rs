@@ -6,7 +6,7 @@
 use super::spawn::{self, Prepared, Stage};
 use crate::{
     environment,
-    host::{descriptors, umask},
+    host::{descriptors, procfs::process_name_for, umask},
     layout::Layout,
 };
 use nix::{
@@ -14,11 +14,12 @@ use nix::{
     fcntl::OFlag,
     libc,
     sys::prctl,
-    unistd::{chdir, pipe2, write},
+    unistd::{Pid, chdir, getpid, getppid, pipe2, write},
 };
 use proffer_proto::storage::v1::ProcessSpec;
 use std::{
     collections::BTreeMap,
+    ffi::CString,
     fs::File,
     io::{self, Read},
     os::fd::{FromRawFd, IntoRawFd, OwnedFd, RawFd},
@@ -88,11 +89,12 @@ impl<'a> Fork<'a> {
     pub(super) fn start(&self, prepared: &Prepared, parentage: libc::c_int) -> nix::Result<(i32, Option<String>)> {
         let (reader, writer) = pipe2(OFlag::O_CLOEXEC)?;
         let flags = libc::c_long::from(libc::SIGCHLD | parentage);
+        let parent = if parentage == 0 { getpid() } else { getppid() };
         // SAFETY: this process has one thread, so its copy may do whatever it may do itself.
         #[expect(unsafe_code, reason = "the C library's fork has no choice of parent")]
         let pid = Errno::result(unsafe { libc::syscall(libc::SYS_clone, flags, 0_usize, 0_usize, 0_usize, 0_usize) })?;
         if pid == 0 {
-            let code = catch_unwind(AssertUnwindSafe(|| self.child_main(prepared, writer))).unwrap_or(PANICKED);
+            let code = catch_unwind(AssertUnwindSafe(|| self.child_main(prepared, parent, writer))).unwrap_or(PANICKED);
             // SAFETY: ends this process at once; nothing of the launcher's is to be dropped twice.
             #[expect(unsafe_code, reason = "the fork must not return into the launcher's code")]
             unsafe {
@@ -105,7 +107,16 @@ impl<'a> Fork<'a> {
         Ok((pid as i32, (!failure.is_empty()).then(|| String::from_utf8_lossy(&failure).into_owned())))
     }
 
-    fn child_main(&self, prepared: &Prepared, report: OwnedFd) -> i32 {
+    fn child_main(&self, prepared: &Prepared, parent: Pid, report: OwnedFd) -> i32 {
+        // If the launcher dies before it has recorded the start, the executor finds the fork by this name and kills it.
+        if let Ok(name) = CString::new(process_name_for("PROFFER_SANDBOX", &self.spec.sandbox)) {
+            let _ = prctl::set_name(&name);
+        }
+        // That search may be over already. No start is recorded while `report` is open.
+        if getppid() != parent {
+            let _ = write(&report, b"its launcher has ended");
+            return NOT_EXECUTED;
+        }
         let layout = Layout::around(Path::new(&self.spec.sandbox));
         (self.built_in.prepare)(self.line, layout.root(), self.program);
         let score = File::options().read(true).write(true).open("/proc/self/oom_score_adj").ok();
