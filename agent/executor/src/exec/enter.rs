@@ -10,7 +10,10 @@ use crate::{
         rlimits::Limit,
         users::{self, Account},
     },
-    process::{launcher::is_running, mounts},
+    process::{
+        launcher::{self, is_running},
+        mounts,
+    },
 };
 use nix::{
     errno::Errno,
@@ -84,10 +87,11 @@ impl Task {
     /// variables.
     fn wait_for_program(&self) -> io::Result<()> {
         let preparing = format!("proffer\0{}\0", mounts::COMMAND);
+        let forked = format!("{}\0", launcher::ARGUMENTS.join("\0"));
         for _ in 0..POLLS_MAX {
             let line = fs::read(self.path("cmdline")).map_err(|_| io::Error::other(NOT_RUNNING))?;
             let arguments = line.splitn(2, |byte| *byte == 0).nth(1).unwrap_or_default();
-            let is_fork = arguments.starts_with(b"launcher\0--directory\0.\0");
+            let is_fork = arguments.starts_with(forked.as_bytes());
             if !line.is_empty() && !line.starts_with(preparing.as_bytes()) && !is_fork {
                 return Ok(());
             }
@@ -100,11 +104,7 @@ impl Task {
     fn environment(&self, request: &Request, stays_root: bool) -> Environment {
         let is_trusted = !stays_root || fs::read(self.path("auxv")).is_ok_and(|vector| is_ordinary_program(&vector));
         let text = if is_trusted { fs::read(self.path("environ")).unwrap_or_default() } else { Vec::new() };
-        let present = text.split(|byte| *byte == 0).filter_map(|variable| {
-            let (name, value) = variable.split_at(variable.iter().position(|byte| *byte == b'=')?);
-            (!name.is_empty()).then(|| (OsStr::from_bytes(name).into(), OsStr::from_bytes(&value[1..]).into()))
-        });
-        request.environment.iter().map(|(name, value)| (name.into(), value.into())).chain(present).collect()
+        request.environment.iter().map(|(name, value)| (name.into(), value.into())).chain(variables(&text)).collect()
     }
 
     /// The task's namespace of this kind, if it is another than that of this process.
@@ -132,6 +132,17 @@ impl Task {
         }
         Ok(())
     }
+}
+
+/// The task's variables in the bytes of `/proc/PID/environ`. The process that copies a job's output keeps some of them under
+/// a prefix, and has one that is only meant for itself.
+fn variables(text: &[u8]) -> impl Iterator<Item = (OsString, OsString)> {
+    text.split(|byte| *byte == 0).filter_map(|variable| {
+        let (name, value) = variable.split_at(variable.iter().position(|byte| *byte == b'=')?);
+        let name = name.strip_prefix(mounts::ENV_PREFIX.as_bytes()).unwrap_or(name);
+        let is_kept = !name.is_empty() && name != b"PROFFER_HANDOVER";
+        is_kept.then(|| (OsStr::from_bytes(name).into(), OsStr::from_bytes(&value[1..]).into()))
+    })
 }
 
 /// Whether the bytes of `/proc/PID/auxv` say that the program gained no privileges when it started.
@@ -290,5 +301,11 @@ mod tests {
     fn a_setuid_program_does_not_lend_its_user() {
         let status = "Name:\tsu\nUid:\t7\t0\t0\t0\nGid:\t8\t0\t0\t0\nGroups:\t8 9 \nCapEff:\t00000000000000a1\n";
         assert_eq!(credentials(status), Some((account(7, 8, [8, 9].into_iter()), 0xa1)));
+    }
+
+    #[test]
+    fn held_variables_get_their_names_back() {
+        let found: Vec<_> = variables(b"PROFFER_HANDOVER=7\0PROFFER_HELD_LD_LIBRARY_PATH=/a=b\0").collect();
+        assert_eq!(found, [(OsString::from("LD_LIBRARY_PATH"), OsString::from("/a=b"))]);
     }
 }

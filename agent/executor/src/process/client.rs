@@ -2,7 +2,7 @@
 
 use super::{
     adoption::{RecordsCache, kill_unrecorded},
-    launcher::{Frames, SOCKET, read_records},
+    launcher::{ARGUMENTS, Frames, SOCKET, read_records},
 };
 use crate::{event::Event, isolation::Choice};
 use executor_core::{Exit, Input};
@@ -243,7 +243,8 @@ async fn begin(isolation: Choice) -> Result<UnixStream, Error> {
     let mut command = std::process::Command::new(OWN_PROGRAM);
     command
         .arg0(std::env::args_os().next().unwrap_or_default())
-        .args(["launcher", "--directory", ".", "--isolation", &isolation.to_string()])
+        .args(ARGUMENTS)
+        .args(["--isolation", &isolation.to_string()])
         .stdin(Stdio::null())
         .env_clear()
         .usual_signals();

@@ -40,7 +40,7 @@ const IPC: &str = "--ipc";
 const END: &str = "--";
 /// Stands before the names of variables until the task's program runs. This program may have more permissions than the
 /// task, and the dynamic loader and the C library obey many variables.
-const ENV_PREFIX: &str = "PROFFER_HELD_";
+pub(crate) const ENV_PREFIX: &str = "PROFFER_HELD_";
 /// The variable that forbids the task to gain privileges. Its mounts could deceive programs such as su.
 const UNPRIVILEGED: &str = "PROFFER_MOUNTED_UNPRIVILEGED";
 

@@ -122,8 +122,9 @@ pub(crate) fn run_forked(line: &Redirection, own: &Variables, score: Option<File
         return Some(code);
     }
     let _ = (dup2_stdout(&output), dup2_stderr(&errors));
-    // The job's libraries may not suit this binary.
-    variables.retain(|name, _| !name.starts_with("LD_"));
+    // The job's libraries may not suit this binary. `proffer exec` removes the prefix again.
+    let held = |name: String| if name.starts_with("LD_") { format!("PROFFER_HELD_{name}") } else { name };
+    let variables = variables.into_iter().map(|(name, value)| (held(name), value)).collect();
     Some(running.into_handover(()).execute("job-output", variables))
 }
 

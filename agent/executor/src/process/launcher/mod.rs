@@ -36,6 +36,9 @@ use std::path::{Path, PathBuf};
 /// The launcher's socket in the executor's run directory. Relative, because socket paths must be short.
 pub(crate) const SOCKET: &str = "launcher.sock";
 
+/// The first arguments of a launcher that an executor starts, and so of its forks.
+pub(crate) const ARGUMENTS: [&str; 3] = ["launcher", "--directory", "."];
+
 /// The launcher's file of records in the executor's run directory.
 pub(crate) const RECORDS: &str = "processes";
 
