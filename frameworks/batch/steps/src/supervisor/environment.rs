@@ -175,10 +175,14 @@ impl NodeEnvironment {
         Some(pairs.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
 
+    /// Whether [`Self::localised`] has to look up the job's user for these variables.
+    pub(super) fn lacks_user(&self, variables: &Variables) -> bool {
+        OF_USER.iter().any(|name| !variables.contains_key(*name) && !self.defaults.contains_key(*name))
+    }
+
     /// An environment from elsewhere in the job, corrected for this agent.
     pub(super) fn localised(&self, mut variables: Variables) -> io::Result<Variables> {
-        let lacks_user =
-            OF_USER.iter().any(|name| !variables.contains_key(*name) && !self.defaults.contains_key(*name));
+        let lacks_user = self.lacks_user(&variables);
         for (name, value) in self.defaults.iter().chain(lacks_user.then(|| self.user()).into_iter().flatten()) {
             variables.entry(name.clone()).or_insert_with(|| value.clone());
         }

@@ -60,6 +60,7 @@ fn start(
     fs::create_dir(symlinks::job_directory(node_env.sandbox()))?;
     script::enter(script).map_err(io::Error::other)?;
     if NodeEnvironment::needs_login(&variables)
+        || node_env.lacks_user(&variables)
         || !script.output.iter().chain(&script.error).all(|path| is_plain_file(path))
     {
         return Err(io::ErrorKind::Unsupported.into());
