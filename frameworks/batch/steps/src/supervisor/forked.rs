@@ -24,7 +24,7 @@ pub(super) struct Started {
     pub(super) listener: RawFd,
     /// The directory with Slurm's commands.
     pub(super) commands: PathBuf,
-    pub(super) lengths: mirror::Lengths,
+    pub(super) mirrored: mirror::Passed,
     pub(super) elapsed: Duration,
 }
 
@@ -38,15 +38,16 @@ pub(crate) fn run(own: &Variables, work_directory: &Path, score: Option<File>) -
     let commands = symlinks::shared(work_directory, Path::new(own.get("PROFFER_PROGRAM")?))?;
     let listener = server::bind_locally(&allocation::key(own).ok()?, 0).ok()?;
     let node_env = NodeEnvironment::with_commands(own.clone(), config.node, commands.clone());
-    let Ok((mut running, lengths)) = start(&node_env, script, text, score) else {
+    let Ok((mut running, mut mirrored)) = start(&node_env, script, text, score) else {
         let _ = fs::remove_file(node_env.sandbox().join(script::FILE));
         return None;
     };
     if let Some(code) = running.wait(Some(listener.as_fd())) {
-        mirror::copy_once(script, node_env.sandbox(), lengths);
+        mirrored.copy(node_env.sandbox());
         return Some(code);
     }
-    let state = Started { listener: handover::pass(listener), commands, lengths, elapsed: started.elapsed() };
+    let state =
+        Started { listener: handover::pass(listener), commands, mirrored: mirrored.pass(), elapsed: started.elapsed() };
     Some(running.into_handover(state).execute("job-supervisor", node_env.own))
 }
 
@@ -55,7 +56,7 @@ fn start(
     script: &Script,
     text: &str,
     score: Option<File>,
-) -> io::Result<(Running, mirror::Lengths)> {
+) -> io::Result<(Running, mirror::Files)> {
     let variables = node_env.of_submitter();
     fs::create_dir(symlinks::job_directory(node_env.sandbox()))?;
     script::enter(script).map_err(io::Error::other)?;
@@ -66,7 +67,7 @@ fn start(
         return Err(io::ErrorKind::Unsupported.into());
     }
     let files = script::outputs(script)?;
-    let lengths = mirror::lengths(script);
+    let mirrored = mirror::Files::open(script, node_env.sandbox());
     let arguments = script::write(node_env, script, text)?;
     let program = Program {
         path: Path::new(&arguments[0]),
@@ -74,5 +75,5 @@ fn start(
         variables: &node_env.localised(variables)?,
         session: Some(&script.inherited),
     };
-    Ok((Running::start(&program, files, &[Signal::SIGTERM], score)?, lengths))
+    Ok((Running::start(&program, files, &[Signal::SIGTERM], score)?, mirrored))
 }

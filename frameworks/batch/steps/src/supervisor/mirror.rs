@@ -2,12 +2,16 @@
 //!
 //! Agents only serve files of the sandbox. With the copy, the console and the history can show a job's latest lines.
 
+use crate::forked::handover;
 use batch_core::slurm::Script;
 use nix::sys::statvfs::statvfs;
 use std::{
     fs::{self, File},
     io::{self, Write},
-    os::unix::fs::{FileExt, MetadataExt},
+    os::{
+        fd::RawFd,
+        unix::fs::{FileExt, MetadataExt},
+    },
     path::Path,
     sync::mpsc::{self, RecvTimeoutError},
     thread::{self, JoinHandle},
@@ -33,48 +37,55 @@ struct Followed {
     position: u64,
 }
 
-/// The lengths of a script's output file and error file before it starts.
-pub(super) type Lengths = [u64; 2];
+/// A script's output file and error file.
+pub(super) struct Files([Option<Followed>; 2]);
 
-fn paths(script: &Script) -> [Option<&str>; 2] {
-    [script.output.as_deref(), script.error.as_deref().filter(|_| script.error != script.output)]
-}
+/// The path, descriptor and position of each of the [`Files`], for the handover.
+pub(super) type Passed = [Option<(String, RawFd, u64)>; 2];
 
-/// The files must have been opened.
-pub(super) fn lengths(script: &Script) -> Lengths {
-    paths(script).map(|path| path.and_then(|path| fs::metadata(path).ok()).map_or(0, |found| found.len()))
-}
-
-fn follow(script: &Script, sandbox: &Path, lengths: Lengths) -> [Option<Followed>; 2] {
-    std::array::from_fn(|at| Followed::open(paths(script)[at]?, sandbox, lengths[at]))
-}
-
-fn copy([output, errors]: &mut [Option<Followed>; 2], sandbox: &Path) {
-    if has_room(sandbox) {
-        let _ = output.as_mut().map(|output| output.copy(&mut io::stdout()));
-        let _ = errors.as_mut().map(|errors| errors.copy(&mut io::stderr()));
+impl Files {
+    /// The files must exist, and the script must not have started, because it may move or replace them.
+    pub(super) fn open(script: &Script, sandbox: &Path) -> Self {
+        let paths = [script.output.as_deref(), script.error.as_deref().filter(|_| script.error != script.output)];
+        Self(paths.map(|path| Followed::open(path?, sandbox)))
     }
-}
 
-/// Copies the output of a script that has ended.
-pub(super) fn copy_once(script: &Script, sandbox: &Path, before: Lengths) {
-    if lengths(script) != before {
-        copy(&mut follow(script, sandbox, before), sandbox);
+    /// Keeps them open across `execve`.
+    pub(super) fn pass(self) -> Passed {
+        self.0.map(|file| file.map(|Followed { path, file, position }| (path, handover::pass(file), position)))
+    }
+
+    /// Takes what went through [`Self::pass`].
+    pub(super) fn adopt(passed: Passed) -> Self {
+        Self(passed.map(|passed| {
+            let (path, descriptor, position) = passed?;
+            Some(Followed { path, file: handover::adopt(descriptor).ok()?, position })
+        }))
+    }
+
+    /// Copies what is new.
+    pub(super) fn copy(&mut self, sandbox: &Path) {
+        let has_changed = |one: &Followed| one.file.metadata().is_ok_and(|found| found.len() != one.position);
+        if self.0.iter().flatten().any(has_changed) && has_room(sandbox) {
+            let [output, errors] = &mut self.0;
+            let _ = output.as_mut().map(|output| output.copy(&mut io::stdout()));
+            let _ = errors.as_mut().map(|errors| errors.copy(&mut io::stderr()));
+        }
     }
 }
 
 impl Mirror {
     /// Follows the files of a script. Without the copy, the job runs all the same.
-    pub(super) fn start(script: &Script, sandbox: &Path, lengths: Lengths) -> Self {
-        let (mut files, sandbox) = (follow(script, sandbox, lengths), sandbox.to_owned());
-        if files.iter().all(Option::is_none) {
+    pub(super) fn start(mut files: Files, sandbox: &Path) -> Self {
+        let sandbox = sandbox.to_owned();
+        if files.0.iter().all(Option::is_none) {
             return Self(None);
         }
         let (stop, stopped) = mpsc::channel();
         let copying = thread::Builder::new().spawn(move || {
             loop {
                 let goes_on = stopped.recv_timeout(INTERVAL) == Err(RecvTimeoutError::Timeout);
-                copy(&mut files, &sandbox);
+                files.copy(&sandbox);
                 if !goes_on {
                     return;
                 }
@@ -100,14 +111,14 @@ impl Drop for Mirror {
 
 impl Followed {
     /// None: it is no regular file, cannot be read, or is the task's own output.
-    fn open(path: &str, sandbox: &Path, position: u64) -> Option<Self> {
+    fn open(path: &str, sandbox: &Path) -> Option<Self> {
         let found = fs::metadata(path).ok().filter(fs::Metadata::is_file)?;
         // The task's output may go through a pipe to a file of the sandbox.
         let own = ["/dev/stdout", "/dev/stderr", "stdout", "stderr"].map(|name| sandbox.join(name));
         if own.iter().flat_map(fs::metadata).any(|own| (own.dev(), own.ino()) == (found.dev(), found.ino())) {
             return None;
         }
-        Some(Self { path: path.to_owned(), file: File::open(path).ok()?, position })
+        Some(Self { path: path.to_owned(), file: File::open(path).ok()?, position: found.len() })
     }
 
     fn copy(&mut self, to: &mut impl Write) -> io::Result<()> {
@@ -133,7 +144,7 @@ mod tests {
     fn new_output_is_copied_and_a_gap_is_named() {
         let mut file = tempfile::NamedTempFile::new().unwrap();
         file.write_all(b"of an earlier job\n").unwrap();
-        let mut followed = Followed::open(file.path().to_str().unwrap(), Path::new("/none"), 18).unwrap();
+        let mut followed = Followed::open(file.path().to_str().unwrap(), Path::new("/none")).unwrap();
         let mut copied = || {
             let mut copy = Vec::new();
             followed.copy(&mut copy).unwrap();
@@ -146,6 +157,20 @@ mod tests {
         assert_eq!(copied(), format!("\n[3 bytes are only in {}]\n{latest}", file.path().display()));
         fs::write(file.path(), "anew").unwrap();
         assert_eq!(copied(), "anew");
-        assert!(Followed::open("/dev/null", Path::new("/none"), 0).is_none());
+        assert!(Followed::open("/dev/null", Path::new("/none")).is_none());
+    }
+
+    #[test]
+    fn a_file_that_was_moved_is_still_copied_after_the_handover() {
+        let directory = tempfile::tempdir().unwrap();
+        let [path, moved] = ["out", "moved"].map(|name| directory.path().join(name));
+        fs::write(&path, "").unwrap();
+        let files = Files([Followed::open(path.to_str().unwrap(), Path::new("/none")), None]);
+        fs::write(&path, "one").unwrap();
+        fs::rename(&path, moved).unwrap();
+        let Files([output, _]) = Files::adopt(files.pass());
+        let mut copy = Vec::new();
+        output.unwrap().copy(&mut copy).unwrap();
+        assert_eq!(copy, b"one");
     }
 }

@@ -103,7 +103,7 @@ pub async fn supervise() -> Result<i32, Error> {
     let limit = config.time_limit_seconds.and_then(|seconds| started.checked_add(Duration::from_secs(seconds)));
     let work = async {
         match (&config.script, running) {
-            (Some(script), Some(running)) => script::take_over(&supervisor, script, limit, running).await,
+            (Some(_), Some(running)) => script::take_over(&supervisor, limit, running).await,
             (Some(script), None) => script::run(&supervisor, script, limit).await,
             (None, _) => Ok(supervisor.wait_for_end(config.node == 0).await),
         }

@@ -4,7 +4,7 @@ use super::{
     Supervisor,
     environment::NodeEnvironment,
     forked::Started,
-    mirror::{self, Mirror},
+    mirror::{Files, Mirror},
     process::{self, about, open_output},
     records::now_ms,
 };
@@ -37,7 +37,8 @@ pub(super) const FILE: &str = "slurm_script";
 pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<Instant>) -> Result<ExitStatus, Error> {
     enter(script)?;
     let (mut output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
-    let _mirror = Mirror::start(script, supervisor.node_env.sandbox(), mirror::lengths(script));
+    let sandbox = supervisor.node_env.sandbox();
+    let _mirror = Mirror::start(Files::open(script, sandbox), sandbox);
     let relay = Relay::insert([&mut output, &mut errors]).and_then(Relay::spawn);
     let relay = relay.map_err(Error::here("cannot create pipes for the job's output"))?;
     let status = match start(supervisor, script, output, &errors).await {
@@ -54,11 +55,10 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
 /// The same for a script that the fork has started.
 pub(super) async fn take_over(
     supervisor: &Supervisor,
-    script: &Script,
     limit: Option<Instant>,
     Handover { child, relay, errors, state }: Handover<Started>,
 ) -> Result<ExitStatus, Error> {
-    let _mirror = Mirror::start(script, supervisor.node_env.sandbox(), state.lengths);
+    let _mirror = Mirror::start(Files::adopt(state.mirrored), supervisor.node_env.sandbox());
     let relay = relay.spawn().map_err(Error::here("cannot copy the job's output"))?;
     let status = wait(supervisor, child, limit, errors).await;
     finish(supervisor, relay, status).await
