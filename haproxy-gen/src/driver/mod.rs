@@ -300,6 +300,7 @@ impl Driver {
             match self.parts.haproxy.finishing().await {
                 Ok(finishing) => {
                     let busy = busy_servers(running, &finishing);
+                    self.stopping_tasks.note_earlier_servers(&busy);
                     unused =
                         stopping.iter().filter(|task| !self.stopping_tasks.is_used(task, &busy)).cloned().collect();
                 }

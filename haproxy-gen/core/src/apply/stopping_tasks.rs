@@ -2,7 +2,7 @@
 
 use super::{Running, ServerKey};
 use crate::{
-    model::{Model, ServerState},
+    model::{Model, ServerState, server_name},
     source::{AppId, Apps, TaskId, TaskState},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,6 +14,8 @@ pub struct StoppingTasks {
     served: BTreeMap<TaskId, ServedTask>,
     /// The apps that have services here. Their tasks are ours even before they get traffic.
     apps: BTreeSet<AppId>,
+    /// The tasks of servers that get no new traffic, by the part of the server's name that says address and port.
+    places: BTreeMap<String, TaskId>,
 }
 
 /// A task that got traffic.
@@ -43,8 +45,23 @@ impl StoppingTasks {
         for (task, served) in &mut self.served {
             served.servers.retain(|server| holders.get(server.as_str()).is_none_or(|holder| *holder == task));
         }
+        let servers = model.services.values().flat_map(|service| service.servers.values());
+        let leaving = servers.filter(|server| server.state != ServerState::Ready);
+        self.places =
+            leaving.map(|server| (server_name("", server.address, server.port), server.task.clone())).collect();
         let own = model.services.values().map(|service| service.app.clone());
         self.apps = own.chain(self.served.values().map(|served| served.app.clone())).collect();
+    }
+
+    /// Finds the servers that stopping tasks had under an earlier hostname. A restart of haproxy-gen forgets those names.
+    pub fn note_earlier_servers(&mut self, names: &BTreeSet<&str>) {
+        for name in names {
+            let mut endings = std::iter::successors(Some(*name), |rest| rest.split_once('_').map(|(_, rest)| rest));
+            let task = endings.find_map(|ending| self.places.get(ending));
+            if let Some(served) = task.and_then(|task| self.served.get_mut(task)) {
+                served.servers.insert((*name).to_owned());
+            }
+        }
     }
 
     /// Those that are being killed, as the source says, or whose app is gone, so that it says nothing of them.

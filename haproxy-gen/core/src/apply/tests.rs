@@ -198,6 +198,18 @@ fn a_task_that_is_being_killed_is_in_use_while_any_worker_has_sessions_with_it()
 }
 
 #[test]
+fn after_a_restart_a_task_is_in_use_under_its_earlier_hostname() {
+    let tasks = [(1, true), (2, false)];
+    let mut stopping_tasks = StoppingTasks::default();
+    stopping_tasks.note(&apps(&tasks, json!({})), &wanted(&tasks, json!({})).0.model);
+    for (server, is_used) in [("old_10_0_0_2_31000", false), ("110_0_0_1_31000", false), ("old_10_0_0_1_31000", true)] {
+        let busy = BTreeSet::from([server]);
+        stopping_tasks.note_earlier_servers(&busy);
+        assert_eq!(stopping_tasks.is_used(&TaskId("web.1".to_owned()), &busy), is_used, "{server}");
+    }
+}
+
+#[test]
 fn who_has_the_place_of_another_does_not_keep_it() {
     let mut stopping_tasks = StoppingTasks::default();
     let app = |id: &str| {

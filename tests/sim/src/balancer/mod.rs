@@ -158,13 +158,14 @@ impl World {
 
     fn unused(
         &self,
-        stopping_tasks: &StoppingTasks,
+        stopping_tasks: &mut StoppingTasks,
         mut stopping: BTreeSet<TaskId>,
         running: &Running,
         haproxy: &Haproxy,
     ) -> BTreeSet<TaskId> {
         if !self.sabotages(Switch::InstanceReleasedInUse) {
             let busy = busy_servers(running, &haproxy.finishing);
+            stopping_tasks.note_earlier_servers(&busy);
             stopping.retain(|task| !stopping_tasks.is_used(task, &busy));
         }
         stopping
