@@ -13,6 +13,7 @@ mod harness;
 mod idle;
 mod launch;
 mod offers;
+mod python;
 mod registry;
 mod restart;
 mod services;
@@ -62,6 +63,8 @@ enum Name {
     Traffic,
     /// The pages of a master with 1,000 agents and 10,000 tasks, 100 open consoles, and `proffer status`.
     Console,
+    /// Python's `Pool` with TLS, against Dask, Ray and `ProcessPoolExecutor`. Installs them from PyPI once.
+    Python,
     /// How the cost of the cores' operations grows when there is ten times as much to do.
     Growth,
 }
@@ -170,6 +173,7 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
         Name::Services => services::run(&figures("services"), runs).await,
         Name::Traffic => traffic::run(&figures("traffic")).await,
         Name::Console => Box::pin(console::run(&figures("console"))).await,
+        Name::Python => python::run(&figures("python"), runs),
         Name::Growth => growth::run(&options.operation, options.json),
     }
 }
