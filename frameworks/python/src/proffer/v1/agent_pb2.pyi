@@ -1,0 +1,376 @@
+from proffer.v1 import types_pb2 as _types_pb2
+from proffer.v1 import scheduler_pb2 as _scheduler_pb2
+from proffer.v1 import exec_pb2 as _exec_pb2
+from google.protobuf.internal import containers as _containers
+from google.protobuf.internal import enum_type_wrapper as _enum_type_wrapper
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+FILE_ACTION_FOLLOW: FileAction
+FILE_ACTION_LIST: FileAction
+FILE_ACTION_READ: FileAction
+FILE_ACTION_UNSPECIFIED: FileAction
+REFUSED_REASON_GONE: RefusedReason
+REFUSED_REASON_INVALID: RefusedReason
+REFUSED_REASON_NOT_LEADER: RefusedReason
+REFUSED_REASON_UNSPECIFIED: RefusedReason
+REFUSED_REASON_WRONG_CLUSTER: RefusedReason
+
+class AgentAcknowledge(_message.Message):
+    __slots__ = ["acknowledgements"]
+    ACKNOWLEDGEMENTS_FIELD_NUMBER: _ClassVar[int]
+    acknowledgements: _containers.RepeatedCompositeFieldContainer[AgentAcknowledgement]
+    def __init__(self, acknowledgements: _Optional[_Iterable[_Union[AgentAcknowledgement, _Mapping]]] = ...) -> None: ...
+
+class AgentAcknowledgement(_message.Message):
+    __slots__ = ["framework_id", "sequence", "task_id"]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    SEQUENCE_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    framework_id: str
+    sequence: int
+    task_id: str
+    def __init__(self, framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
+
+class AgentData(_message.Message):
+    __slots__ = ["chunk", "error", "header", "output"]
+    CHUNK_FIELD_NUMBER: _ClassVar[int]
+    ERROR_FIELD_NUMBER: _ClassVar[int]
+    HEADER_FIELD_NUMBER: _ClassVar[int]
+    OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    chunk: FileChunk
+    error: FileError
+    header: DataHeader
+    output: _exec_pb2.ExecOutput
+    def __init__(self, header: _Optional[_Union[DataHeader, _Mapping]] = ..., chunk: _Optional[_Union[FileChunk, _Mapping]] = ..., error: _Optional[_Union[FileError, _Mapping]] = ..., output: _Optional[_Union[_exec_pb2.ExecOutput, _Mapping]] = ...) -> None: ...
+
+class AgentExecutor(_message.Message):
+    __slots__ = ["executor", "framework_id", "role"]
+    EXECUTOR_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    executor: _types_pb2.ExecutorInfo
+    framework_id: str
+    role: str
+    def __init__(self, framework_id: _Optional[str] = ..., executor: _Optional[_Union[_types_pb2.ExecutorInfo, _Mapping]] = ..., role: _Optional[str] = ...) -> None: ...
+
+class AgentExecutorMessage(_message.Message):
+    __slots__ = ["data", "executor_id", "framework_id"]
+    DATA_FIELD_NUMBER: _ClassVar[int]
+    EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    data: bytes
+    executor_id: str
+    framework_id: str
+    def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
+
+class AgentKill(_message.Message):
+    __slots__ = ["drain_ms", "framework_id", "grace_ms", "max_grace_ms", "task_ids"]
+    DRAIN_MS_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    GRACE_MS_FIELD_NUMBER: _ClassVar[int]
+    MAX_GRACE_MS_FIELD_NUMBER: _ClassVar[int]
+    TASK_IDS_FIELD_NUMBER: _ClassVar[int]
+    drain_ms: int
+    framework_id: str
+    grace_ms: int
+    max_grace_ms: int
+    task_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, framework_id: _Optional[str] = ..., task_ids: _Optional[_Iterable[str]] = ..., grace_ms: _Optional[int] = ..., max_grace_ms: _Optional[int] = ..., drain_ms: _Optional[int] = ...) -> None: ...
+
+class AgentLaunch(_message.Message):
+    __slots__ = ["framework_id", "group", "launch", "role", "user"]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    GROUP_FIELD_NUMBER: _ClassVar[int]
+    LAUNCH_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    USER_FIELD_NUMBER: _ClassVar[int]
+    framework_id: str
+    group: bool
+    launch: _scheduler_pb2.Launch
+    role: str
+    user: str
+    def __init__(self, framework_id: _Optional[str] = ..., user: _Optional[str] = ..., role: _Optional[str] = ..., launch: _Optional[_Union[_scheduler_pb2.Launch, _Mapping]] = ..., group: bool = ...) -> None: ...
+
+class AgentMessage(_message.Message):
+    __slots__ = ["executor_exited", "executor_message", "past", "pong", "register", "register_part", "updates", "volumes_wiped"]
+    EXECUTOR_EXITED_FIELD_NUMBER: _ClassVar[int]
+    EXECUTOR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    PAST_FIELD_NUMBER: _ClassVar[int]
+    PONG_FIELD_NUMBER: _ClassVar[int]
+    REGISTER_FIELD_NUMBER: _ClassVar[int]
+    REGISTER_PART_FIELD_NUMBER: _ClassVar[int]
+    UPDATES_FIELD_NUMBER: _ClassVar[int]
+    VOLUMES_WIPED_FIELD_NUMBER: _ClassVar[int]
+    executor_exited: ExecutorExited
+    executor_message: AgentExecutorMessage
+    past: AgentPast
+    pong: Pong
+    register: Register
+    register_part: RegisterPart
+    updates: AgentUpdates
+    volumes_wiped: AgentVolumes
+    def __init__(self, register: _Optional[_Union[Register, _Mapping]] = ..., updates: _Optional[_Union[AgentUpdates, _Mapping]] = ..., pong: _Optional[_Union[Pong, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., executor_exited: _Optional[_Union[ExecutorExited, _Mapping]] = ..., volumes_wiped: _Optional[_Union[AgentVolumes, _Mapping]] = ..., past: _Optional[_Union[AgentPast, _Mapping]] = ..., register_part: _Optional[_Union[RegisterPart, _Mapping]] = ...) -> None: ...
+
+class AgentPast(_message.Message):
+    __slots__ = ["tasks"]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    tasks: _containers.RepeatedCompositeFieldContainer[PastTask]
+    def __init__(self, tasks: _Optional[_Iterable[_Union[PastTask, _Mapping]]] = ...) -> None: ...
+
+class AgentTask(_message.Message):
+    __slots__ = ["executor_id", "framework_id", "latest", "role", "task", "task_id", "unacknowledged"]
+    EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    TASK_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    UNACKNOWLEDGED_FIELD_NUMBER: _ClassVar[int]
+    executor_id: str
+    framework_id: str
+    latest: _types_pb2.TaskStatus
+    role: str
+    task: _types_pb2.TaskInfo
+    task_id: str
+    unacknowledged: _containers.RepeatedCompositeFieldContainer[_types_pb2.TaskStatus]
+    def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., task: _Optional[_Union[_types_pb2.TaskInfo, _Mapping]] = ..., task_id: _Optional[str] = ..., latest: _Optional[_Union[_types_pb2.TaskStatus, _Mapping]] = ..., unacknowledged: _Optional[_Iterable[_Union[_types_pb2.TaskStatus, _Mapping]]] = ..., role: _Optional[str] = ...) -> None: ...
+
+class AgentUpdate(_message.Message):
+    __slots__ = ["framework_id", "status"]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    STATUS_FIELD_NUMBER: _ClassVar[int]
+    framework_id: str
+    status: _types_pb2.TaskStatus
+    def __init__(self, framework_id: _Optional[str] = ..., status: _Optional[_Union[_types_pb2.TaskStatus, _Mapping]] = ...) -> None: ...
+
+class AgentUpdates(_message.Message):
+    __slots__ = ["updates"]
+    UPDATES_FIELD_NUMBER: _ClassVar[int]
+    updates: _containers.RepeatedCompositeFieldContainer[AgentUpdate]
+    def __init__(self, updates: _Optional[_Iterable[_Union[AgentUpdate, _Mapping]]] = ...) -> None: ...
+
+class AgentVolumes(_message.Message):
+    __slots__ = ["volume_ids"]
+    VOLUME_IDS_FIELD_NUMBER: _ClassVar[int]
+    volume_ids: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, volume_ids: _Optional[_Iterable[str]] = ...) -> None: ...
+
+class DataHeader(_message.Message):
+    __slots__ = ["session", "token"]
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    session: bool
+    token: str
+    def __init__(self, token: _Optional[str] = ..., session: bool = ...) -> None: ...
+
+class ExecutorExited(_message.Message):
+    __slots__ = ["executor_id", "framework_id", "message"]
+    EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    executor_id: str
+    framework_id: str
+    message: str
+    def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., message: _Optional[str] = ...) -> None: ...
+
+class FileChunk(_message.Message):
+    __slots__ = ["bytes", "entries", "offset"]
+    BYTES_FIELD_NUMBER: _ClassVar[int]
+    ENTRIES_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    bytes: bytes
+    entries: _containers.RepeatedCompositeFieldContainer[FileEntry]
+    offset: int
+    def __init__(self, entries: _Optional[_Iterable[_Union[FileEntry, _Mapping]]] = ..., bytes: _Optional[bytes] = ..., offset: _Optional[int] = ...) -> None: ...
+
+class FileEntry(_message.Message):
+    __slots__ = ["directory", "mode", "modified_ms", "path", "size"]
+    DIRECTORY_FIELD_NUMBER: _ClassVar[int]
+    MODE_FIELD_NUMBER: _ClassVar[int]
+    MODIFIED_MS_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    SIZE_FIELD_NUMBER: _ClassVar[int]
+    directory: bool
+    mode: int
+    modified_ms: int
+    path: str
+    size: int
+    def __init__(self, path: _Optional[str] = ..., size: _Optional[int] = ..., directory: bool = ..., modified_ms: _Optional[int] = ..., mode: _Optional[int] = ...) -> None: ...
+
+class FileError(_message.Message):
+    __slots__ = ["message", "not_found"]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    NOT_FOUND_FIELD_NUMBER: _ClassVar[int]
+    message: str
+    not_found: bool
+    def __init__(self, not_found: bool = ..., message: _Optional[str] = ...) -> None: ...
+
+class FileRequest(_message.Message):
+    __slots__ = ["action", "agent_id", "framework_id", "length", "offset", "path", "task_id", "whole_output"]
+    ACTION_FIELD_NUMBER: _ClassVar[int]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    LENGTH_FIELD_NUMBER: _ClassVar[int]
+    OFFSET_FIELD_NUMBER: _ClassVar[int]
+    PATH_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    WHOLE_OUTPUT_FIELD_NUMBER: _ClassVar[int]
+    action: FileAction
+    agent_id: str
+    framework_id: str
+    length: int
+    offset: int
+    path: str
+    task_id: str
+    whole_output: bool
+    def __init__(self, framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., path: _Optional[str] = ..., action: _Optional[_Union[FileAction, str]] = ..., offset: _Optional[int] = ..., length: _Optional[int] = ..., agent_id: _Optional[str] = ..., whole_output: bool = ...) -> None: ...
+
+class MasterData(_message.Message):
+    __slots__ = ["input", "only_user"]
+    INPUT_FIELD_NUMBER: _ClassVar[int]
+    ONLY_USER_FIELD_NUMBER: _ClassVar[int]
+    input: _exec_pb2.ExecInput
+    only_user: str
+    def __init__(self, input: _Optional[_Union[_exec_pb2.ExecInput, _Mapping]] = ..., only_user: _Optional[str] = ...) -> None: ...
+
+class MasterMessage(_message.Message):
+    __slots__ = ["acknowledge", "epoch", "executor_message", "kill", "launch", "open_data", "ping", "refused", "registered", "shutdown_framework", "wipe_volumes"]
+    ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    EXECUTOR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    KILL_FIELD_NUMBER: _ClassVar[int]
+    LAUNCH_FIELD_NUMBER: _ClassVar[int]
+    OPEN_DATA_FIELD_NUMBER: _ClassVar[int]
+    PING_FIELD_NUMBER: _ClassVar[int]
+    REFUSED_FIELD_NUMBER: _ClassVar[int]
+    REGISTERED_FIELD_NUMBER: _ClassVar[int]
+    SHUTDOWN_FRAMEWORK_FIELD_NUMBER: _ClassVar[int]
+    WIPE_VOLUMES_FIELD_NUMBER: _ClassVar[int]
+    acknowledge: AgentAcknowledge
+    epoch: int
+    executor_message: AgentExecutorMessage
+    kill: AgentKill
+    launch: AgentLaunch
+    open_data: OpenData
+    ping: Ping
+    refused: Refused
+    registered: Registered
+    shutdown_framework: ShutdownFramework
+    wipe_volumes: AgentVolumes
+    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ...) -> None: ...
+
+class OpenData(_message.Message):
+    __slots__ = ["request", "session", "token"]
+    REQUEST_FIELD_NUMBER: _ClassVar[int]
+    SESSION_FIELD_NUMBER: _ClassVar[int]
+    TOKEN_FIELD_NUMBER: _ClassVar[int]
+    request: FileRequest
+    session: bool
+    token: str
+    def __init__(self, token: _Optional[str] = ..., request: _Optional[_Union[FileRequest, _Mapping]] = ..., session: bool = ...) -> None: ...
+
+class PastTask(_message.Message):
+    __slots__ = ["executor_id", "framework_id", "labels", "latest", "name", "resources", "role"]
+    class LabelsEntry(_message.Message):
+        __slots__ = ["key", "value"]
+        KEY_FIELD_NUMBER: _ClassVar[int]
+        VALUE_FIELD_NUMBER: _ClassVar[int]
+        key: str
+        value: str
+        def __init__(self, key: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+    EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    LABELS_FIELD_NUMBER: _ClassVar[int]
+    LATEST_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    executor_id: str
+    framework_id: str
+    labels: _containers.ScalarMap[str, str]
+    latest: _types_pb2.TaskStatus
+    name: str
+    resources: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
+    role: str
+    def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., role: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., latest: _Optional[_Union[_types_pb2.TaskStatus, _Mapping]] = ..., labels: _Optional[_Mapping[str, str]] = ...) -> None: ...
+
+class Ping(_message.Message):
+    __slots__ = ["number"]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    def __init__(self, number: _Optional[int] = ...) -> None: ...
+
+class Pong(_message.Message):
+    __slots__ = ["disk_full", "number"]
+    DISK_FULL_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    disk_full: bool
+    number: int
+    def __init__(self, number: _Optional[int] = ..., disk_full: bool = ...) -> None: ...
+
+class Refused(_message.Message):
+    __slots__ = ["message", "reason"]
+    MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    REASON_FIELD_NUMBER: _ClassVar[int]
+    message: str
+    reason: RefusedReason
+    def __init__(self, reason: _Optional[_Union[RefusedReason, str]] = ..., message: _Optional[str] = ...) -> None: ...
+
+class Register(_message.Message):
+    __slots__ = ["agent", "agent_id", "cluster_id", "epoch", "executors", "task_format", "tasks", "version"]
+    AGENT_FIELD_NUMBER: _ClassVar[int]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    EXECUTORS_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    TASK_FORMAT_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    agent: _types_pb2.AgentInfo
+    agent_id: str
+    cluster_id: str
+    epoch: int
+    executors: _containers.RepeatedCompositeFieldContainer[AgentExecutor]
+    task_format: int
+    tasks: _containers.RepeatedCompositeFieldContainer[AgentTask]
+    version: str
+    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ...) -> None: ...
+
+class RegisterPart(_message.Message):
+    __slots__ = ["executors", "tasks"]
+    EXECUTORS_FIELD_NUMBER: _ClassVar[int]
+    TASKS_FIELD_NUMBER: _ClassVar[int]
+    executors: _containers.RepeatedCompositeFieldContainer[AgentExecutor]
+    tasks: _containers.RepeatedCompositeFieldContainer[AgentTask]
+    def __init__(self, tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ...) -> None: ...
+
+class Registered(_message.Message):
+    __slots__ = ["agent_id", "cluster_id", "past_tasks_max", "ping_interval_ms", "ping_misses", "reconnect_within_ms"]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    PAST_TASKS_MAX_FIELD_NUMBER: _ClassVar[int]
+    PING_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    PING_MISSES_FIELD_NUMBER: _ClassVar[int]
+    RECONNECT_WITHIN_MS_FIELD_NUMBER: _ClassVar[int]
+    agent_id: str
+    cluster_id: str
+    past_tasks_max: int
+    ping_interval_ms: int
+    ping_misses: int
+    reconnect_within_ms: int
+    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., ping_interval_ms: _Optional[int] = ..., ping_misses: _Optional[int] = ..., reconnect_within_ms: _Optional[int] = ..., past_tasks_max: _Optional[int] = ...) -> None: ...
+
+class ShutdownFramework(_message.Message):
+    __slots__ = ["framework_id"]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    framework_id: str
+    def __init__(self, framework_id: _Optional[str] = ...) -> None: ...
+
+class RefusedReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class FileAction(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []

@@ -1,0 +1,38 @@
+from google.protobuf.internal import containers as _containers
+from google.protobuf import descriptor as _descriptor
+from google.protobuf import message as _message
+from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Mapping, Optional as _Optional, Union as _Union
+
+DESCRIPTOR: _descriptor.FileDescriptor
+
+class ClusterAddresses(_message.Message):
+    __slots__ = ["cluster_id", "epoch", "frameworks", "heartbeat_interval_ms", "is_complete", "masters"]
+    CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
+    EPOCH_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORKS_FIELD_NUMBER: _ClassVar[int]
+    HEARTBEAT_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
+    IS_COMPLETE_FIELD_NUMBER: _ClassVar[int]
+    MASTERS_FIELD_NUMBER: _ClassVar[int]
+    cluster_id: str
+    epoch: int
+    frameworks: _containers.RepeatedCompositeFieldContainer[FrameworkAddresses]
+    heartbeat_interval_ms: int
+    is_complete: bool
+    masters: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, cluster_id: _Optional[str] = ..., epoch: _Optional[int] = ..., masters: _Optional[_Iterable[str]] = ..., frameworks: _Optional[_Iterable[_Union[FrameworkAddresses, _Mapping]]] = ..., is_complete: bool = ..., heartbeat_interval_ms: _Optional[int] = ...) -> None: ...
+
+class DiscoverRequest(_message.Message):
+    __slots__ = ["watch"]
+    WATCH_FIELD_NUMBER: _ClassVar[int]
+    watch: bool
+    def __init__(self, watch: bool = ...) -> None: ...
+
+class FrameworkAddresses(_message.Message):
+    __slots__ = ["instances", "name", "role"]
+    INSTANCES_FIELD_NUMBER: _ClassVar[int]
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    instances: _containers.RepeatedScalarFieldContainer[str]
+    name: str
+    role: str
+    def __init__(self, role: _Optional[str] = ..., name: _Optional[str] = ..., instances: _Optional[_Iterable[str]] = ...) -> None: ...
