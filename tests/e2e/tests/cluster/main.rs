@@ -21,3 +21,4 @@ mod reserving;
 mod successors;
 mod tasks;
 mod twins;
+mod work_queue;

@@ -1,0 +1,129 @@
+//! The scheduler. Three rules make it safe to kill: store a launch before it is sent, store a task's end before it is
+//! acknowledged, and reconcile the stored launches after a restart.
+
+use crate::queue::{DONE, FAILED, Queue, RUNNING, WAITING};
+use anyhow::Result;
+use proffer_framework::{
+    Context, FrameworkId, Offer, Packing, Query, Rejection, RejectionKind, Resources, Scheduler, TaskId, TaskInfo,
+    TaskState, TaskStatus, task,
+};
+use std::{ffi::OsStr, fs, time::Duration};
+
+/// How often the scheduler looks for new jobs.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+pub(crate) struct WorkQueue {
+    queue: Queue,
+    until_empty: bool,
+    has_started: bool,
+    wants_offers: bool,
+}
+
+impl WorkQueue {
+    pub(crate) fn new(queue: Queue, until_empty: bool) -> Self {
+        Self { queue, until_empty, has_started: false, wants_offers: true }
+    }
+
+    /// Stores the launch of a job and returns its task. A job that is not a valid script fails instead.
+    fn start(&self, job: &OsStr, resources: &Resources) -> Option<TaskInfo> {
+        let path = self.queue.path(WAITING, job);
+        let describe = || -> Result<TaskInfo> {
+            // Every attempt needs a new task id.
+            let id = format!("{}.{:08x}", job.display(), rand::random::<u32>());
+            Ok(task(id).shell(fs::read_to_string(&path)?).resources(resources).build()?)
+        };
+        match describe() {
+            Ok(task) => {
+                self.queue.move_to(&path, RUNNING, task.id.as_str());
+                Some(task)
+            }
+            Err(error) => {
+                println!("{} {FAILED}: {error}", job.display());
+                if path.symlink_metadata().is_ok() {
+                    self.queue.move_to(&path, FAILED, job);
+                }
+                None
+            }
+        }
+    }
+
+    /// Stores the end of a task.
+    fn end(&self, task: &TaskId, state: &str, message: &str) {
+        let path = self.queue.path(RUNNING, task.as_str());
+        // After a restart, an update that was stored but not acknowledged arrives again.
+        if let Some(job) = path.file_stem().filter(|_| path.exists()) {
+            self.queue.move_to(&path, state, job);
+            println!("{task} {state}: {message}");
+        }
+    }
+
+    fn want_offers(&mut self, context: &mut Context<'_>, wanted: bool) {
+        match (std::mem::replace(&mut self.wants_offers, wanted), wanted) {
+            (false, true) => context.revive(),
+            (true, false) => context.suppress(),
+            _ => {}
+        }
+    }
+}
+
+impl Scheduler for WorkQueue {
+    fn subscribed(&mut self, context: &mut Context<'_>, _framework: &FrameworkId, _resumed: bool) {
+        if std::mem::replace(&mut self.has_started, true) {
+            return;
+        }
+        // The previous scheduler may have died between storing a launch and sending it. The answer is then UNKNOWN.
+        let running = self.queue.list(RUNNING).into_iter().filter_map(|id| TaskId::new(id.to_str()?).ok());
+        context.reconcile(running.map(|task| Query { task, agent: None }));
+        context.after(Duration::ZERO, 0);
+    }
+
+    fn timer(&mut self, context: &mut Context<'_>, _token: u64) {
+        let has_backlog = !self.queue.list(WAITING).is_empty();
+        if self.until_empty && !has_backlog && self.queue.list(RUNNING).is_empty() {
+            return context.teardown();
+        }
+        self.want_offers(context, has_backlog);
+        context.after(POLL_INTERVAL, 0);
+    }
+
+    fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
+        let needed: Resources = "cpus:1;mem:128".parse().expect("the text is valid");
+        let mut backlog = self.queue.list(WAITING).into_iter().peekable();
+        for offer in &offers {
+            let mut packing = Packing::new(offer);
+            let mut tasks = Vec::new();
+            let mut free = packing.take(&needed);
+            while let Some(resources) = &free
+                && let Some(job) = backlog.next()
+            {
+                if let Some(task) = self.start(&job, resources) {
+                    tasks.push(task);
+                    free = packing.take(&needed);
+                }
+            }
+            if tasks.is_empty() {
+                context.decline(offer);
+            } else {
+                context.launch(offer, tasks);
+            }
+        }
+        self.want_offers(context, backlog.peek().is_some());
+    }
+
+    fn update(&mut self, _context: &mut Context<'_>, status: TaskStatus) {
+        let state = match status.state {
+            TaskState::Finished => DONE,
+            // The task never started, or its machine is gone.
+            TaskState::Unknown | TaskState::Dropped | TaskState::Gone | TaskState::GoneByOperator => WAITING,
+            state if state.is_terminal() => FAILED,
+            // This includes UNREACHABLE, because such a task may still run.
+            _ => return,
+        };
+        self.end(&status.task, state, &status.message);
+    }
+
+    fn rejected(&mut self, _context: &mut Context<'_>, task: TaskId, rejection: Rejection) {
+        let is_final = matches!(rejection.kind, RejectionKind::Invalid | RejectionKind::Unauthorized);
+        self.end(&task, if is_final { FAILED } else { WAITING }, &rejection.message);
+    }
+}
