@@ -1,8 +1,9 @@
-//! Compiles the protos without a system `protoc`.
+//! Compiles the protos without a system `protoc`. Users of the SDK get a copy of the result instead, because the
+//! compiler needs about thirty crates.
 
-use prost::Message;
 use std::{env, error::Error, path::PathBuf};
 
+#[cfg(feature = "compile")]
 const PROTOS: [&str; 21] = [
     "v1/types.proto",
     "v1/scheduler.proto",
@@ -27,12 +28,24 @@ const PROTOS: [&str; 21] = [
     "storage/v1/backup.proto",
 ];
 
+#[cfg(feature = "compile")]
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed=v1");
     println!("cargo::rerun-if-changed=storage");
     let descriptors = protox::compile(PROTOS, ["."])?;
     let out = PathBuf::from(env::var("OUT_DIR")?);
-    std::fs::write(out.join("descriptors.bin"), descriptors.encode_to_vec())?;
+    std::fs::write(out.join("descriptors.bin"), prost::Message::encode_to_vec(&descriptors))?;
     tonic_prost_build::configure().bytes(".proffer.v1.FileChunk.bytes").btree_map(".").compile_fds(descriptors)?;
+    Ok(())
+}
+
+#[cfg(not(feature = "compile"))]
+fn main() -> Result<(), Box<dyn Error>> {
+    println!("cargo::rerun-if-changed=generated");
+    let out = PathBuf::from(env::var("OUT_DIR")?);
+    for name in ["proffer.v1.rs", "proffer.storage.v1.rs"] {
+        // A copy would keep the permissions, which may forbid the next run to replace it.
+        std::fs::write(out.join(name), std::fs::read(format!("generated/{name}.in"))?)?;
+    }
     Ok(())
 }

@@ -6,6 +6,7 @@
 
 pub mod convert;
 pub mod json;
+#[cfg(feature = "compile")]
 pub mod json_schema;
 
 /// The conversations: `proffer.v1`.
@@ -24,4 +25,5 @@ pub mod storage {
 }
 
 /// The descriptors of all protos, encoded, for gRPC reflection.
+#[cfg(feature = "compile")]
 pub const DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));

@@ -270,7 +270,7 @@ impl Builder {
             wants: Wants { suppressed, constraints, credit: self.credit },
             drain_policy: self.drain_policy,
             masters,
-            request_prefix: format!("{now:x}-{:x}", rand::random::<u64>()),
+            request_prefix: format!("{now:x}-{:x}", u64::from_be_bytes(proffer_client::secrets::random())),
             check: invalid_tasks,
             explicit_acknowledgements: self.explicit_acknowledgements,
             tasks_max: self.tasks_max,

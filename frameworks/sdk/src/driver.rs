@@ -18,6 +18,7 @@ use proto_types::{
 };
 use std::{
     collections::{BTreeSet, HashMap},
+    hash::{BuildHasher, RandomState},
     pin::pin,
     time::Duration,
 };
@@ -168,7 +169,9 @@ impl<'a, S: Scheduler> Driver<'a, S> {
 
     fn moment(&self) -> Moment {
         let now = Monotonic(self.started.elapsed());
-        Moment { now, jitter_permille: rand::random_range(0..=1000) }
+        // Random enough for pauses, and needs no library and no system call.
+        let chance = RandomState::new().hash_one(now);
+        Moment { now, jitter_permille: (chance % 1001) as u16 }
     }
 
     /// Handles inputs and all that follows at once; the end if there is one.

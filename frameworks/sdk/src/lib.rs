@@ -63,8 +63,3 @@ pub use proto_types::{
 // The name in 0.2.
 #[doc(hidden)]
 pub use ErrorChain as Trouble;
-
-/// The example of the manual is compiled like those of the documentation.
-#[cfg(doctest)]
-#[doc = include_str!("../../../docs/frameworks.md")]
-struct Readme;

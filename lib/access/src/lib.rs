@@ -3,6 +3,7 @@
 //! **Architecture invariant:** no clock, no chance, no disk, no socket and no cryptography. Times, random names and
 //! hashes are arguments.
 
+#[cfg(feature = "directory")]
 pub mod directory;
 mod identity;
 mod permission;

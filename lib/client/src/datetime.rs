@@ -2,11 +2,7 @@
 
 use jiff::{Timestamp, ZonedDateTime, civil::DateTime, tz::TimeZone};
 
-/// The present moment by this machine's clock, in milliseconds since 1970.
-#[must_use]
-pub fn now() -> u64 {
-    u64::try_from(Timestamp::now().as_millisecond()).unwrap_or(0)
-}
+pub use crate::clock::now;
 
 /// The moment that a text names, in milliseconds since 1970: `2030-12-01T02:00:00` in the local time zone,
 /// `2030-12-01T02:00:00Z`, `2030-12-01T02:00:00+09:00` or `2030-12-01T02:00[Asia/Tokyo]`. None: it names none.

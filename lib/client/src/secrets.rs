@@ -1,8 +1,10 @@
 //! Making, hashing and storing secrets.
 
-use hmac::{Hmac, KeyInit, Mac};
-use ring::rand::{SecureRandom, SystemRandom};
-use sha2::{Digest, Sha256};
+use ring::{
+    digest::{SHA256, digest},
+    hmac,
+    rand::{SecureRandom, SystemRandom},
+};
 use std::{
     fs::{self, DirBuilder, File},
     io::{self, Write},
@@ -24,14 +26,14 @@ pub fn random<const BYTES: usize>() -> [u8; BYTES] {
 /// The SHA-256 of some bytes, in hexadecimal.
 #[must_use]
 pub fn hash(bytes: impl AsRef<[u8]>) -> String {
-    hex::encode(Sha256::digest(bytes))
+    hex::encode(digest(&SHA256, bytes.as_ref()))
 }
 
 /// A key for one purpose, which says nothing about the key that it is derived from (HMAC-SHA256).
 #[must_use]
 pub fn derive(key: &[u8], purpose: impl AsRef<[u8]>) -> [u8; 32] {
-    let mac = Hmac::<Sha256>::new_from_slice(key).expect("HMAC takes keys of any length");
-    mac.chain_update(purpose).finalize().into_bytes().into()
+    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), purpose.as_ref());
+    tag.as_ref().try_into().expect("SHA-256 has 32 bytes")
 }
 
 /// Replaces a file that only this user may read, in one step and durably. Missing directories are created likewise.

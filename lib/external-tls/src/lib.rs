@@ -6,6 +6,7 @@
 pub mod pem;
 mod verifier;
 
+use proto_types::wording::SUPPORTED_KEYS;
 use rustls::{
     AlertDescription, CertificateError, ClientConfig, InconsistentKeys, SupportedProtocolVersion,
     crypto::CryptoProvider,
@@ -17,9 +18,6 @@ use std::{
     sync::Arc,
 };
 use verifier::Verifier;
-
-/// The keys that Proffer's TLS supports, for messages.
-pub const SUPPORTED_KEYS: &str = "ECDSA with P-256 or P-384, RSA with 2048 to 4096 bits, or Ed25519";
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Trust {

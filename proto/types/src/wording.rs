@@ -2,6 +2,9 @@
 
 use std::{borrow::Cow, time::Duration};
 
+/// The keys that Proffer's TLS supports, for messages.
+pub const SUPPORTED_KEYS: &str = "ECDSA with P-256 or P-384, RSA with 2048 to 4096 bits, or Ed25519";
+
 /// A number with its noun: `1 task`, `3 tasks`. The plural adds an s.
 #[must_use]
 pub fn count(number: u64, noun: &str) -> String {

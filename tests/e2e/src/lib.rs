@@ -15,3 +15,8 @@ pub mod wait;
 pub mod workloads;
 
 pub use requirements::require;
+
+/// Compiles the manual's example of a framework. The SDK's package cannot refer to files outside of it.
+#[cfg(doctest)]
+#[doc = include_str!("../../../docs/frameworks.md")]
+struct Frameworks;

@@ -7,7 +7,7 @@ use super::{
     race::{Race, STAGGER_DELAY},
 };
 use crate::api_address::ApiAddress;
-use futures::{
+use futures_util::{
     FutureExt,
     future::{join_all, maybe_done},
 };

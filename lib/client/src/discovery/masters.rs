@@ -9,7 +9,7 @@ use super::{
     search::Search,
 };
 use crate::credentials::{Credential, is_loopback};
-use futures::future::BoxFuture;
+use futures_util::future::BoxFuture;
 use proffer_proto::v1::ClusterAddresses;
 use proto_types::retry::Backoff;
 use std::{

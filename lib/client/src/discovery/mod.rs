@@ -1,12 +1,14 @@
 //! Finding the servers of a cluster from one address.
 //!
 //! [`Discovery`] finds the leading master, which lists the other masters and the frameworks. The [`Store`] keeps these
-//! lists for the time when the first address no longer answers. [`Instances`] finds an instance of a framework.
+//! lists for the time when the first address no longer answers. `Instances` finds an instance of a framework.
 //!
 //! **Architecture invariant:** a stored address is only a hint. It is used if its server names the same cluster, and
 //! credentials are shown to it under the same checks as to an address that the user gave.
 
+#[cfg(feature = "full")]
 mod description;
+#[cfg(feature = "full")]
 mod instances;
 mod known;
 mod masters;
@@ -16,7 +18,9 @@ mod retry;
 mod search;
 mod store;
 
+#[cfg(feature = "full")]
 pub use description::{Description, Unreachable};
+#[cfg(feature = "full")]
 pub use instances::{Instances, Wanted};
 pub use masters::{Discovery, Election};
 pub use probe::{Leader, describe};

@@ -1,6 +1,6 @@
 //! Asks several addresses in order of preference, without waiting for a silent one.
 
-use futures::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
+use futures_util::{StreamExt, future::BoxFuture, stream::FuturesUnordered};
 use std::{collections::VecDeque, time::Duration};
 use tokio::time::{Instant, sleep_until};
 
@@ -106,7 +106,7 @@ impl<'a, A: Clone + PartialEq + Send + 'a, T: 'a> Race<'a, A, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use futures::FutureExt;
+    use futures_util::FutureExt;
 
     fn race(groups: &[&[&'static str]]) -> Race<'static, &'static str, ()> {
         Race::new(groups.iter().map(|group| group.to_vec()), Duration::ZERO, |address| match address {

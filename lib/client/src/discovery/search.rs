@@ -6,7 +6,7 @@ use super::{
     probe::{Reply, probe},
     race::Race,
 };
-use futures::FutureExt;
+use futures_util::FutureExt;
 use proffer_proto::v1::ClusterAddresses;
 use std::{collections::BTreeMap, time::Duration};
 

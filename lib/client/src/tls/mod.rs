@@ -5,7 +5,10 @@
 
 pub mod certificate;
 mod client;
+mod fields;
 mod keyring;
+#[cfg(feature = "full")]
+mod pem;
 mod quiet_eof;
 mod tickets;
 mod trust;
@@ -16,6 +19,7 @@ pub use rustls::{pki_types::CertificateDer, sign::CertifiedKey};
 pub use tickets::TICKETS_PER_HANDSHAKE;
 pub use trust::{InvalidCertificate, Signed, check};
 
+#[cfg(feature = "full")]
 pub(crate) use client::configuration as client_configuration;
 pub use quiet_eof::QuietEof;
 

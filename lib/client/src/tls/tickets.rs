@@ -1,7 +1,7 @@
 //! Session tickets, with which a machine resumes a TLS session at whichever master leads.
 
 use super::certificate::first_expiry;
-use crate::datetime;
+use crate::clock;
 use rustls::{
     ClientConfig, NamedGroup,
     client::{
@@ -46,7 +46,7 @@ struct Ticket {
 
 impl Tickets {
     pub(super) fn are_enough(&self) -> bool {
-        let now_ms = datetime::now();
+        let now_ms = clock::now();
         let is_fresh = |ticket: &&Ticket| now_ms < ticket.expires_ms.min(ticket.received_ms + FRESH_MS);
         self.held().iter().filter(is_fresh).count() == HELD_MAX
     }
@@ -95,14 +95,14 @@ impl ClientSessionStore for Session {
         let Some(&expires_ms) = self.expires_ms.get() else { return };
         let mut held = self.tickets.held();
         held.truncate(HELD_MAX - 1);
-        held.push_front(Ticket { value, received_ms: datetime::now(), expires_ms });
+        held.push_front(Ticket { value, received_ms: clock::now(), expires_ms });
     }
 
     fn take_tls13_ticket(&self, _: &ServerName<'static>) -> Option<Tls13ClientSessionValue> {
         if self.is_fetch {
             return None;
         }
-        let (mut held, now_ms) = (self.tickets.held(), datetime::now());
+        let (mut held, now_ms) = (self.tickets.held(), clock::now());
         held.retain(|ticket| now_ms < ticket.expires_ms);
         held.pop_front().map(|ticket| ticket.value)
     }

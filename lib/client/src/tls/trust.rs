@@ -4,7 +4,8 @@ use super::{
     PROVIDER,
     certificate::{Details, details, fingerprint, is_authority},
 };
-use crate::datetime;
+use crate::clock;
+use der::DateTime;
 use rustls::{
     CertificateError, RootCertStore,
     client::verify_server_cert_signed_by_trust_anchor,
@@ -29,7 +30,7 @@ pub enum InvalidCertificate {
     /// An authority in its chain has an unsupported key, or has signed with an unsupported hash.
     #[error(
         "has a signature that cannot be checked; a CA's key must be {}, and it must sign with SHA-256 or SHA-384",
-        external_tls::SUPPORTED_KEYS
+        proto_types::wording::SUPPORTED_KEYS
     )]
     Signature,
     #[error("is not valid: {0}")]
@@ -38,7 +39,7 @@ pub enum InvalidCertificate {
     #[error(
         "is only valid from {}, but the clock of the machine that checks it says {}; set the clocks, for example with \
          NTP",
-        datetime::show(*.begins_ms), datetime::show(*.now_ms)
+        utc(*.begins_ms), utc(*.now_ms)
     )]
     Early {
         begins_ms: u64,
@@ -48,13 +49,17 @@ pub enum InvalidCertificate {
     #[error(
         "expired at {}, and the clock of the machine that checks it says {}; if that clock is right, \
          `proffer ca recover` lets machines renew their certificates",
-        datetime::show(*.expires_ms), datetime::show(*.now_ms)
+        utc(*.expires_ms), utc(*.now_ms)
     )]
     Expired {
         expires_ms: u64,
         /// The time here.
         now_ms: u64,
     },
+}
+
+fn utc(milliseconds: u64) -> DateTime {
+    DateTime::from_unix_duration(Duration::from_millis(milliseconds)).unwrap_or(DateTime::INFINITY)
 }
 
 /// Checks that a chain, its holder's certificate first, leads to an authority with one of these fingerprints and is valid.
@@ -81,7 +86,7 @@ impl Signed {
         let parsed =
             ParsedCertificate::try_from(own).map_err(|error| InvalidCertificate::Invalid(error.to_string()))?;
         // The times are checked separately, because an expired certificate can still be renewed.
-        let valid = datetime::now().min(details.expires_ms).max(details.begins_ms);
+        let valid = clock::now().min(details.expires_ms).max(details.begins_ms);
         let valid = UnixTime::since_unix_epoch(Duration::from_millis(valid));
         let algorithms = PROVIDER.signature_verification_algorithms.all;
         let mut invalid = InvalidCertificate::Foreign;
@@ -105,7 +110,7 @@ impl Signed {
 
     pub fn check_time(&self) -> Result<(), InvalidCertificate> {
         let Details { begins_ms, expires_ms, .. } = self.details;
-        match datetime::now() {
+        match clock::now() {
             now_ms if now_ms < begins_ms => Err(InvalidCertificate::Early { begins_ms, now_ms }),
             now_ms if now_ms >= expires_ms => Err(InvalidCertificate::Expired { expires_ms, now_ms }),
             _ => Ok(()),
