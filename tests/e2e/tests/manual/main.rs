@@ -8,6 +8,7 @@ mod metrics;
 mod openapi;
 mod paths;
 mod program;
+mod sdk;
 mod shell;
 mod variables;
 mod walk;
