@@ -158,7 +158,7 @@ pub(crate) enum Command {
     DemoService,
     /// Print shell completions.
     Completions(Lazy<completions::Options>),
-    /// Generate ZooKeeper's configuration, man pages, example configuration files or the command reference.
+    /// Generate ZooKeeper's configuration, protos, man pages, example configuration files or the command reference.
     #[command(subcommand)]
     Generate(Lazy<generate::Action>),
 }

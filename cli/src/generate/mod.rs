@@ -1,9 +1,10 @@
-//! `proffer generate`: ZooKeeper's configuration, and documentation from the definition of the command line.
+//! `proffer generate`: ZooKeeper's configuration, the protos, and documentation from the definition of the command line.
 
 pub(crate) mod completions;
 mod config;
 mod man;
 mod page;
+mod protos;
 mod reference;
 pub(crate) mod zookeeper;
 mod zookeeper_tls;
@@ -36,6 +37,14 @@ pub(crate) enum Action {
         #[arg(value_parser = PossibleValuesParser::new(ROLES.map(|(role, _)| role)))]
         role: String,
     },
+    /// Write the .proto files of the gRPC API, to generate clients in any language.
+    Protos {
+        /// Directory to give to protoc with -I. The files go into its subdirectory v1, which is created if it is missing.
+        directory: PathBuf,
+        /// Replace files that differ, such as those of another version.
+        #[arg(long)]
+        force: bool,
+    },
     /// Print all commands with their flags, defaults and variables as Markdown.
     Reference,
     /// Configure this machine as a ZooKeeper server, and print the command that starts the first master.
@@ -65,6 +74,7 @@ pub(crate) fn run(action: Action) -> Result<ExitCode> {
             let name = format!("proffer {role}");
             print(&config::render(pages.iter().find(|page| page.name == name).context("there is no such role")?))?;
         }
+        Action::Protos { directory, force } => print(&protos::write(&directory, force)?)?,
         Action::Reference => print(&reference::render(&pages))?,
         Action::Zookeeper(options) => zookeeper::run(&options)?,
     }
