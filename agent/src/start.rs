@@ -4,7 +4,7 @@ use crate::{
     completed_tasks::CompletedTasks,
     driver::{Clock, Event, terms::Terms},
     executors::{
-        ExecutorCgroups, ExecutorLimits, Scope,
+        ClusterVariables, ExecutorCgroups, ExecutorLimits, Scope,
         server::ExecutorServer,
         socket::Socket,
         supervisor::{Launcher, Supervisor},
@@ -187,12 +187,13 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let (retired, marks) = sandboxes::marks();
     let completed_tasks = CompletedTasks::open(layout.past()).reporting_to(member.clone(), layout.clone());
     let owners = Owners { layout: layout.clone(), model: model.clone(), boot_id: boot_id.clone() };
+    let cluster = ClusterVariables::new(member.clone());
     let terms = Terms {
         config,
         layout: layout.clone(),
         model: model.clone(),
         supervisor: Supervisor::start(
-            launcher(&options, &isolation, &layout, socket.path().to_owned(), &boot_id),
+            launcher(&options, &isolation, &layout, socket.path().to_owned(), &boot_id, cluster.clone()),
             events.clone(),
         ),
         retired,
@@ -224,11 +225,18 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     tokio::spawn(stop.clone().run_until_cancelled_owned(containers::run(engine.clone(), owners, policy.interval)));
     let driver = tokio::spawn(terms.run(first, incoming));
     let files = DataStreams::new(layout, model.clone(), completed_tasks.clone(), member.credential(), engine);
-    let connector =
-        Connector::new(options.masters, member.clone(), options.join_anew, events.clone(), files, completed_tasks);
+    let connector = Connector::new(
+        options.masters,
+        member.clone(),
+        cluster.clone(),
+        options.join_anew,
+        events.clone(),
+        files,
+        completed_tasks,
+    );
     tokio::spawn(link(joining, connector, stop.clone(), gone.clone()));
     let origin_check = OriginCheck::new(&options.host_options);
-    ExecutorServer::new(events.clone()).spawn(executors, origin_check.clone(), &stop);
+    ExecutorServer::new(events.clone(), cluster).spawn(executors, origin_check.clone(), &stop);
     let origin_check = origin_check.with_gate(member.gate(http::routes(), format!("agent {address}")));
     let router =
         http::router(model.clone(), usages.clone()).merge(console::router(model.clone(), usages, member.clone()));
@@ -381,7 +389,14 @@ fn config(
     })
 }
 
-fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: PathBuf, boot_id: &str) -> Launcher {
+fn launcher(
+    options: &Options,
+    isolation: &Isolation,
+    layout: &Layout,
+    socket: PathBuf,
+    boot_id: &str,
+    cluster: ClusterVariables,
+) -> Launcher {
     let credentials = options.docker_config.clone().or_else(detect::docker_config);
     // Executors run in directories of their own.
     let credentials = credentials.map(|path| std::path::absolute(&path).unwrap_or(path));
@@ -402,6 +417,7 @@ fn launcher(options: &Options, isolation: &Isolation, layout: &Layout, socket: P
         socket,
         program: options.executor_program.clone(),
         environment: variables.collect(),
+        cluster,
         boot_id: boot_id.to_owned(),
         cgroups: ExecutorCgroups::find(),
         limits: ExecutorLimits::new(

@@ -67,7 +67,7 @@ impl StartDirectory {
             }
             Self::Custom { draft, user } => {
                 let sandbox = launcher.layout.executor_sandbox(&start.framework, &start.info.id);
-                let mut command = custom(start, user.as_ref(), is_confined(launcher, user.as_ref()));
+                let mut command = custom(launcher, start, user.as_ref());
                 let pipe = |name| pipe_to(draft.output(name)?, launcher, &start.token);
                 command.stdout(pipe("stdout")?).stderr(pipe("stderr")?);
                 let directory = start.info.command.working_directory.as_deref().unwrap_or_default();
@@ -163,7 +163,7 @@ fn built_in(launcher: &Launcher, directory: &Path) -> io::Result<Command> {
     Ok(command)
 }
 
-fn custom(start: &ExecutorStart, user: Option<&Account>, is_confined: bool) -> Command {
+fn custom(launcher: &Launcher, start: &ExecutorStart, user: Option<&Account>) -> Command {
     let described = &start.info.command;
     let mut command = if described.shell {
         let mut command = Command::new("/bin/sh");
@@ -175,12 +175,12 @@ fn custom(start: &ExecutorStart, user: Option<&Account>, is_confined: bool) -> C
         command
     };
     hide_settings(&mut command);
-    if is_confined {
+    if is_confined(launcher, user) {
         // The agent's environment may hold secrets of other programs. Tasks get the same few variables.
         let usual = ["PATH", "LANG", "TZ"].into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
         command.env_clear().envs(usual);
     }
-    command.envs(users::variables(user)).envs(&described.environment);
+    command.envs(users::variables(user)).envs(launcher.cluster.current()).envs(&described.environment);
     command
 }
 

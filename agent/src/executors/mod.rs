@@ -1,6 +1,7 @@
 //! Executors: where they connect, and their processes.
 
 mod cgroups;
+mod cluster_variables;
 mod command;
 mod limits;
 mod outdated;
@@ -14,6 +15,7 @@ pub(crate) mod supervisor;
 mod systemd_scope;
 
 pub(crate) use cgroups::ExecutorCgroups;
+pub(crate) use cluster_variables::ClusterVariables;
 pub(crate) use limits::ExecutorLimits;
 pub(crate) use sandbox::PREVIOUS;
 pub(crate) use systemd_scope::Scope;

@@ -1,10 +1,11 @@
 //! Where executors connect: `ExecutorService` on the agent's Unix socket, and the same in plain frames on a second one.
 
+use super::ClusterVariables;
 use crate::driver::Event;
 use agent_core::{ConnectionId, Input};
 use agent_executor::{framed, host::users};
 use futures::{
-    Stream, StreamExt,
+    Stream, StreamExt, TryStreamExt,
     stream::{self, BoxStream},
 };
 use proffer_client::unix_stream;
@@ -47,6 +48,7 @@ type Events = BoxStream<'static, Result<ExecutorEvent, Status>>;
 pub(crate) struct ExecutorServer {
     events: mpsc::Sender<Event>,
     connections: Arc<AtomicU64>,
+    variables: ClusterVariables,
 }
 
 #[tonic::async_trait]
@@ -60,8 +62,8 @@ impl ExecutorService for ExecutorServer {
 }
 
 impl ExecutorServer {
-    pub(crate) fn new(events: mpsc::Sender<Event>) -> Self {
-        Self { events, connections: Arc::new(AtomicU64::new(1)) }
+    pub(crate) fn new(events: mpsc::Sender<Event>, variables: ClusterVariables) -> Self {
+        Self { events, connections: Arc::new(AtomicU64::new(1)), variables }
     }
 
     /// Serves plain frames and gRPC on their listeners.
@@ -113,7 +115,8 @@ impl ExecutorServer {
             Ok(messages) => stream::iter(messages).map(ExecutorEvent::from).map(Ok).left_stream(),
             Err(status) => stream::iter([Err(status)]).right_stream(),
         });
-        Ok(events.boxed())
+        let variables = self.variables.clone();
+        Ok(events.map_ok(move |event| variables.add_to(event)).boxed())
     }
 }
 

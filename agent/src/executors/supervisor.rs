@@ -2,6 +2,7 @@
 
 use super::{
     cgroups::ExecutorCgroups,
+    cluster_variables::ClusterVariables,
     command::{StartDirectory, command_and_user},
     limits::ExecutorLimits,
     outdated, output,
@@ -50,6 +51,8 @@ pub(crate) struct Launcher {
     pub(crate) program: Vec<String>,
     /// Further environment of built-in executors.
     pub(crate) environment: Vec<(String, String)>,
+    /// Further environment of custom executors.
+    pub(crate) cluster: ClusterVariables,
     pub(crate) boot_id: String,
     pub(crate) cgroups: ExecutorCgroups,
     pub(crate) limits: ExecutorLimits,

@@ -6,7 +6,7 @@ pub(crate) mod join;
 mod reconnect;
 mod sending;
 
-use crate::{completed_tasks::CompletedTasks, driver::Event};
+use crate::{completed_tasks::CompletedTasks, driver::Event, executors::ClusterVariables};
 use agent_core::{Closed, Input, LinkId};
 use coordination::{Detector, Masters};
 use data::{DataStreams, Purpose};
@@ -77,6 +77,7 @@ enum LeaderFinder {
 pub(crate) struct Connector {
     finder: LeaderFinder,
     member: Member,
+    cluster: ClusterVariables,
     /// Whether it joins as a new agent when it is marked as gone.
     join_anew: bool,
     events: mpsc::Sender<Event>,
@@ -98,16 +99,17 @@ impl Connector {
     pub(crate) fn new(
         masters: Masters,
         member: Member,
+        cluster: ClusterVariables,
         join_anew: bool,
         events: mpsc::Sender<Event>,
         files: DataStreams,
         completed_tasks: CompletedTasks,
     ) -> Self {
         let finder = match masters {
-            Masters::Listed(_) => LeaderFinder::Masters(member.discovery().expect("an agent has masters")),
+            Masters::Listed(_) => LeaderFinder::Masters(cluster.discovery.clone()),
             Masters::Elected(address) => LeaderFinder::Election(Detector::on_demand(address)),
         };
-        Self { finder, member, join_anew, events, files, completed_tasks }
+        Self { finder, member, cluster, join_anew, events, files, completed_tasks }
     }
 
     pub(crate) async fn run(self) {
@@ -172,6 +174,12 @@ impl Connector {
             (LeaderFinder::Masters(discovery), Some(leader)) => Box::pin(discovery.replaced(leader)).await.address,
             (LeaderFinder::Masters(_), None) => std::future::pending().await,
         }
+    }
+
+    /// Learns the standbys for tasks, because ZooKeeper only names the leader. It never returns.
+    async fn follow_masters(&self, address: &str, channel: Channel) {
+        Box::pin(self.cluster.discovery.follow_at(address, channel)).await;
+        std::future::pending().await
     }
 
     /// The master may not lead any more.
@@ -251,6 +259,7 @@ impl Connector {
         let tickets = proffer_client::channel::keep_tickets(address.to_owned(), self.member.credential());
         let _tickets = AbortOnDropHandle::new(tokio::spawn(tickets));
         let mut leader_change = std::pin::pin!(self.leader_change(address, leader));
+        let mut masters = std::pin::pin!(self.follow_masters(address, channel.clone()));
         let (mut ping_timeout, mut is_registered) = (PING_TIMEOUT, false);
         loop {
             tokio::select! {
@@ -259,6 +268,7 @@ impl Connector {
                 // A leader that is cut off from ZooKeeper may not know yet that it leads no more.
                 // The masters of a cluster that refuses the agent must not replace those that it knows.
                 leader = &mut leader_change, if is_registered || leader.is_none() => return Ended::Elsewhere(leader),
+                () = &mut masters, if is_registered && leader.is_none() => {}
                 why = &mut closed => return match why {
                     Ok(why) => Ended::Closed(why),
                     // The driver let go of a link on which too much waited.
@@ -306,6 +316,7 @@ impl Connector {
                     info!(%address, agent = %id, %cluster, %epoch, "registered");
                     delay.admitted(address, *reconnect_within);
                     self.files.admitted_by(address);
+                    self.cluster.set_leader(address);
                     if self.member.has_joined() {
                         self.member.linked(channel.clone(), delay.following_delay(rand::random()));
                     }

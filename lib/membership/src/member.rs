@@ -3,6 +3,7 @@
 use crate::{
     Error, Options,
     certificate::{
+        authorities,
         files::{Files, State},
         hosts,
         operator::OperatorCertificate,
@@ -92,6 +93,8 @@ pub(crate) struct Current {
     /// The certificate from the cluster's authority.
     pub(crate) issued: Option<Arc<CertifiedKey>>,
     pub(crate) given: Option<OperatorCertificate>,
+    /// The certificates of the trusted authorities, as PEM.
+    pub(crate) authorities: Arc<str>,
     /// Whether a master has refused the certificate since it was issued.
     pub(crate) is_refused: bool,
     /// The id of the framework that this server runs. Empty: none, or not known yet.
@@ -235,6 +238,12 @@ impl Member {
         credential_of(&self.0.keyring)
     }
 
+    /// The certificates of the authorities that it trusts, as PEM. Empty: it has not joined.
+    #[must_use]
+    pub fn authorities(&self) -> Arc<str> {
+        Arc::clone(&self.current().authorities)
+    }
+
     /// A secret that all services with frameworks share and that is not in ZooKeeper. None: it has not joined, or runs
     /// no framework.
     #[must_use]
@@ -317,6 +326,7 @@ impl Member {
         self.0
             .keyring
             .hold(role.map(certificate).or_else(|| current.issued.clone()), current.given.as_ref().map(certificate));
+        current.authorities = authorities::pem(&current, &trusted).into();
         self.0.keyring.trust(trusted);
     }
 }

@@ -12,6 +12,13 @@ use std::{
 
 pub const FILE_VARIABLE: &str = "PROFFER_TOKEN_FILE";
 
+/// The variable in which a task gets its cluster's masters, as `host:port`, separated by commas.
+pub const TASK_MASTERS_VARIABLE: &str = "PROFFER_TASK_MASTERS";
+
+/// The variable in which a task gets its cluster's authorities, as PEM in base64. Line breaks would break scripts that
+/// read the output of `env`.
+pub const TASK_CA_VARIABLE: &str = "PROFFER_TASK_CA_BASE64";
+
 /// The value of `PROFFER_TOKEN` with which no credential is shown and no TLS is used.
 const NONE: &str = "none";
 

@@ -172,6 +172,24 @@ impl Discovery {
         }
     }
 
+    /// Keeps the stored addresses current over a connection that the caller has opened. Returns if the master is of an
+    /// earlier release and lists none.
+    pub async fn follow_at(&self, address: &str, channel: tonic::transport::Channel) {
+        let leader = Leader { address: address.to_owned(), channel, contact: None, reported: Default::default() };
+        loop {
+            match discover(&leader.channel, true).await {
+                Ok(mut stream) => {
+                    while let Ok(Some(reported)) = stream.message().await {
+                        self.learn(&leader, &reported);
+                    }
+                }
+                Err(status) if proffer_proto::convert::status::is_unknown_call(&status) => return,
+                Err(_) => {}
+            }
+            sleep(LATENESS_MAX).await;
+        }
+    }
+
     /// The id of the cluster that this client has reached, or that is stored for its addresses.
     #[must_use]
     pub fn cluster(&self) -> Option<String> {

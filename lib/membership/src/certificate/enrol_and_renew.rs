@@ -208,6 +208,7 @@ impl Member {
             principal: enrolment.principal.clone(),
             authority: standing.fingerprints.first().cloned().unwrap_or_default(),
             fingerprints: standing.fingerprints,
+            authorities: standing.authorities,
             is_open: standing.is_open,
             renew_ms: datetime::now().saturating_add(enrolment.renew_ms.saturating_sub(standing.now_ms)),
             expires_ms: details.or(before.given.map(|given| given.details)).map_or(0, |details| details.expires_ms),

@@ -25,6 +25,8 @@ pub(crate) struct State {
     pub(crate) principal: String,
     /// Of the authorities that are trusted. The first one signs.
     pub(crate) fingerprints: Vec<String>,
+    /// The certificates of the cluster's own authorities when it last enrolled, as PEM. Releases before 0.3 stored none.
+    pub(crate) authorities: String,
     pub(crate) is_open: bool,
     /// The fingerprint of the authority that signed when it last enrolled.
     pub(crate) authority: String,

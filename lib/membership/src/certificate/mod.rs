@@ -1,5 +1,6 @@
 //! A role's certificate: enrolment, renewal, its files, and certificates that the operator provides.
 
+pub(crate) mod authorities;
 pub(crate) mod enrol_and_renew;
 pub(crate) mod files;
 pub(crate) mod hosts;

@@ -10,7 +10,7 @@ use std::{
 };
 
 /// Variables of the supervisor that differ from agent to agent.
-const LOCAL: [&str; 19] = [
+const LOCAL: [&str; 21] = [
     "CUDA_DEVICE_ORDER",
     "CUDA_VISIBLE_DEVICES",
     "MESOS_SANDBOX",
@@ -26,7 +26,9 @@ const LOCAL: [&str; 19] = [
     "PROFFER_MEM",
     "PROFFER_PROGRAM",
     "PROFFER_SANDBOX",
+    proffer_client::credentials::TASK_CA_VARIABLE,
     "PROFFER_TASK_ID",
+    proffer_client::credentials::TASK_MASTERS_VARIABLE,
     "PROFFER_TASK_TOKEN",
     "ROCR_VISIBLE_DEVICES",
     "SLURM_CPUS_ON_NODE",
