@@ -7,18 +7,52 @@ __version__ = "0.3.0"
 
 # Each name is imported when it is first used, because grpcio starts slowly and warns on fork.
 _EXPORTS = {
-    "AsyncExecutor": "executor",
-    "AsyncScheduler": "scheduler",
     "Cluster": "connection",
+    "ProfferError": "errors",
+    "AsyncExecutor": "executor",
     "Executor": "executor",
     "Jobs": "jobs",
     "Operator": "operator",
     "Pool": "pool",
-    "ProfferError": "errors",
+    "Resources": "resources",
+    "Acceptance": "scheduler",
+    "Answer": "scheduler",
+    "AsyncScheduler": "scheduler",
+    "Constraint": "scheduler",
+    "Launch": "scheduler",
+    "OfferConstraints": "scheduler",
+    "Packing": "scheduler",
     "Scheduler": "scheduler",
+    "SchedulerStopped": "scheduler",
+    "Timer": "scheduler",
+    "pack": "scheduler",
+    "ExecutorInfo": "task",
+    "Task": "task",
+    "Directory": "task_settings",
+    "Discovery": "task_settings",
+    "DiscoveryPort": "task_settings",
+    "Docker": "task_settings",
+    "HealthCheck": "task_settings",
+    "Mount": "task_settings",
+    "PrivateIpc": "task_settings",
+    "Uri": "task_settings",
+    "AgentInfo": "types",
+    "AgentNotice": "types",
+    "DrainPolicy": "types",
+    "Explanation": "types",
+    "Offer": "types",
+    "Reason": "types",
+    "ReasonLine": "types",
+    "Rejection": "types",
+    "RejectionKind": "types",
+    "Source": "types",
+    "TaskState": "types",
+    "TaskStatus": "types",
 }
 
 if TYPE_CHECKING:
+    from proffer import errors as errors
+    from proffer import testing as testing
     from proffer.connection import Cluster as Cluster
     from proffer.errors import ProfferError as ProfferError
     from proffer.executor import AsyncExecutor as AsyncExecutor
@@ -26,14 +60,46 @@ if TYPE_CHECKING:
     from proffer.jobs import Jobs as Jobs
     from proffer.operator import Operator as Operator
     from proffer.pool import Pool as Pool
+    from proffer.resources import Resources as Resources
+    from proffer.scheduler import Acceptance as Acceptance
+    from proffer.scheduler import Answer as Answer
     from proffer.scheduler import AsyncScheduler as AsyncScheduler
+    from proffer.scheduler import Constraint as Constraint
+    from proffer.scheduler import Launch as Launch
+    from proffer.scheduler import OfferConstraints as OfferConstraints
+    from proffer.scheduler import Packing as Packing
     from proffer.scheduler import Scheduler as Scheduler
+    from proffer.scheduler import SchedulerStopped as SchedulerStopped
+    from proffer.scheduler import Timer as Timer
+    from proffer.scheduler import pack as pack
+    from proffer.task import ExecutorInfo as ExecutorInfo
+    from proffer.task import Task as Task
+    from proffer.task_settings import Directory as Directory
+    from proffer.task_settings import Discovery as Discovery
+    from proffer.task_settings import DiscoveryPort as DiscoveryPort
+    from proffer.task_settings import Docker as Docker
+    from proffer.task_settings import HealthCheck as HealthCheck
+    from proffer.task_settings import Mount as Mount
+    from proffer.task_settings import PrivateIpc as PrivateIpc
+    from proffer.task_settings import Uri as Uri
+    from proffer.types import AgentInfo as AgentInfo
+    from proffer.types import AgentNotice as AgentNotice
+    from proffer.types import DrainPolicy as DrainPolicy
+    from proffer.types import Explanation as Explanation
+    from proffer.types import Offer as Offer
+    from proffer.types import Reason as Reason
+    from proffer.types import ReasonLine as ReasonLine
+    from proffer.types import Rejection as Rejection
+    from proffer.types import RejectionKind as RejectionKind
+    from proffer.types import Source as Source
+    from proffer.types import TaskState as TaskState
+    from proffer.types import TaskStatus as TaskStatus
 else:
     __all__ = sorted(_EXPORTS)
 
     def __getattr__(name: str) -> object:
-        if name == "errors":
-            return import_module("proffer.errors")
+        if name in ("errors", "testing"):
+            return import_module(f"proffer.{name}")
         if name not in _EXPORTS:
             raise AttributeError(f"module 'proffer' has no attribute {name!r}")
         value = globals()[name] = getattr(import_module(f"proffer.{_EXPORTS[name]}"), name)

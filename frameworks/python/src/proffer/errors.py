@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
-from proffer._error_details import Details, decode_details
+from proffer._error_details import decode_details
 
 if TYPE_CHECKING:
     import grpc
@@ -123,9 +123,13 @@ _BY_CODE: dict[str, type[CallError]] = {
 
 def from_rpc(error: grpc.RpcError) -> CallError:
     """Converts the error of a plain or an asyncio gRPC call."""
-    code, details = error.code().name, Details()
-    for key, value in error.trailing_metadata() or ():  # type: ignore[misc,unused-ignore]
-        if key == "grpc-status-details-bin" and isinstance(value, bytes):
-            details = decode_details(value)
-    kind = _BY_REASON.get(details.reason) or _BY_CODE.get(code, CallError)
-    return kind(error.details() or code, code, details.metadata)
+    trailers: Any = error.trailing_metadata() or ()
+    details = next((value for key, value in trailers if key == "grpc-status-details-bin"), b"")
+    return from_status(error.code().name, error.details() or "", details)
+
+
+def from_status(code: str, message: str, details: bytes = b"") -> CallError:
+    """Converts a gRPC status: the name of its code, its message, and its encoded google.rpc.Status."""
+    decoded = decode_details(details)
+    kind = _BY_REASON.get(decoded.reason) or _BY_CODE.get(code, CallError)
+    return kind(message or code, code, decoded.metadata)

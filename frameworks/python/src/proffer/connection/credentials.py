@@ -1,0 +1,122 @@
+"""Tokens, and where a program finds them. The order is that of the `proffer` command."""
+
+import os
+import re
+from dataclasses import dataclass, field
+from pathlib import Path
+
+from proffer.connection.addresses import is_loopback
+from proffer.errors import ConfigurationError
+
+_TOKEN = re.compile(r"proffer\.(user|service|agent|master|task)\.((?:[0-9a-f]{32}_)*[0-9a-f]{32})\.([0-9a-f]{48,})")
+_SETTING = re.compile(r"""^[ \t]*(\w+)[ \t]*=[ \t]*(["'])(.*?)\2[ \t]*(?:#.*)?\r?$""", re.MULTILINE)
+
+# Stands among the fingerprints of a task's token while its cluster is not secured.
+_UNSECURED = "0" * 32
+_TOKEN_BYTES_MAX = 8192
+_LOGINS_MAX = 16
+
+
+@dataclass(frozen=True)
+class Token:
+    """A token, with the fingerprints of the CAs whose servers may see it."""
+
+    text: str = field(repr=False)
+    fingerprints: tuple[str, ...]
+    origin: str
+
+    @classmethod
+    def parse(cls, text: str, origin: str) -> "Token":
+        """Takes a token as it is copied and saved: with quotes, line breaks, a byte order mark, or in upper case."""
+        text = re.sub("[\\s\"'\ufeff]", "", text).lower()
+        if not text.startswith("proffer."):
+            raise ConfigurationError(f'{origin}: this is not a Proffer token; tokens begin with "proffer."')
+        match = _TOKEN.fullmatch(text)
+        if not match or (match[1] != "task" and len(match[3]) != 48):
+            raise ConfigurationError(f"{origin}: the token is cut off or damaged; copy all of it again")
+        return cls(text, tuple(match[2].split("_")), origin)
+
+    @property
+    def is_optional(self) -> bool:
+        return _UNSECURED in self.fingerprints
+
+
+@dataclass(frozen=True)
+class Login:
+    """What `proffer login` has stored."""
+
+    token: Token
+    master: str
+
+    @property
+    def is_local(self) -> bool:
+        return all(":" not in address or is_loopback(address) for address in self.master.split(","))
+
+
+def configuration_directory() -> Path | None:
+    if home := os.environ.get("XDG_CONFIG_HOME"):
+        return Path(home, "proffer")
+    return Path(home, ".config/proffer") if (home := os.environ.get("HOME")) else None
+
+
+def parse_login(text: str) -> Login:
+    """Reads a TOML file that holds only strings. Python 3.10 has no TOML parser."""
+    settings = {key: value for key, _, value in _SETTING.findall(text.removeprefix("\ufeff"))}
+    master = settings.get("master", "")
+    return Login(Token.parse(settings.get("token", ""), f"your login to {master or 'this machine'}"), master)
+
+
+def read_logins() -> list[Login]:
+    """The latest login comes first. Damaged files are left out."""
+    directory, logins = configuration_directory(), []
+    try:
+        paths = list((directory / "logins").glob("*.toml")) if directory else []
+    except OSError:
+        paths = []
+    for path in paths:
+        try:
+            logins.append((path.stat().st_mtime_ns, parse_login(path.read_text("utf-8"))))
+        except (OSError, ValueError):
+            continue
+    return [login for _, login in sorted(logins, key=lambda pair: -pair[0])[:_LOGINS_MAX]]
+
+
+class Credentials:
+    """The tokens of this program."""
+
+    def __init__(self, token: str | None) -> None:
+        text, origin = (token, "the argument token") if token is not None else _token_from_variables()
+        self.is_named = text is not None
+        self.logins = read_logins()
+        self._named = [] if text is None or text.strip().lower() == "none" else [Token.parse(text, origin)]
+        self._of_task = _token_of_task()
+
+    def for_address(self, address: str) -> tuple[list[Token], bool]:
+        """The tokens to try, and whether the server may be used without TLS and without a token instead.
+
+        A program with a token uses TLS for other machines, so that nobody in between can turn it off.
+        """
+        if self.is_named:
+            return self._named, all(token.is_optional for token in self._named)
+        is_local = is_loopback(address)
+        tokens = [login.token for login in self.logins if is_local or not login.is_local] + self._of_task
+        return tokens, is_local or all(token.is_optional for token in tokens)
+
+
+def _token_from_variables() -> tuple[str | None, str]:
+    if text := os.environ.get("PROFFER_TOKEN"):
+        return text, "PROFFER_TOKEN"
+    if not (path := os.environ.get("PROFFER_TOKEN_FILE")):
+        return None, ""
+    try:
+        with open(path, encoding="utf-8", errors="replace") as file:
+            return file.read(_TOKEN_BYTES_MAX), "PROFFER_TOKEN_FILE"
+    except OSError as error:
+        raise ConfigurationError(f"PROFFER_TOKEN_FILE: {error.strerror}") from None
+
+
+def _token_of_task() -> list[Token]:
+    try:
+        return [Token.parse(os.environ.get("PROFFER_TASK_TOKEN", ""), "PROFFER_TASK_TOKEN")]
+    except ConfigurationError:
+        return []

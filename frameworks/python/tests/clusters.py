@@ -1,0 +1,183 @@
+"""Clusters of real processes on loopback."""
+
+import contextlib
+import os
+import shutil
+import signal
+import subprocess
+import tempfile
+from pathlib import Path
+
+import proffer
+from processes import free_port, kill_all_below, until
+from proffer.errors import ProfferError
+from proffer.v1 import operator_pb2
+
+ZOOKEEPER = "/usr/share/java/zookeeper.jar"
+
+
+class LocalCluster:
+    """Masters, agents and optionally the batch framework. Several masters get a ZooKeeper server."""
+
+    def __init__(
+        self,
+        binary,
+        masters=1,
+        agents=1,
+        secure=False,
+        resources="cpus:8;mem:8192",
+        batch=False,
+        master_flags=(),
+        agent_flags=(),
+    ):
+        self.binary = binary
+        # Tasks of a secured cluster run as nobody, and write here.
+        self.directory = Path(tempfile.mkdtemp(prefix="proffer-python-")).resolve()
+        self.directory.chmod(0o1777)
+        self.masters = [f"127.0.0.1:{free_port()}" for _ in range(masters)]
+        self.master = self.masters[0]
+        self.token = "none"
+        self.processes = {}
+        self._secure = secure
+        self._master_flags = ["--secure"] * secure + list(master_flags)
+        self._agent_flags = ["--resources", resources, *agent_flags]
+        self._join = []
+        try:
+            self._start_masters()
+            for index in range(agents):
+                self.start_agent(index)
+            if batch:
+                self.start_batch()
+            self.agent_ids = until("all agents are connected", lambda: self._agent_ids(agents)) if agents else []
+        except BaseException:
+            print(self.logs())
+            self.close()
+            raise
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    @property
+    def arguments(self):
+        return {"master": ",".join(self.masters), "token": self.token}
+
+    @property
+    def environment(self):
+        """The environment of a program that uses this cluster as its administrator."""
+        own = {"PROFFER_MASTER": ",".join(self.masters), "PROFFER_TOKEN": self.token}
+        return {**os.environ, **own, "XDG_CONFIG_HOME": str(self.directory / "config")}
+
+    def client(self):
+        return proffer.Cluster(**self.arguments)
+
+    def run(self, *arguments):
+        """Runs the `proffer` command as the administrator, and returns its output."""
+        done = subprocess.run([self.binary, *arguments], env=self.environment, capture_output=True, text=True)
+        assert done.returncode == 0, done.stderr
+        return done.stdout
+
+    def logs(self):
+        return "".join(f"--- {log.name}\n{log.read_text()[-4000:]}" for log in sorted(self.directory.glob("*.log")))
+
+    def leader(self):
+        """Waits for a leader, and returns its index."""
+        with self.client() as cluster:
+            return self.masters.index(cluster.leader(timeout=60).address)
+
+    def kill_leader(self):
+        index = self.leader()
+        self.kill_master(index)
+        return index
+
+    def kill_master(self, index):
+        self.kill(f"master{index}")
+
+    def kill_agent(self, index):
+        """Kills only the agent's process. Its executors and tasks keep running."""
+        self.kill(f"agent{index}")
+
+    def lose_agent(self, index):
+        """Kills an agent with its executors and tasks, as if its machine had failed."""
+        self.kill_agent(index)
+        kill_all_below(self.directory / f"agent{index}")
+
+    def kill(self, name):
+        process = self.processes.pop(name)
+        process.kill()
+        process.wait()
+
+    def start_master(self, index):
+        flags = ["--listen", self.masters[index], *self._master_flags, *(self._join if index else [])]
+        self._start_role(f"master{index}", "master", flags)
+
+    def start_agent(self, index):
+        own = ["--master", ",".join(self.masters), "--listen", "127.0.0.1:0", "--hostname", f"agent{index}"]
+        # Sandboxes are kept even if the machine's disk is nearly full.
+        flags = [*own, "--stop-tasks", "--gc-disk-headroom", "0", *self._agent_flags, *self._join]
+        self._start_role(f"agent{index}", "agent", flags)
+
+    def start_batch(self):
+        self.batch = f"127.0.0.1:{free_port()}"
+        self._start_role("batch", "batch", ["--master", ",".join(self.masters), "--listen", self.batch, *self._join])
+
+    def close(self):
+        # An agent that stops in order removes its tasks' cgroups.
+        agents = [process for name, process in self.processes.items() if name.startswith("agent")]
+        for agent in agents:
+            agent.terminate()
+            agent.send_signal(signal.SIGCONT)
+        for agent in agents:
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                agent.wait(10)
+        for name in list(self.processes):
+            self.kill(name)
+        kill_all_below(self.directory)
+        shutil.rmtree(self.directory)
+
+    def _start_masters(self):
+        if len(self.masters) > 1:
+            self._master_flags += ["--zk", f"zk://{self._start_zookeeper()}/proffer", "--zk-session-timeout", "3s"]
+        self.start_master(0)
+        if self._secure:
+            file = self.directory / "master0/security/administrator.token"
+            self.token = until("the cluster is secured", lambda: file.exists() and file.read_text().strip())
+        self.leader()
+        if self._secure:
+            self._join = ["--join", self.run("token", "create", "all", "--quiet").strip()]
+        for index in range(1, len(self.masters)):
+            self.start_master(index)
+        until("the leader lists all masters", lambda: set(self._listed_masters()) == set(self.masters))
+
+    def _start_zookeeper(self):
+        port, home = free_port(), self.directory / "zookeeper"
+        home.mkdir()
+        settings = f"tickTime=500\ndataDir={home}\nclientPort={port}\nclientPortAddress=127.0.0.1\n"
+        (home / "zoo.cfg").write_text(f"{settings}admin.enableServer=false\nforceSync=no\n")
+        small = ["-Xmx96m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
+        main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
+        self._start("zookeeper", ["java", *small, "-cp", ZOOKEEPER, main, home / "zoo.cfg"])
+        return f"127.0.0.1:{port}"
+
+    def _start_role(self, name, role, flags):
+        self._start(name, [self.binary, role, "--dir", self.directory / name, *flags])
+
+    def _start(self, name, command):
+        environment = {key: value for key, value in os.environ.items() if not key.startswith("PROFFER_")}
+        environment["XDG_CONFIG_HOME"] = str(self.directory / "config")
+        with open(self.directory / f"{name}.log", "ab") as log:
+            self.processes[name] = subprocess.Popen(
+                command, cwd=self.directory, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
+
+    def _listed_masters(self):
+        with self.client() as cluster:
+            return cluster.discover().masters
+
+    def _agent_ids(self, count):
+        with self.client() as cluster, contextlib.suppress(ProfferError):
+            agents = proffer.Operator(cluster).agents()
+            ids = {one.info.hostname: one.id for one in agents if one.state == operator_pb2.AGENT_STATE_CONNECTED}
+            return len(ids) == count and [ids[f"agent{index}"] for index in range(count)]
