@@ -11,6 +11,7 @@ _EXPORTS = {
     "ProfferError": "errors",
     "AsyncExecutor": "executor",
     "Executor": "executor",
+    "TaskLaunch": "executor",
     "Jobs": "jobs",
     "Operator": "operator",
     "Pool": "pool",
@@ -46,6 +47,7 @@ _EXPORTS = {
     "Rejection": "types",
     "RejectionKind": "types",
     "Source": "types",
+    "TaskOutput": "types",
     "TaskState": "types",
     "TaskStatus": "types",
 }
@@ -57,6 +59,7 @@ if TYPE_CHECKING:
     from proffer.errors import ProfferError as ProfferError
     from proffer.executor import AsyncExecutor as AsyncExecutor
     from proffer.executor import Executor as Executor
+    from proffer.executor import TaskLaunch as TaskLaunch
     from proffer.jobs import Jobs as Jobs
     from proffer.operator import Operator as Operator
     from proffer.pool import Pool as Pool
@@ -92,6 +95,7 @@ if TYPE_CHECKING:
     from proffer.types import Rejection as Rejection
     from proffer.types import RejectionKind as RejectionKind
     from proffer.types import Source as Source
+    from proffer.types import TaskOutput as TaskOutput
     from proffer.types import TaskState as TaskState
     from proffer.types import TaskStatus as TaskStatus
 else:
