@@ -2,11 +2,13 @@
 
 mod addresses;
 mod advertising;
+mod go;
 mod identity;
 mod links;
 mod nemesis;
 mod old_leaders;
 mod strangers;
+mod task_variables;
 mod work;
 
 use anyhow::Result;
