@@ -1,0 +1,23 @@
+"""Write a framework's scheduler: subclass `Scheduler` or `AsyncScheduler`, and run it."""
+
+from proffer.scheduler.asynchronous import AsyncScheduler
+from proffer.scheduler.core.messages import SchedulerStopped
+from proffer.scheduler.mailbox import Answer, Timer
+from proffer.scheduler.packing import Acceptance, Launch, Packing, pack
+from proffer.scheduler.plain import Scheduler
+from proffer.scheduler.settings import Constraint, OfferConstraints, Settings
+
+__all__ = [
+    "Acceptance",
+    "Answer",
+    "AsyncScheduler",
+    "Constraint",
+    "Launch",
+    "OfferConstraints",
+    "Packing",
+    "Scheduler",
+    "SchedulerStopped",
+    "Settings",
+    "Timer",
+    "pack",
+]

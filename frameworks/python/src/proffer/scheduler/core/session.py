@@ -1,0 +1,377 @@
+"""Turns inputs into effects."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from proffer import errors
+from proffer.scheduler.core import messages
+from proffer.scheduler.core.accept import Launcher
+from proffer.scheduler.core.calls import Call, Calls
+from proffer.scheduler.core.link import Link
+from proffer.scheduler.core.messages import SECOND, Answered, Config, Effect, Identity, Input, SchedulerStopped, Step
+from proffer.scheduler.core.reconcile import Reconciler, read_answers
+from proffer.scheduler.core.tasks import Tasks
+from proffer.scheduler.core.updates import Updates
+from proffer.types import AgentNotice, Offer, TaskStatus
+from proffer.v1 import scheduler_pb2
+
+# How long a stopping scheduler waits for the answers to its last calls.
+_STOP_TIMEOUT = 5 * SECOND
+_TEARDOWN_TIMEOUT = 15 * SECOND
+# Launches, declines, kills and acknowledgements are merged, so they count little.
+_WAITING_MAX = 10_000
+# Earlier masters don't say that another scheduler has the same incarnation. They only replace the stream.
+_REPLACEMENTS_MAX = 3
+_QUESTIONS = ("Explain", "SendMessage", "Reserve", "Unreserve")
+
+
+class Session:
+    """Subscribes and reconnects, so that the scheduler sees each event once and in order."""
+
+    def __init__(self, config: Config) -> None:
+        self.is_stopped = False
+        self._config = config
+        self._subscribe = scheduler_pb2.SubscribeRequest()
+        self._subscribe.CopyFrom(config.subscribe)
+        self._step = Step()
+        self._link = Link(self._step, self._subscription)
+        self._tasks = Tasks()
+        self._calls = Calls(self._step, config.subscribe.scheduler_id)
+        self._updates = Updates(self._step, self._tasks, self._calls, config.explicit_acknowledgements)
+        self._reconciler = Reconciler(self._step, self._tasks, self._calls, self._updates)
+        self._launcher = Launcher(self._step, self._tasks, self._calls, self._reconciler, config.tasks_max)
+        self._started: int | None = None
+        self._epoch = 0
+        self._session_id = ""
+        self._last_event = 0
+        self._is_resumable = False
+        self._stop_deadline: int | None = None
+        self._tears_down = False
+        self._has_failed = False
+
+    @property
+    def identity(self) -> Identity | None:
+        request = self._subscribe
+        return Identity(request.framework.id, request.cluster_id, request.incarnation) if request.framework.id else None
+
+    def handle(self, now: int, jitter_permille: int, message: Input) -> list[Effect]:
+        """Handles an input, and returns the effects to perform in order."""
+        self._step.now, self._step.jitter_permille = now, jitter_permille
+        if self.is_stopped:
+            if isinstance(message, messages.Ask):
+                self._answer_stopped(message.ticket)
+        elif isinstance(message, messages.UserCall):
+            # Whatever else the scheduler asks for until Handled travels in the same calls.
+            self._on_user_call(message)
+        else:
+            self._on_input(message)
+            self._send_calls()
+            self._stop_if_done()
+        effects, self._step.effects = self._step.effects, []
+        return effects
+
+    def next_deadline(self) -> int | None:
+        """The latest time for the next Tick."""
+        if self.is_stopped:
+            return None
+        deadlines = [self._link.deadline(), self._stop_deadline, self._connect_deadline()]
+        if self._link.is_open and self._calls.held_until is not None:
+            deadlines.append(self._calls.held_until)
+        elif self._link.is_open:
+            deadlines += [self._reconciler.due(), self._updates.due(self._subscribe.credit.updates)]
+        return min((deadline for deadline in deadlines if deadline is not None), default=None)
+
+    def _on_input(self, message: Input) -> None:
+        match message:
+            case messages.Received(stream, event) if stream == self._link.stream:
+                self._on_event(event)
+            case messages.StreamEnded(stream, error) if stream == self._link.stream:
+                self._on_session_error(error)
+            case messages.StreamDelayed(stream, reason) if stream == self._link.stream and not self._link.is_open:
+                self._link.report(reason)
+            case messages.Replied(number, response) if number in self._calls.in_flight:
+                self._on_reply(self._calls.in_flight.pop(number), response)
+            case messages.CallFailed(number, error) if number in self._calls.in_flight:
+                self._on_call_failed(self._calls.in_flight.pop(number), error)
+            case messages.Tick():
+                self._on_tick()
+            case messages.Handled():
+                self._updates.on_handled()
+            case messages.HandlerFailed():
+                self._has_failed = True
+                if not self._tears_down:
+                    self._on_user_call(messages.Stop())
+
+    def _on_tick(self) -> None:
+        deadline = self._connect_deadline()
+        if self._started is None:
+            self._started = self._step.now
+            self._link.connect()
+        elif deadline is not None and deadline <= self._step.now:
+            reason = self._link.last_error or "the master has not answered the subscription"
+            self._stop(errors.NoLeader(f"no subscription within the connect timeout: {reason}", "UNAVAILABLE"))
+        else:
+            self._link.on_tick()
+
+    def _connect_deadline(self) -> int | None:
+        if self._session_id or self._started is None or self._config.connect_timeout is None:
+            return None
+        return self._started + self._config.connect_timeout
+
+    def _subscription(self) -> scheduler_pb2.SubscribeRequest:
+        resume = scheduler_pb2.Resume(session_id=self._session_id, after_event=self._last_event)
+        request = scheduler_pb2.SubscribeRequest(resume=resume if self._is_resumable else None)
+        request.MergeFrom(self._subscribe)
+        return request
+
+    def _on_event(self, event: scheduler_pb2.Event) -> None:
+        if event.epoch < self._epoch:
+            self._link.lose(f"the master has epoch {event.epoch}, but the newer epoch {self._epoch} has already begun")
+            return
+        self._link.on_activity()
+        kind = event.WhichOneof("event")
+        if kind == "subscribed":
+            self._on_subscribed(event)
+        elif kind == "closed":
+            self._on_closed(event.closed)
+        elif not self._link.is_open:
+            self._link.lose("the master's first event was not the subscription")
+        elif event.number > self._last_event + (kind != "heartbeat"):
+            self._link.lose(f"event {self._last_event + 1} is missing")
+        elif kind == "heartbeat":
+            self._link.on_heartbeat()
+        elif event.number > self._last_event:
+            try:
+                self._on_numbered(event)
+                self._last_event = event.number
+            except ValueError as error:
+                self._link.lose(f"the master sent an invalid event: {error}")
+
+    def _on_numbered(self, event: scheduler_pb2.Event) -> None:
+        match event.WhichOneof("event"):
+            case "offers":
+                self._launcher.on_offers([Offer.from_proto(offer) for offer in event.offers.offers])
+            case "rescinded":
+                self._launcher.on_rescinded(event.rescinded.offer_ids)
+            case "updates":
+                for status in [TaskStatus.from_proto(status) for status in event.updates.statuses]:
+                    self._updates.on_update(status)
+            case "message":
+                self._step.deliver("on_message", event.message.agent_id, event.message.executor_id, event.message.data)
+            case "failure":
+                failure = event.failure
+                self._step.deliver("on_failure", failure.agent_id, failure.executor_id or None, failure.message)
+            case "agent_notices":
+                notices = [AgentNotice.from_proto(notice) for notice in event.agent_notices.notices]
+                self._step.deliver("on_agent_notices", notices, event.agent_notices.snapshot)
+
+    def _on_subscribed(self, event: scheduler_pb2.Event) -> None:
+        subscribed, identity = event.subscribed, self.identity
+        self._epoch = event.epoch
+        self._link.on_subscribed(subscribed.heartbeat_interval_ms)
+        self._subscribe.framework.id, self._subscribe.cluster_id = subscribed.framework_id, subscribed.cluster_id
+        if self.identity != identity:
+            self._step.effects.append(messages.StoreIdentity(self.identity))
+        self._step.deliver("on_subscribed", subscribed.framework_id, subscribed.resumed)
+        if subscribed.resumed and subscribed.session_id == self._session_id:
+            return
+        if identity and not self._session_id:
+            self._reconciler.ask_all(is_wanted=False)
+        self._session_id, self._last_event, self._is_resumable = subscribed.session_id, event.number, True
+        self._launcher.on_new_session(self._epoch)
+        self._calls.held_until = None
+        for task_id in self._tasks.to_be_reconciled():
+            self._reconciler.ask(task_id)
+        # The leader may have changed before the agents heard of the kills.
+        for task_id, policy in self._tasks.to_be_killed():
+            self._calls.kill([task_id], policy)
+
+    def _on_closed(self, closed: scheduler_pb2.Closed) -> None:
+        match closed.reason:
+            case scheduler_pb2.CLOSE_REASON_SUPERSEDED:
+                self._stop(errors.Superseded(closed.message, "ABORTED"))
+            case scheduler_pb2.CLOSE_REASON_REMOVED:
+                self._on_session_error(errors.FrameworkRemoved(closed.message, "NOT_FOUND"))
+            case scheduler_pb2.CLOSE_REASON_TOO_SLOW:
+                self._is_resumable = False
+                self._link.lose(closed.message)
+            case scheduler_pb2.CLOSE_REASON_LEADERSHIP_LOST:
+                self._link.follow(None)
+            case _:
+                self._link.replacements += closed.reason == scheduler_pb2.CLOSE_REASON_RECONNECTED
+                if self._link.replacements < _REPLACEMENTS_MAX:
+                    self._link.lose(closed.message)
+                else:
+                    message = "another scheduler of this framework has the same incarnation; raise it at each start"
+                    self._stop(errors.Superseded(message, "ABORTED"))
+
+    def _on_session_error(self, error: Exception) -> None:
+        if isinstance(error, errors.NotLeader):
+            self._link.follow(error.leader)
+        elif isinstance(error, errors.StaleSession | errors.ResourceExhausted):
+            self._is_resumable = False
+            self._link.lose(str(error))
+        elif isinstance(error, errors.FrameworkRemoved):
+            self._stop(None if self._tears_down else error, is_removed=True)
+        elif _is_transient(error):
+            self._link.lose(str(error))
+        else:
+            self._stop(error)
+
+    def _on_user_call(self, message: messages.UserCall) -> None:
+        match message:
+            case messages.Accept(acceptances, True):
+                self._launcher.accept_all_or_nothing(acceptances)
+            case messages.Accept(acceptances):
+                for acceptance in acceptances:
+                    self._launcher.accept(acceptance)
+            case messages.Decline(offer_ids, refuse_ms):
+                self._launcher.decline(offer_ids, refuse_ms)
+            case messages.Kill(task_ids, policy):
+                if now := [task_id for task_id in task_ids if self._tasks.want_killed(task_id, policy)]:
+                    self._calls.kill(now, policy)
+            case messages.Acknowledge(task_id, sequence):
+                self._updates.acknowledge(task_id, sequence)
+            case messages.Reconcile(agents):
+                if not agents:
+                    self._reconciler.ask_all(is_wanted=True)
+                for task_id, agent_id in agents.items():
+                    self._reconciler.ask(task_id, agent_id, is_wanted=True)
+            case messages.Ask(ticket, method, request):
+                self._enqueue(Call(method, request, tag=ticket))
+            case messages.Teardown():
+                self._tears_down, self._stop_deadline = True, self._step.now + _TEARDOWN_TIMEOUT
+                self._calls.waiting.append(Call("Teardown", scheduler_pb2.TeardownRequest()))
+            case messages.Stop():
+                if self._tears_down:
+                    self._tears_down, self._stop_deadline = False, self._step.now
+                elif self._stop_deadline is None:
+                    self._stop_deadline = self._step.now + _STOP_TIMEOUT
+            case _:
+                self._enqueue(_change_subscription(self._subscribe, message))
+
+    def _enqueue(self, call: Call) -> None:
+        if len(self._calls.waiting) < _WAITING_MAX:
+            self._calls.waiting.append(call)
+        else:
+            self._on_refused(call, errors.ResourceExhausted(f"{_WAITING_MAX} calls are already waiting for the master"))
+
+    def _send_calls(self) -> None:
+        held_until = self._calls.held_until
+        if not self._link.is_open or (held_until is not None and held_until > self._step.now):
+            return
+        self._calls.held_until = None
+        credit = self._subscribe.credit.updates
+        while call := self._calls.take_next() or self._updates.take_call(credit) or self._reconciler.take_call():
+            self._calls.send(call, self._session_id, self._epoch)
+
+    def _on_reply(self, call: Call, response: Any) -> None:
+        try:
+            if call.method == "Accept":
+                self._launcher.on_verdicts(call.request, response)
+            elif call.method == "Kill":
+                self._reconciler.on_killed(call.request.task_ids, read_answers(response.unknown), response.more)
+            elif call.method == "Reconcile":
+                self._reconciler.on_reconciled(call, read_answers(response.answers), response.more)
+            elif call.method == "Teardown":
+                self._stop(None, is_removed=True)
+            elif call.method in _QUESTIONS:
+                self._step.effects.append(Answered(call.tag, response))
+            self._calls.on_answered()
+        except ValueError as error:
+            self._on_call_failed(call, errors.Unavailable(f"the master sent an invalid answer: {error}"))
+
+    def _on_call_failed(self, call: Call, error: Exception) -> None:
+        is_current = call.session_id == self._session_id
+        if isinstance(error, errors.StaleSession):
+            self._repeat(call, error)
+            # A teardown ends the session, and may overtake other calls. Its own answer counts.
+            if is_current and not self._calls.count_in_flight("Teardown"):
+                self._on_session_error(error)
+        elif isinstance(error, errors.Superseded | errors.FrameworkRemoved):
+            self._repeat(call, error)
+            self._on_session_error(error)
+        elif isinstance(error, errors.NotLeader):
+            self._repeat(call, error)
+            if is_current and self._link.is_open:
+                self._link.follow(error.leader)
+        elif _is_transient(error):
+            self._calls.on_lost()
+            self._repeat(call, error)
+        else:
+            self._on_refused(call, error)
+
+    def _repeat(self, call: Call, error: Exception) -> None:
+        """Sends an unanswered call again, unless that could do harm."""
+        if call.method in ("Explain", "SendMessage"):
+            self._step.effects.append(Answered(call.tag, error))
+        elif call.method == "Acknowledge":
+            for acknowledgement in call.request.acknowledgements:
+                self._updates.acknowledge(acknowledgement.task_id, acknowledgement.sequence)
+        elif call.method == "Reconcile":
+            self._reconciler.ask_again(call)
+        else:
+            self._calls.waiting.appendleft(call)
+
+    def _on_refused(self, call: Call, error: Exception) -> None:
+        if call.method == "Accept":
+            self._launcher.on_refused(call.request, error)
+        elif call.method in _QUESTIONS:
+            self._step.effects.append(Answered(call.tag, error))
+        else:
+            self._step.deliver("on_refused", call.method, error)
+
+    def _stop_if_done(self) -> None:
+        if self._stop_deadline is None or self.is_stopped:
+            return
+        is_late = self._stop_deadline <= self._step.now
+        if self._tears_down:
+            if is_late:
+                reason = self._link.last_error or "the master did not answer"
+                self._stop(errors.Unavailable(f"the teardown was not confirmed: {reason}", "UNAVAILABLE"))
+            return
+        is_handling = self._updates.unhandled and not self._has_failed
+        is_busy = self._calls.waiting or self._calls.in_flight or self._updates.ready or is_handling
+        if is_late or not is_busy or not self._link.is_open:
+            self._stop(None)
+
+    def _stop(self, error: Exception | None, is_removed: bool = False) -> None:
+        self.is_stopped = True
+        self._link.close()
+        for call in (*self._calls.waiting, *self._calls.in_flight.values()):
+            if call.method in _QUESTIONS:
+                self._answer_stopped(call.tag)
+        if is_removed:
+            self._step.effects.append(messages.StoreIdentity(None))
+        self._step.effects.append(messages.Stopped(error))
+
+    def _answer_stopped(self, ticket: Any) -> None:
+        self._step.effects.append(Answered(ticket, SchedulerStopped("the scheduler stopped before the answer arrived")))
+
+
+def _is_transient(error: Exception) -> bool:
+    """Whether the error is no refusal, so that a retry may succeed."""
+    return isinstance(error, errors.Unavailable | errors.ResourceExhausted) or type(error) is errors.CallError
+
+
+def _change_subscription(
+    subscribe: scheduler_pb2.SubscribeRequest, change: messages.Revive | messages.Suppress | messages.UpdateFramework
+) -> Call:
+    """Changes what later subscriptions ask for, and returns the call that changes the current one."""
+    suppressed = subscribe.suppressed_roles
+    if isinstance(change, messages.Revive):
+        suppressed[:] = [role for role in suppressed if change.roles and role not in change.roles]
+        return Call("Revive", scheduler_pb2.ReviveRequest(roles=change.roles))
+    if isinstance(change, messages.Suppress):
+        own = subscribe.framework.roles
+        suppressed[:] = list(dict.fromkeys([*suppressed, *(role for role in change.roles or own if role in own)]))
+        return Call("Suppress", scheduler_pb2.SuppressRequest(roles=change.roles))
+    change.change(subscribe)
+    request = scheduler_pb2.UpdateFrameworkRequest(
+        framework=subscribe.framework,
+        suppressed_roles=suppressed,
+        offer_constraints=dict(subscribe.offer_constraints),
+        credit=subscribe.credit,
+    )
+    return Call("UpdateFramework", request)

@@ -1,0 +1,313 @@
+"""Connects a session, a scheduler's handlers and a transport. The driver starts no thread and opens no socket."""
+
+from __future__ import annotations
+
+import heapq
+import inspect
+import itertools
+import threading
+from collections import deque
+from collections.abc import Callable, Iterator
+from functools import partial
+from typing import TYPE_CHECKING, Any, Protocol
+
+from google.protobuf.message import Message
+
+from proffer.scheduler.core import messages
+from proffer.scheduler.core.messages import SECOND, Config, Identity, NetworkInput, SchedulerStopped
+from proffer.scheduler.core.session import Session
+from proffer.scheduler.mailbox import Answer, Timer
+from proffer.v1 import scheduler_pb2
+
+if TYPE_CHECKING:
+    from proffer.scheduler.base import BaseScheduler
+
+# Inputs that are handled together. Larger batches make fewer and larger calls.
+_BATCH_MAX = 256
+# Beyond this, the transport stops reading events, and the master sees a slow reader.
+_INPUTS_MAX = 1024
+
+
+class Transport(Protocol):
+    """The way to the masters. It reports events and answers to `Driver.put`."""
+
+    def open(self, stream: int, leader: str | None, request: scheduler_pb2.SubscribeRequest, /) -> None: ...
+
+    def close(self, stream: int, /) -> None: ...
+
+    def call(self, call: int, method: str, request: Message, /) -> None: ...
+
+    def wait(self, timeout: float | None, /) -> None:
+        """Returns when there is a new input, or after `timeout` seconds."""
+
+
+class IdStore(Protocol):
+    def write(self, identity: Identity, /) -> None: ...
+
+    def remove(self) -> None: ...
+
+
+class Driver:
+    """Runs one session. `put`, `wake` and `interrupt` work from any thread, the rest only from one."""
+
+    def __init__(
+        self,
+        scheduler: BaseScheduler,
+        config: Config,
+        transport: Transport,
+        clock: Callable[[], float],
+        jitter: Callable[[], float],
+        store: IdStore | None = None,
+        wake: Callable[[], None] = lambda: None,
+    ) -> None:
+        """`clock` returns seconds, and `jitter` a number from 0 to 1. The driver calls `wake` when it has new work."""
+        self.wake = wake
+        self.thread: int | None = None
+        self.error: BaseException | None = None
+        """Why the scheduler stopped, unless it asked for that."""
+        self.is_stopped = False
+        self.is_interrupted = False
+        self._scheduler = scheduler
+        self._session = Session(config)
+        self._transport = transport
+        self._clock = clock
+        self._jitter = jitter
+        self._store = store
+        self._inputs: deque[NetworkInput] = deque()
+        self._work: deque[Callable[[], object]] = deque()
+        self._timers: list[tuple[int, int, Timer]] = []
+        self._timer_numbers = itertools.count()
+        self._answers: set[Answer[Any]] = set()
+        self._awaited: set[Answer[Any]] = set()
+        self._stream: int | None = None
+        self._has_started = self._has_delivered = self._has_failed = False
+        self._is_handling = self._is_async = self._must_interrupt = False
+        self._mailbox = scheduler._proffer_mailbox
+        self._mailbox.open(self, clock)
+
+    @property
+    def identity(self) -> Identity | None:
+        return self._session.identity
+
+    @property
+    def has_room(self) -> bool:
+        return len(self._inputs) < _INPUTS_MAX
+
+    @property
+    def has_work(self) -> bool:
+        if self.is_stopped:
+            return False
+        if self._inputs or self._work or self._mailbox or self._must_interrupt or not self._has_started:
+            return True
+        deadline = self._deadline()
+        return self._session.is_stopped or (deadline is not None and deadline <= self._now())
+
+    def put(self, message: NetworkInput) -> None:
+        self._inputs.append(message)
+        self.wake()
+
+    def interrupt(self) -> None:
+        """Calls `on_interrupt` soon. This is safe in a signal handler."""
+        self.is_interrupted = self._must_interrupt = True
+        self.wake()
+
+    def next_deadline(self) -> float | None:
+        """The time of the next timer, by the clock."""
+        deadline = self._deadline()
+        return None if deadline is None else deadline / SECOND
+
+    def time_to_deadline(self) -> float | None:
+        return self._time_to(self._deadline())
+
+    def settle(self) -> None:
+        """Handles inputs, timers and calls until none is left."""
+        while self.has_work:
+            self.turn()
+
+    async def settle_async(self) -> None:
+        while self.has_work:
+            await self.turn_async()
+
+    def turn(self) -> None:
+        """Handles one batch of inputs."""
+        for handler in self._handlers():
+            try:
+                if inspect.iscoroutine(result := handler()):
+                    result.close()
+                    raise TypeError(f"{result.__qualname__} is async, so its class must derive from AsyncScheduler")
+            except (Exception, SystemExit) as error:
+                self._fail(error)
+
+    async def turn_async(self) -> None:
+        self._is_async = True
+        for handler in self._handlers():
+            try:
+                if inspect.iscoroutine(result := handler()):
+                    await result
+            except (Exception, SystemExit) as error:
+                self._fail(error)
+            except BaseException:
+                # The handler was cancelled, so its updates count as not handled.
+                self._fail(None)
+                raise
+
+    def wait_for(self, answer: Answer[Any], timeout: float | None) -> None:
+        """Keeps the session going while a handler blocks. Other handlers run afterwards."""
+        end = None if timeout is None else self._now() + round(timeout * SECOND)
+        self._exchange()
+        while not answer.done() and (end is None or self._now() < end):
+            if not self._inputs:
+                if self._is_async:
+                    raise RuntimeError("waiting for this answer would block the event loop; use await")
+                self._transport.wait(self._time_to(self._session.next_deadline(), end))
+            self._exchange()
+
+    def on_awaited(self, answer: Answer[Any]) -> None:
+        self._awaited.add(answer)
+        self._exchange()
+        while self._inputs and not answer.done():
+            self._exchange()
+        self.wake()
+
+    def serve_awaited(self) -> float | None:
+        """Keeps the session going while a handler awaits an answer. Returns the seconds until it is needed again."""
+        if self._awaited:
+            self._exchange()
+        return (0 if self._inputs else self._time_to(self._session.next_deadline())) if self._awaited else None
+
+    def close(self) -> None:
+        """Stops at once, without sending anything more."""
+        if self.is_stopped:
+            return
+        self.is_stopped = True
+        if self._stream is not None:
+            self._transport.close(self._stream)
+        self._mailbox.close()
+        for answer in list(self._answers):
+            answer.resolve(SchedulerStopped("the scheduler stopped before the answer arrived"))
+
+    def _handlers(self) -> Iterator[Callable[[], object]]:
+        """Yields the handlers of one batch. Their calls and acknowledgements leave after the last one."""
+        self.thread = threading.get_ident()
+        self._take_inputs()
+        self._take_timers()
+        if self._must_interrupt:
+            self._must_interrupt = False
+            self._work.append(partial(self._call_handler, "on_interrupt"))
+        self._is_handling = True
+        while self._work or self._has_delivered:
+            if self._work:
+                yield self._work.popleft()
+            else:
+                self._has_delivered = False
+                yield partial(self._call_handler, "after_events")
+        self._is_handling = False
+        if self._session.is_stopped:
+            self.close()
+            return
+        self._take_calls()
+        self._handle(messages.HandlerFailed() if self._has_failed else messages.Handled())
+
+    def _call_handler(self, name: str, *arguments: object) -> object:
+        return getattr(self._scheduler, name)(*arguments)
+
+    def _fail(self, error: BaseException | None) -> None:
+        """No handler runs from now on, and the calls of this batch are not sent."""
+        if error is not None and not (self._has_failed and self.error):
+            self.error = error
+        self._has_failed, self._has_delivered = True, False
+        self._work.clear()
+        self._timers.clear()
+        discarded = self._mailbox.discard_calls()
+        if isinstance(error, SystemExit) and messages.Teardown() in discarded:
+            self._handle(messages.Teardown())
+
+    def _exchange(self) -> None:
+        self._take_calls()
+        self._take_inputs()
+
+    def _take_calls(self) -> None:
+        for call in self._mailbox.take_questions() if self._is_handling else self._mailbox.take_calls():
+            if isinstance(call, messages.Ask):
+                self._answers.add(call.ticket)
+            self._handle(call)
+
+    def _take_inputs(self) -> None:
+        if not self._has_started:
+            self._has_started = True
+            # The next scheduler needs a higher incarnation than this one, even if this one dies at once.
+            if self.identity:
+                self._store_identity(self.identity)
+            if self._has_failed:
+                self.close()
+        for _ in range(_BATCH_MAX):
+            if not self._inputs:
+                break
+            self._handle(self._inputs.popleft())
+        self._handle(messages.Tick())
+
+    def _take_timers(self) -> None:
+        now = self._now()
+        for timer in self._mailbox.take_timers():
+            if not self._has_failed:
+                heapq.heappush(self._timers, (now + round(timer.delay * SECOND), next(self._timer_numbers), timer))
+        while self._timers and self._timers[0][0] <= now:
+            self._work.append(heapq.heappop(self._timers)[2])
+
+    def _handle(self, message: messages.Input) -> None:
+        if self.is_stopped:
+            return
+        answered = []
+        for effect in self._session.handle(self._now(), round(self._jitter() * 1000), message):
+            match effect:
+                case messages.Deliver(handler, arguments) if not self._has_failed:
+                    self._has_delivered = True
+                    self._work.append(partial(self._call_handler, handler, *arguments))
+                case messages.SendCall(call, method, request):
+                    self._transport.call(call, method, request)
+                case messages.OpenStream(stream, leader, subscription):
+                    self._stream = stream
+                    self._transport.open(stream, leader, subscription)
+                case messages.CloseStream(stream):
+                    self._stream = None
+                    self._transport.close(stream)
+                case messages.Answered():
+                    answered.append(effect)
+                case messages.StoreIdentity(identity):
+                    self._store_identity(identity)
+                case messages.Stopped(error):
+                    self.error = self.error or error
+        # The callbacks of an answer may wait for another one, so they must not run between two effects.
+        for effect in answered:
+            self._answers.discard(effect.ticket)
+            self._awaited.discard(effect.ticket)
+            effect.ticket.resolve(effect.result)
+
+    def _store_identity(self, identity: Identity | None) -> None:
+        if identity:
+            object.__setattr__(self._scheduler, "framework_id", identity.framework_id)
+        try:
+            if self._store and identity:
+                self._store.write(identity)
+            elif self._store:
+                self._store.remove()
+        except Exception as error:
+            self._fail(error)
+
+    def _now(self) -> int:
+        return round(self._clock() * SECOND)
+
+    def _deadline(self) -> int | None:
+        if self.is_stopped:
+            return None
+        while self._timers and self._timers[0][2].function is None:
+            heapq.heappop(self._timers)
+        return _earliest(self._session.next_deadline(), self._timers[0][0] if self._timers else None)
+
+    def _time_to(self, *deadlines: int | None) -> float | None:
+        deadline = _earliest(*deadlines)
+        return None if deadline is None else min(max(deadline - self._now(), 0) / SECOND, threading.TIMEOUT_MAX)
+
+
+def _earliest(*deadlines: int | None) -> int | None:
+    return min((deadline for deadline in deadlines if deadline is not None), default=None)
