@@ -1,9 +1,10 @@
 #!/usr/bin/env bash
 # Runs the tests. As root, it first installs the Debian packages that they need. Otherwise it lists the missing ones.
 #
-#   tests/run.sh                    formatting, clippy and all tests
+#   tests/run.sh                    formatting, clippy and all tests, with those of the Python package
 #   tests/run.sh PART [FILTER]      one crate, by name or directory, and the crates that depend on it; no whole clusters
-#   tests/run.sh FILTER             formatting, clippy and the tests whose names contain FILTER
+#   tests/run.sh frameworks/python  the Python package. Further arguments go to pytest
+#   tests/run.sh FILTER             formatting, clippy and the Rust tests whose names contain FILTER
 #   tests/run.sh --install [PART]   only installs the packages
 set -euo pipefail
 # Tasks of other Unix users run the programs that are built here.
@@ -61,6 +62,24 @@ console=(
 counts=(
     "strace:/usr/bin/strace"
 )
+go=(
+    "golang-github-golang-protobuf-1-5-dev:/usr/share/doc/golang-github-golang-protobuf-1-5-dev"
+    "golang-go:/usr/bin/go"
+    "golang-google-genproto-dev:/usr/share/doc/golang-google-genproto-dev"
+    "golang-google-grpc-dev:/usr/share/doc/golang-google-grpc-dev"
+    "golang-google-protobuf-dev:/usr/share/doc/golang-google-protobuf-dev"
+    "protobuf-compiler:/usr/bin/protoc"
+    "protoc-gen-go:/usr/bin/protoc-gen-go"
+    "protoc-gen-go-grpc:/usr/bin/protoc-gen-go-grpc"
+)
+python=(
+    "git:/usr/bin/git"
+    "pypy3:/usr/bin/pypy3"
+    "openssl:/usr/bin/openssl"
+    "python3:/usr/bin/python3"
+    "python3-venv:/usr/share/doc/python3-venv"
+    "zookeeper:/usr/share/java/zookeeper.jar"
+)
 
 nextest_version=0.9.143
 
@@ -89,7 +108,8 @@ packages_of() {
         haproxy-gen | haproxy-gen-core) entries+=("${traffic[@]}") ;;
         history) entries+=("${database[@]}") ;;
         proffer::cluster) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${mpi[@]}") ;;
-        e2e) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${database[@]}" "${console[@]}" "${counts[@]}") ;;
+        e2e) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${database[@]}" "${console[@]}" "${counts[@]}" "${go[@]}") ;;
+        frameworks/python) entries+=("${containers[@]}" "${python[@]}") ;;
         esac
     done
     printf '%s\n' "${entries[@]}" | sort -u
@@ -160,20 +180,24 @@ fi
 
 part=
 [ $# = 0 ] || part=$(crate_of "$1")
-if [ -n "$part" ]; then
+if [[ ${1:-} =~ ^frameworks/python/?$ ]]; then
+    shift
+    part=frameworks/python
+    crates=("$part")
+elif [ -n "$part" ]; then
     shift
     mapfile -t crates < <(echo "$part" && dependents_of "$part")
     selection=$(printf 'package(=%s) | ' "${crates[@]}")
     selection=(-E "package(=$part) | ((${selection}none()) - binary_id(=proffer::cluster))")
     [ "$part" != proffer ] || crates+=(proffer::cluster)
 else
-    crates=(agent-executor haproxy-gen history proffer::cluster e2e)
+    crates=(agent-executor haproxy-gen history proffer::cluster e2e frameworks/python)
     selection=()
 fi
 mapfile -t needed < <(packages_of "${crates[@]}")
 install_missing "${needed[@]}"
 if $install_only; then exit; fi
-find_nextest
+[ "$part" = frameworks/python ] || find_nextest
 
 # Tasks of secured clusters run the built programs as other Unix users, to whom this directory may be closed.
 programs=$(mktemp -d)
@@ -196,5 +220,10 @@ while read -r program; do
     ln "$program" "$programs" 2>/dev/null || cp "$program" "$programs"
 done <<<"$built"
 
+if [ "$part" = frameworks/python ]; then
+    tests/python.sh ${1+newest "$@"}
+    exit
+fi
 cargo nextest run --workspace "${features[@]}" --no-fail-fast "${selection[@]}" "$@"
 [ -n "$part" ] || cargo test --workspace "${features[@]}" --doc --quiet
+[ -n "$part" ] || [ $# -gt 0 ] || tests/python.sh

@@ -29,6 +29,7 @@ class LocalCluster:
         batch=False,
         master_flags=(),
         agent_flags=(),
+        ca=None,
     ):
         self.binary = binary
         # Tasks of a secured cluster run as nobody, and write here.
@@ -36,9 +37,11 @@ class LocalCluster:
         self.directory.chmod(0o1777)
         self.masters = [f"127.0.0.1:{free_port()}" for _ in range(masters)]
         self.master = self.masters[0]
+        self.agents = [f"127.0.0.1:{free_port()}" for _ in range(agents)]
         self.token = "none"
         self.processes = {}
         self._secure = secure
+        self._ca = ca
         self._master_flags = ["--secure"] * secure + list(master_flags)
         self._agent_flags = ["--resources", resources, *agent_flags]
         self._join = []
@@ -71,7 +74,7 @@ class LocalCluster:
         return {**os.environ, **own, "XDG_CONFIG_HOME": str(self.directory / "config")}
 
     def client(self):
-        return proffer.Cluster(**self.arguments)
+        return proffer.Cluster(**self.arguments, ca=self._ca)
 
     def run(self, *arguments):
         """Runs the `proffer` command as the administrator, and returns its output."""
@@ -114,7 +117,8 @@ class LocalCluster:
         self._start_role(f"master{index}", "master", flags)
 
     def start_agent(self, index):
-        own = ["--master", ",".join(self.masters), "--listen", "127.0.0.1:0", "--hostname", f"agent{index}"]
+        listen = self.agents[index] if index < len(self.agents) else "127.0.0.1:0"
+        own = ["--master", ",".join(self.masters), "--listen", listen, "--hostname", f"agent{index}"]
         # Sandboxes are kept even if the machine's disk is nearly full.
         flags = [*own, "--stop-tasks", "--gc-disk-headroom", "0", *self._agent_flags, *self._join]
         self._start_role(f"agent{index}", "agent", flags)
