@@ -1,6 +1,6 @@
 //! What a handler may do.
 
-use crate::{Handle, driver::Timers};
+use crate::{Handle, timers::Timers};
 use framework_core::{Question, Ticket, UserCall};
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, Offer, OfferId, Role, TaskId, TaskInfo, TaskStatus,
@@ -128,6 +128,13 @@ impl Context<'_> {
     /// Starts a timer. After `wait`, the driver calls [`crate::Scheduler::timer`] with `token`.
     pub fn after(&mut self, wait: Duration, token: u64) {
         self.timers.set(wait, token);
+    }
+
+    /// Reads the clock of the timers. Only differences between its values have a meaning. In a test's world, this is
+    /// the simulated time.
+    #[must_use]
+    pub fn now(&self) -> Duration {
+        self.timers.now().0
     }
 
     /// Stops the driver. The framework stays registered and its tasks keep running until the failover timeout expires.

@@ -1,29 +1,25 @@
 //! The loop that connects a session, a scheduler and the network.
 
 use crate::{
-    Context, Error, Handle, MasterAddress, Scheduler, connect,
+    Error, Handle, MasterAddress, Scheduler, connect,
     handle::Command,
+    handlers::Handlers,
     identity::{IdStore, Identity},
+    timers::Clock,
     transport,
 };
-use framework_core::{
-    Config, Effect, Input, Moment, Outcome, Session, StreamEnd, StreamId, Ticket, Unanswered, UserCall,
-};
+use framework_core::{Config, Effect, Input, Moment, Session, StreamEnd, StreamId};
 use proffer_client::discovery::{Discovery, Leader, Retry};
 use proffer_proto::v1::scheduler_service_client::SchedulerServiceClient;
-use proto_types::{
-    SchedulerEvent,
-    scheduling::{Reply, Subscribe},
-    time::Monotonic,
-};
+use proto_types::scheduling::Subscribe;
 use std::{
-    collections::{BTreeSet, HashMap},
+    collections::HashMap,
     hash::{BuildHasher, RandomState},
     pin::pin,
     time::Duration,
 };
 use tokio::{
-    sync::{mpsc, oneshot},
+    sync::mpsc,
     task::{AbortHandle, JoinSet},
     time::Instant,
 };
@@ -36,30 +32,6 @@ const DETECTION_TIMEOUT: Duration = Duration::from_secs(8);
 /// Inputs that may wait; then the event stream waits, and the master sees a slow reader.
 const INPUTS_MAX: usize = 1024;
 
-/// Times that handlers asked for.
-#[derive(Debug)]
-pub(crate) struct Timers {
-    set: BTreeSet<(Instant, u64, u64)>,
-    next: u64,
-}
-
-impl Timers {
-    pub(crate) fn set(&mut self, wait: Duration, token: u64) {
-        self.next += 1;
-        self.set.insert((Instant::now() + wait, self.next, token));
-    }
-
-    fn next_due(&self) -> Option<Instant> {
-        self.set.first().map(|(due, ..)| *due)
-    }
-
-    fn take_due(&mut self, now: Instant) -> Option<u64> {
-        let first = *self.set.first().filter(|(due, ..)| *due <= now)?;
-        self.set.remove(&first);
-        Some(first.2)
-    }
-}
-
 /// Who leads, for a stream that waits for it.
 struct Found {
     stream: StreamId,
@@ -71,10 +43,9 @@ struct Found {
 pub(crate) struct Driver<'a, S> {
     session: Session,
     scheduler: &'a mut S,
-    masters: String,
+    handlers: Handlers,
     id_store: Option<IdStore>,
     incarnation: u64,
-    handle: Handle,
     started: Instant,
     inputs: mpsc::Sender<Input>,
     client: Option<SchedulerServiceClient<Channel>>,
@@ -84,16 +55,8 @@ pub(crate) struct Driver<'a, S> {
     given: Vec<String>,
     /// A stream that waits until somebody leads.
     waiting: Option<StreamId>,
-    /// Whether a subscription stands, or stood when the scheduler last heard of it.
-    subscribed: bool,
-    /// Whether the scheduler got an event since the last [`Scheduler::after_events`].
-    has_delivered: bool,
     found: mpsc::Sender<Found>,
     work: JoinSet<()>,
-    calls: Vec<UserCall>,
-    timers: Timers,
-    answers: HashMap<Ticket, oneshot::Sender<Result<Reply, Unanswered>>>,
-    next_ticket: u64,
 }
 
 impl<'a, S: Scheduler> Driver<'a, S> {
@@ -112,28 +75,23 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             id_store.write(&Identity { framework: framework.clone(), cluster: cluster.clone(), incarnation }).await?;
         }
         let given: Vec<MasterAddress> = config.masters.iter().map(|master| master.parse()).collect::<Result<_, _>>()?;
+        let masters = given.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        let started = Instant::now();
         let mut driver = Self {
             discovery: connect::discovery(&given),
             given: config.masters.clone(),
-            masters: given.iter().map(ToString::to_string).collect::<Vec<_>>().join(", "),
+            handlers: Handlers::new(handle, masters, Clock::Since(started)),
             session: Session::new(config),
             scheduler,
             id_store,
             incarnation,
-            handle,
-            started: Instant::now(),
+            started,
             inputs: sender,
             client: None,
             streams: HashMap::new(),
             waiting: None,
-            subscribed: false,
-            has_delivered: false,
             found,
             work: JoinSet::new(),
-            calls: Vec::new(),
-            timers: Timers { set: BTreeSet::new(), next: 0 },
-            answers: HashMap::new(),
-            next_ticket: 0,
         };
         let mut batch = vec![Input::Start];
         let mut asked = Vec::new();
@@ -141,7 +99,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
         let mut timer = pin!(tokio::time::sleep_until(driver.started));
         loop {
             for command in asked.drain(..) {
-                driver.on_command(command);
+                driver.handlers.on_command(driver.scheduler, command);
             }
             if let Some(end) = driver.settle(batch.drain(..)).await? {
                 return end;
@@ -157,18 +115,17 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                 _ = commands.recv_many(&mut asked, BATCH_MAX) => {}
                 () = &mut timer, if due.is_some() => {}
             }
-            driver.on_timers();
+            driver.handlers.on_timers(driver.scheduler);
             batch.push(Input::Tick);
         }
     }
 
     fn next_due(&self) -> Option<Instant> {
-        let session = self.session.next_deadline().map(|due| self.started + due.0);
-        [session, self.timers.next_due()].into_iter().flatten().min()
+        self.handlers.next_deadline(&self.session).and_then(|due| self.started.checked_add(due.0))
     }
 
     fn moment(&self) -> Moment {
-        let now = Monotonic(self.started.elapsed());
+        let now = self.handlers.timers.now();
         // Random enough for pauses, and needs no library and no system call.
         let chance = RandomState::new().hash_one(now);
         Moment { now, jitter_permille: (chance % 1001) as u16 }
@@ -184,19 +141,12 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             }
         }
         loop {
-            if std::mem::take(&mut self.has_delivered) {
-                self.call_handler(|scheduler, context| scheduler.after_events(context));
-            }
             let moment = self.moment();
-            let mut effects = Vec::new();
-            for call in std::mem::take(&mut self.calls) {
-                effects.extend(self.session.handle(moment, Input::User(call)));
-            }
-            effects.extend(self.session.handle(moment, Input::Handled));
+            let effects = self.handlers.finish_batch(self.scheduler, &mut self.session, moment);
             if let Some(end) = self.carry_out(effects).await? {
                 return Ok(Some(end));
             }
-            if self.calls.is_empty() && !self.has_delivered {
+            if self.handlers.is_idle() {
                 return Ok(None);
             }
         }
@@ -217,13 +167,8 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                         self.work.spawn(transport::call(client, call, (session, body), self.inputs.clone()));
                     }
                 }
-                Effect::Deliver(notice) => self.deliver(notice),
-                Effect::Answer { ticket, result } => {
-                    if let Some(answer) = self.answers.remove(&ticket) {
-                        // Whoever asked may have gone.
-                        let _ = answer.send(result);
-                    }
-                }
+                Effect::Deliver(notice) => self.handlers.deliver(self.scheduler, notice),
+                Effect::Answer { ticket, result } => self.handlers.answer(ticket, result),
                 Effect::Keep { framework, cluster } => {
                     if let Some(id_store) = &self.id_store {
                         id_store.write(&Identity { framework, cluster, incarnation: self.incarnation }).await?;
@@ -234,7 +179,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                         id_store.remove().await?;
                     }
                 }
-                Effect::Stop(outcome) => return Ok(Some(self.end(outcome))),
+                Effect::Stop(outcome) => return Ok(Some(self.handlers.end(outcome))),
             }
         }
         Ok(None)
@@ -277,70 +222,6 @@ impl<'a, S: Scheduler> Driver<'a, S> {
             let _ = inputs.send(Input::StreamEnded { stream, end }).await;
         });
         self.streams.insert(stream, task);
-    }
-
-    fn on_command(&mut self, command: Command) {
-        match command {
-            Command::Call(call) => self.calls.push(call),
-            Command::Wake => self.call_handler(|scheduler, context| scheduler.woken(context)),
-            Command::Ask { question, answer } => {
-                self.next_ticket += 1;
-                let ticket = Ticket(self.next_ticket);
-                self.answers.insert(ticket, answer);
-                self.calls.push(UserCall::Ask { ticket, question });
-            }
-        }
-    }
-
-    fn on_timers(&mut self) {
-        let now = Instant::now();
-        while let Some(token) = self.timers.take_due(now) {
-            self.call_handler(|scheduler, context| scheduler.timer(context, token));
-        }
-    }
-
-    fn call_handler(&mut self, handler: impl FnOnce(&mut S, &mut Context<'_>)) {
-        let mut context = Context { calls: &mut self.calls, timers: &mut self.timers, handle: &self.handle };
-        handler(self.scheduler, &mut context);
-    }
-
-    fn deliver(&mut self, notice: SchedulerEvent) {
-        self.has_delivered = true;
-        let was_subscribed = self.subscribed;
-        match notice {
-            SchedulerEvent::Subscribed { .. } => self.subscribed = true,
-            SchedulerEvent::Disconnected { .. } => self.subscribed = false,
-            _ => {}
-        }
-        let masters = if was_subscribed { String::new() } else { format!("no master at {}: ", self.masters) };
-        self.call_handler(|scheduler, context| match notice {
-            SchedulerEvent::Subscribed { framework, resumed } => scheduler.subscribed(context, &framework, resumed),
-            SchedulerEvent::Disconnected { message } => scheduler.disconnected(context, &format!("{masters}{message}")),
-            SchedulerEvent::Offers(offers) => scheduler.offers(context, offers),
-            SchedulerEvent::Rescinded(offers) => scheduler.rescinded(context, offers),
-            SchedulerEvent::Update(status) => scheduler.update(context, status),
-            SchedulerEvent::Rejected { task, rejection } => scheduler.rejected(context, task, rejection),
-            SchedulerEvent::Message { agent, executor, data } => scheduler.message(context, agent, executor, data),
-            SchedulerEvent::Failure { agent, executor, message } => {
-                scheduler.failure(context, agent, executor, &message)
-            }
-            SchedulerEvent::AgentNotices(notices) => scheduler.agent_notices(context, notices),
-            SchedulerEvent::Refused { call, refusal } => scheduler.refused(context, call, refusal),
-        });
-    }
-
-    fn end(&self, outcome: Outcome) -> Result<(), Error> {
-        match outcome {
-            Outcome::Asked | Outcome::TornDown => Ok(()),
-            Outcome::TeardownUnconfirmed { message } => Err(Error::TeardownUnconfirmed(message)),
-            Outcome::NeverConnected { message } => Err(Error::Unreachable { masters: self.masters.clone(), message }),
-            Outcome::Superseded { message, by } => {
-                self.handle.superseded(by);
-                Err(Error::Superseded(message))
-            }
-            Outcome::Removed { message } => Err(Error::Removed(message)),
-            Outcome::Refused(refusal) => Err(Error::Refused(refusal)),
-        }
     }
 }
 

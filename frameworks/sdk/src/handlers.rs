@@ -1,0 +1,140 @@
+//! Calls a scheduler's handlers and collects their calls. Nothing here does I/O, so a test's world uses it too.
+
+use crate::{
+    Context, Error, Handle, Scheduler,
+    handle::Command,
+    timers::{Clock, Timers},
+};
+use framework_core::{Effect, Input, Moment, Outcome, Session, Ticket, Unanswered, UserCall};
+use proto_types::{SchedulerEvent, scheduling::Reply, time::Monotonic};
+use std::collections::HashMap;
+use tokio::sync::oneshot;
+
+#[derive(Debug)]
+pub(crate) struct Handlers {
+    pub(crate) handle: Handle,
+    pub(crate) timers: Timers,
+    /// The masters' addresses, for messages.
+    masters: String,
+    /// Whether a subscription stands, or stood when the scheduler last heard of it.
+    subscribed: bool,
+    /// Whether the scheduler got an event since the last [`Scheduler::after_events`].
+    has_delivered: bool,
+    calls: Vec<UserCall>,
+    answers: HashMap<Ticket, oneshot::Sender<Result<Reply, Unanswered>>>,
+    next_ticket: u64,
+}
+
+impl Handlers {
+    pub(crate) fn new(handle: Handle, masters: String, clock: Clock) -> Self {
+        Self {
+            handle,
+            timers: Timers::new(clock),
+            masters,
+            subscribed: false,
+            has_delivered: false,
+            calls: Vec::new(),
+            answers: HashMap::new(),
+            next_ticket: 0,
+        }
+    }
+
+    /// When the next timer of the session or of the scheduler expires.
+    pub(crate) fn next_deadline(&self, session: &Session) -> Option<Monotonic> {
+        [session.next_deadline(), self.timers.next_due()].into_iter().flatten().min()
+    }
+
+    /// Whether [`Self::finish_batch`] has nothing to do.
+    pub(crate) fn is_idle(&self) -> bool {
+        self.calls.is_empty() && !self.has_delivered
+    }
+
+    /// Passes the collected calls to the session, and tells it that the scheduler has handled all events.
+    pub(crate) fn finish_batch(
+        &mut self,
+        scheduler: &mut impl Scheduler,
+        session: &mut Session,
+        moment: Moment,
+    ) -> Vec<Effect> {
+        if std::mem::take(&mut self.has_delivered) {
+            scheduler.after_events(&mut self.context());
+        }
+        let mut effects = Vec::new();
+        for call in std::mem::take(&mut self.calls) {
+            effects.extend(session.handle(moment, Input::User(call)));
+        }
+        effects.extend(session.handle(moment, Input::Handled));
+        effects
+    }
+
+    pub(crate) fn on_command(&mut self, scheduler: &mut impl Scheduler, command: Command) {
+        match command {
+            Command::Call(call) => self.calls.push(call),
+            Command::Wake => scheduler.woken(&mut self.context()),
+            Command::Ask { question, answer } => {
+                self.next_ticket += 1;
+                let ticket = Ticket(self.next_ticket);
+                self.answers.insert(ticket, answer);
+                self.calls.push(UserCall::Ask { ticket, question });
+            }
+        }
+    }
+
+    pub(crate) fn on_timers(&mut self, scheduler: &mut impl Scheduler) {
+        for token in self.timers.take_due() {
+            scheduler.timer(&mut self.context(), token);
+        }
+    }
+
+    pub(crate) fn answer(&mut self, ticket: Ticket, result: Result<Reply, Unanswered>) {
+        if let Some(answer) = self.answers.remove(&ticket) {
+            // Whoever asked may have gone.
+            let _ = answer.send(result);
+        }
+    }
+
+    pub(crate) fn deliver(&mut self, scheduler: &mut impl Scheduler, event: SchedulerEvent) {
+        self.has_delivered = true;
+        let was_subscribed = self.subscribed;
+        match event {
+            SchedulerEvent::Subscribed { .. } => self.subscribed = true,
+            SchedulerEvent::Disconnected { .. } => self.subscribed = false,
+            _ => {}
+        }
+        let masters = if was_subscribed { String::new() } else { format!("no master at {}: ", self.masters) };
+        let context = &mut self.context();
+        match event {
+            SchedulerEvent::Subscribed { framework, resumed } => scheduler.subscribed(context, &framework, resumed),
+            SchedulerEvent::Disconnected { message } => scheduler.disconnected(context, &format!("{masters}{message}")),
+            SchedulerEvent::Offers(offers) => scheduler.offers(context, offers),
+            SchedulerEvent::Rescinded(offers) => scheduler.rescinded(context, offers),
+            SchedulerEvent::Update(status) => scheduler.update(context, status),
+            SchedulerEvent::Rejected { task, rejection } => scheduler.rejected(context, task, rejection),
+            SchedulerEvent::Message { agent, executor, data } => scheduler.message(context, agent, executor, data),
+            SchedulerEvent::Failure { agent, executor, message } => {
+                scheduler.failure(context, agent, executor, &message)
+            }
+            SchedulerEvent::AgentNotices(notices) => scheduler.agent_notices(context, notices),
+            SchedulerEvent::Refused { call, refusal } => scheduler.refused(context, call, refusal),
+        }
+    }
+
+    /// What [`crate::Framework::run`] returns.
+    pub(crate) fn end(&self, outcome: Outcome) -> Result<(), Error> {
+        match outcome {
+            Outcome::Asked | Outcome::TornDown => Ok(()),
+            Outcome::TeardownUnconfirmed { message } => Err(Error::TeardownUnconfirmed(message)),
+            Outcome::NeverConnected { message } => Err(Error::Unreachable { masters: self.masters.clone(), message }),
+            Outcome::Superseded { message, by } => {
+                self.handle.superseded(by);
+                Err(Error::Superseded(message))
+            }
+            Outcome::Removed { message } => Err(Error::Removed(message)),
+            Outcome::Refused(refusal) => Err(Error::Refused(refusal)),
+        }
+    }
+
+    fn context(&mut self) -> Context<'_> {
+        Context { calls: &mut self.calls, timers: &mut self.timers, handle: &self.handle }
+    }
+}
