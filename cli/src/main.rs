@@ -21,6 +21,7 @@ mod output;
 mod security;
 mod services;
 mod task;
+mod test_world;
 mod up;
 
 use arguments::{Cli, Command, Lazy};
@@ -122,6 +123,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Group(Lazy(options)) => services::group::run(*options).await,
         Command::Pod(Lazy(options)) => services::pod::run(options).await,
         Command::Deployment(Lazy(options)) => services::deployment::run(options).await,
+        Command::TestWorld => test_world::run(),
         Command::DemoService => demo::serve().await,
         Command::Top(Lazy(options)) => inspect::top::run(options).await,
         Command::History(Lazy(options)) => inspect::history::run(options).await,

@@ -156,6 +156,9 @@ pub(crate) enum Command {
     /// Serve the demonstration's web pages; its instances run this.
     #[command(hide = true)]
     DemoService,
+    /// Serve simulated clusters on standard input and output; Python's `proffer.testing` starts this.
+    #[command(hide = true)]
+    TestWorld,
     /// Print shell completions.
     Completions(Lazy<completions::Options>),
     /// Generate ZooKeeper's configuration, protos, man pages, example configuration files or the command reference.

@@ -25,12 +25,12 @@ use tokio::sync::mpsc;
 /// A framework that is ready to run.
 #[derive(Debug)]
 pub struct Framework {
-    config: Config,
-    id_store: Option<IdStore>,
+    pub(crate) config: Config,
+    pub(crate) id_store: Option<IdStore>,
     /// The incarnation was chosen, and not by the clock.
-    chosen: bool,
-    handle: Handle,
-    commands: mpsc::Receiver<Command>,
+    pub(crate) chosen: bool,
+    pub(crate) handle: Handle,
+    pub(crate) commands: mpsc::Receiver<Command>,
 }
 
 /// Describes a framework.
@@ -102,6 +102,14 @@ impl Framework {
             }
         }
         Box::pin(Driver::run(self.config, self.id_store, self.handle, self.commands, scheduler)).await
+    }
+}
+
+impl TryFrom<Builder> for Framework {
+    type Error = Error;
+
+    fn try_from(builder: Builder) -> Result<Self, Error> {
+        builder.build()
     }
 }
 

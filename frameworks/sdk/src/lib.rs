@@ -24,11 +24,15 @@ mod election;
 mod error;
 pub mod executor;
 mod handle;
+mod handlers;
 mod identity;
 mod invalid_task;
 pub mod operator;
 mod scheduler;
 mod task;
+#[cfg(feature = "testing")]
+pub mod testing;
+mod timers;
 mod transport;
 mod validate;
 

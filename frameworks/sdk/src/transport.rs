@@ -96,7 +96,7 @@ async fn make(mut client: SchedulerServiceClient<Channel>, request: Request) -> 
     })
 }
 
-fn stream_end(status: &Status) -> StreamEnd {
+pub(crate) fn stream_end(status: &Status) -> StreamEnd {
     match read(status) {
         Some(Problem::NotLeader { leader }) => StreamEnd::NotLeader(leader),
         Some(Problem::TooSlow) => {
@@ -108,7 +108,7 @@ fn stream_end(status: &Status) -> StreamEnd {
     }
 }
 
-fn call_end(status: &Status) -> CallEnd {
+pub(crate) fn call_end(status: &Status) -> CallEnd {
     match read(status) {
         Some(Problem::NotLeader { leader }) => CallEnd::NotLeader(leader),
         Some(Problem::Refused(refusal)) => CallEnd::Refused(refusal),

@@ -1,0 +1,199 @@
+//! The real cores of a master, of agents and of executors, connected in memory.
+//!
+//! The scheduler is outside, and exchanges encoded messages with the master. [`super::World`] and the command
+//! `proffer test-world` both use this, so tests behave the same in Rust and in Python. Their loop for one step is:
+//! call the step's method, exchange messages until there are none, and while [`Cluster::is_waiting`], call
+//! [`Cluster::move_time`] and exchange messages again.
+
+mod agent;
+mod connection;
+mod executor;
+mod steps;
+mod time;
+
+pub use connection::ToScheduler;
+pub use steps::InvalidStep;
+
+use super::StartedTask;
+use agent::Agent;
+use connection::Connection;
+use master_core::{Body, Change, Config, Input, LinkId, Master, OperatorReply, effect::AgentState};
+use proto_types::{
+    AgentId, ClusterId, Epoch, ExecutorId, Now, OfferId,
+    link::ToAgent,
+    registry::RegistryChange,
+    scheduling::{Refusal, Reply},
+    time::Monotonic,
+};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use time::Wait;
+
+/// After this many rounds per agent without a launch, further rounds wait for the clock. Otherwise, a scheduler that
+/// declines without a filter would get the same offer forever.
+const IDLE_ROUNDS_PER_AGENT: usize = 8;
+
+/// A simulated cluster.
+#[derive(Debug)]
+pub struct Cluster {
+    master: Master,
+    registry: Vec<RegistryChange>,
+    /// By hostname.
+    agents: BTreeMap<String, Agent>,
+    environment: Environment,
+    connection: Connection,
+    /// The hostname of each link's agent.
+    links: BTreeMap<LinkId, String>,
+    /// The last number of a link or stream.
+    last_number: u64,
+    offers: BTreeSet<OfferId>,
+    unreachable: BTreeSet<AgentId>,
+    idle_rounds: usize,
+    wait: Option<Wait>,
+}
+
+/// What all agents share.
+#[derive(Debug)]
+struct Environment {
+    now: Now,
+    to_master: VecDeque<Input>,
+    started: Vec<StartedTask>,
+    /// What the scheduler has sent to executors.
+    messages: Vec<(ExecutorId, Vec<u8>)>,
+}
+
+/// The master's answer to an input.
+enum Answer {
+    Scheduler(Result<Reply, Refusal>),
+    Operator(Result<OperatorReply, Refusal>),
+}
+
+impl Default for Cluster {
+    fn default() -> Self {
+        let now = time::at(Monotonic::default());
+        Self {
+            master: elect(Epoch(1), Vec::new(), now),
+            registry: Vec::new(),
+            agents: BTreeMap::new(),
+            environment: Environment { now, to_master: VecDeque::new(), started: Vec::new(), messages: Vec::new() },
+            connection: Connection::default(),
+            links: BTreeMap::new(),
+            last_number: 0,
+            offers: BTreeSet::new(),
+            unreachable: BTreeSet::new(),
+            idle_rounds: 0,
+            wait: None,
+        }
+    }
+}
+
+impl Cluster {
+    /// All tasks that agents have started, in order.
+    #[must_use]
+    pub fn started(&self) -> &[StartedTask] {
+        &self.environment.started
+    }
+
+    /// The positions in [`Self::started`] of the tasks whose processes run, in order.
+    #[must_use]
+    pub fn running(&self) -> Vec<usize> {
+        let executors = self.agents.values().flat_map(|agent| agent.executors.values());
+        let processes = executors.flat_map(|executor| executor.processes.values());
+        let mut numbers: Vec<usize> = processes.map(|process| process.number).collect();
+        numbers.sort_unstable();
+        numbers
+    }
+
+    /// The number of offers that the scheduler has not answered.
+    #[must_use]
+    pub fn outstanding_offers(&self) -> usize {
+        self.offers.len()
+    }
+
+    /// All messages that have reached executors, in order.
+    #[must_use]
+    pub fn executor_messages(&self) -> &[(ExecutorId, Vec<u8>)] {
+        &self.environment.messages
+    }
+
+    /// Lets the master and the agents talk until they are done, and then allocates.
+    fn settle(&mut self) {
+        self.deliver_to_master();
+        let offers = self.offers.len();
+        while self.idle_rounds < self.idle_rounds_max() && self.master.wants_allocation() {
+            self.give(Input::Allocate);
+        }
+        self.idle_rounds += usize::from(self.offers.len() > offers);
+    }
+
+    fn idle_rounds_max(&self) -> usize {
+        IDLE_ROUNDS_PER_AGENT * self.agents.len().max(1)
+    }
+
+    fn deliver_to_master(&mut self) {
+        while let Some(input) = self.environment.to_master.pop_front() {
+            self.give(input);
+        }
+    }
+
+    /// Writes to the registry take no time, so all effects leave at once.
+    fn give(&mut self, input: Input) -> Option<Answer> {
+        let (mut effects, mut answer) = (Vec::new(), None);
+        self.master.handle(self.environment.now, input, &mut effects);
+        for effect in effects {
+            match effect.body {
+                Body::Append(_, change) => self.registry.push(*change),
+                Body::ToAgent(link, message) => self.send_to_agent(link, message),
+                Body::CloseLink(link) => self.close_link(link),
+                Body::ToScheduler(connection, event) => self.connection.send(connection, &event),
+                Body::RefuseSubscription(connection, refusal) => self.connection.refuse(connection, &refusal),
+                Body::CloseConnection(connection) => self.connection.close(connection),
+                Body::Reply(_, reply) => answer = Some(Answer::Scheduler(reply)),
+                Body::OperatorReply(_, reply) => answer = Some(Answer::Operator(reply)),
+                Body::Changed(change) => self.note(change),
+                // No epoch is ever higher than the leader's.
+                Body::EndTerm(_) => {}
+            }
+        }
+        answer
+    }
+
+    fn send_to_agent(&mut self, link: LinkId, message: ToAgent) {
+        let Some(agent) = self.links.get(&link).and_then(|hostname| self.agents.get_mut(hostname)) else { return };
+        match &message {
+            ToAgent::Registered { id, .. } => agent.id = Some(id.clone()),
+            ToAgent::Launch(_) => self.idle_rounds = 0,
+            _ => {}
+        }
+        let (link, epoch) = (agent_core::LinkId(link.0), self.master.epoch());
+        agent.handle(agent_core::Input::FromMaster { link, epoch, message }, &mut self.environment);
+    }
+
+    fn close_link(&mut self, link: LinkId) {
+        let agent = self.links.remove(&link).and_then(|hostname| self.agents.get_mut(&hostname));
+        if let Some(agent) = agent.filter(|agent| agent.link == Some(link)) {
+            agent.disconnect(&mut self.environment);
+        }
+    }
+
+    fn note(&mut self, change: Change) {
+        match change {
+            Change::Offer(id, _) => self.offers.insert(id),
+            Change::OfferRemoved(id) => self.offers.remove(&id),
+            Change::Agent(id, view) if matches!(view.state, AgentState::Unreachable | AgentState::Gone) => {
+                self.unreachable.insert(id)
+            }
+            Change::Agent(id, _) => self.unreachable.remove(&id),
+            _ => return,
+        };
+    }
+
+    fn next_number(&mut self) -> u64 {
+        self.last_number += 1;
+        self.last_number
+    }
+}
+
+fn elect(epoch: Epoch, registry: Vec<RegistryChange>, now: Now) -> Master {
+    let cluster = ClusterId::new("test-world").expect("the id is valid");
+    Master::recover(Config::default(), cluster, epoch, registry, now)
+}

@@ -1,0 +1,74 @@
+//! What a test knows and decides about simulated tasks.
+
+use executor_core::Exit;
+use proto_types::{TaskInfo, TaskStatus, reported_output::TaskOutput};
+use std::sync::Arc;
+
+/// A task that an agent has started.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StartedTask {
+    /// Its description, as its executor got it.
+    pub info: Arc<TaskInfo>,
+    /// The hostname of its agent.
+    pub hostname: String,
+}
+
+/// How a task's process ends.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskEnd {
+    pub(super) exit: Exit,
+    output: TaskOutput,
+    data: Vec<u8>,
+}
+
+impl TaskEnd {
+    /// The process exits with this code. The task is FINISHED if it is 0, and FAILED otherwise.
+    #[must_use]
+    pub fn exit_code(code: i32) -> Self {
+        Self::new(Exit::Code(code))
+    }
+
+    /// This signal ends the process.
+    #[must_use]
+    pub fn signal(signal: i32) -> Self {
+        Self::new(Exit::Signal(signal))
+    }
+
+    /// The kernel kills the process for lack of memory.
+    #[must_use]
+    pub fn out_of_memory() -> Self {
+        Self::new(Exit::OutOfMemory("the task exceeded its memory limit".to_owned()))
+    }
+
+    /// Sets the task's standard output. The scheduler gets it if the task has [`crate::TaskBuilder::report_output`].
+    #[must_use]
+    pub fn stdout(mut self, bytes: impl Into<Vec<u8>>) -> Self {
+        self.output.stdout = bytes.into();
+        self
+    }
+
+    /// Sets the task's standard error, like [`TaskEnd::stdout`].
+    #[must_use]
+    pub fn stderr(mut self, bytes: impl Into<Vec<u8>>) -> Self {
+        self.output.stderr = bytes.into();
+        self
+    }
+
+    /// Sets the data of the last update, as a custom executor can.
+    #[must_use]
+    pub fn data(mut self, bytes: impl Into<Vec<u8>>) -> Self {
+        self.data = bytes.into();
+        self
+    }
+
+    /// Completes the task's last update. The agent drops an output that the task has not requested.
+    pub(super) fn add_to(self, status: &mut TaskStatus) {
+        status.set_output(&self.output);
+        status.data = self.data;
+    }
+
+    fn new(exit: Exit) -> Self {
+        Self { exit, output: TaskOutput::default(), data: Vec::new() }
+    }
+}
