@@ -14,7 +14,17 @@ _EXPORTS = {
     "TaskLaunch": "executor",
     "Jobs": "jobs",
     "Operator": "operator",
+    "CallTimeout": "pool",
     "Pool": "pool",
+    "PoolError": "pool",
+    "PoolStats": "pool",
+    "RemoteTraceback": "pool",
+    "SerializationError": "pool",
+    "Shared": "pool",
+    "Unschedulable": "pool",
+    "VersionMismatch": "pool",
+    "WorkerLost": "pool",
+    "WorkerStartError": "pool",
     "Resources": "resources",
     "Acceptance": "scheduler",
     "Answer": "scheduler",
@@ -62,7 +72,17 @@ if TYPE_CHECKING:
     from proffer.executor import TaskLaunch as TaskLaunch
     from proffer.jobs import Jobs as Jobs
     from proffer.operator import Operator as Operator
+    from proffer.pool import CallTimeout as CallTimeout
     from proffer.pool import Pool as Pool
+    from proffer.pool import PoolError as PoolError
+    from proffer.pool import PoolStats as PoolStats
+    from proffer.pool import RemoteTraceback as RemoteTraceback
+    from proffer.pool import SerializationError as SerializationError
+    from proffer.pool import Shared as Shared
+    from proffer.pool import Unschedulable as Unschedulable
+    from proffer.pool import VersionMismatch as VersionMismatch
+    from proffer.pool import WorkerLost as WorkerLost
+    from proffer.pool import WorkerStartError as WorkerStartError
     from proffer.resources import Resources as Resources
     from proffer.scheduler import Acceptance as Acceptance
     from proffer.scheduler import Answer as Answer

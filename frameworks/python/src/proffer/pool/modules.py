@@ -1,0 +1,127 @@
+"""Finds the source of the project's own modules, which agents do not have."""
+
+from __future__ import annotations
+
+import importlib.machinery
+import importlib.util
+import marshal
+import os
+import sys
+import sysconfig
+import zlib
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from types import ModuleType
+from typing import Any
+
+Files = dict[str, bytes]
+
+# Workers get these in another way, or must not run them.
+_EXCLUDED = frozenset({"__main__", "__mp_main__", "cloudpickle", "proffer", "sitecustomize", "usercustomize"})
+_EXTENSIONS = tuple(importlib.machinery.EXTENSION_SUFFIXES)
+
+
+def archive(files: Files) -> bytes:
+    return zlib.compress(marshal.dumps(files), 1)
+
+
+def source_of(name: str) -> Files:
+    """Reads a module, or all Python files of a package, by their paths below a directory of `sys.path`."""
+    try:
+        spec = importlib.util.find_spec(name)
+    except (ImportError, ValueError) as error:
+        raise ValueError(f"modules: cannot find {name}: {error}") from error
+    if spec is None:
+        raise ValueError(f"modules: there is no module {name}")
+    if spec.submodule_search_locations is not None:
+        return dict(_package_files(name.replace(".", "/"), spec.submodule_search_locations))
+    if not (spec.origin or "").endswith(".py"):
+        raise ValueError(f"modules: {name} has no Python source; install it on the agents")
+    return {f"{name.replace('.', '/')}.py": Path(spec.origin or "").read_bytes()}
+
+
+def _package_files(prefix: str, directories: Iterable[str]) -> Iterator[tuple[str, bytes]]:
+    for directory in directories:
+        for parent, children, names in os.walk(directory):
+            children[:] = [child for child in children if child.isidentifier()]
+            for path in (Path(parent, name) for name in names if name.endswith(".py")):
+                yield f"{prefix}/{path.relative_to(directory).as_posix()}", path.read_bytes()
+
+
+class Modules:
+    """The archives that every worker needs, as pairs of the worker's directory and the content."""
+
+    def __init__(self, named: Files, finds_imported: bool) -> None:
+        self.archives: list[tuple[str, bytes]] = []
+        self._finds_imported = finds_imported
+        self._files: Files = {}
+        self._seen: set[str] = set()
+        self._specs: dict[str, object] = {}
+        self._count = 0
+        self._has_own_package = False
+        self._library = tuple({sysconfig.get_path(name) + os.sep for name in ("stdlib", "platstdlib")})
+        self._add(named)
+
+    def refresh(self) -> bool:
+        """Adds the modules that were imported since the last call. Returns whether a known module has changed."""
+        if not self._finds_imported:
+            return False
+        names = [name for name, spec in self._specs.items() if _attributes(name).get("__spec__", spec) is not spec]
+        if self._count != len(sys.modules):
+            current = sys.modules.copy()
+            self._count = len(current)
+            new = current.keys() - self._seen
+            self._seen |= new
+            names += self._of_project(new)
+        if not names:
+            return False
+        self._specs.update({name: _attributes(name).get("__spec__") for name in names})
+        files = {path: source for path, source in _read(names) if self._files.get(path) != source}
+        has_changed = not files.keys().isdisjoint(self._files)
+        self._add(files)
+        return has_changed
+
+    def notice(self, content: bytes) -> None:
+        """Code that imports this package must also work on agents that lack it. An installed package wins."""
+        if not self._has_own_package and b"proffer" in content:
+            self._has_own_package = True
+            own = (name for name in sys.modules.copy() if name.partition(".")[0] == "proffer")
+            self.archives.append(("fallback", archive(dict(_read(own)))))
+
+    def _add(self, files: Files) -> None:
+        if files:
+            self._files.update(files)
+            self.archives.append(("modules", archive(files)))
+        for source in files.values():
+            self.notice(source)
+
+    def _of_project(self, names: Iterable[str]) -> list[str]:
+        paths = {name: path for name in names if (path := self._project_path(name))}
+        # The source of a package with compiled parts is of no use, and would hide the agents' copy.
+        compiled = {name.partition(".")[0] for name, path in paths.items() if path.endswith(_EXTENSIONS)}
+        return [name for name, path in paths.items() if path.endswith(".py") and name.partition(".")[0] not in compiled]
+
+    def _project_path(self, name: str) -> str | None:
+        attributes = _attributes(name)
+        path = attributes.get("__file__")
+        if not isinstance(path, str) or attributes.get("__name__") != name or name.partition(".")[0] in _EXCLUDED:
+            return None
+        is_installed = path.startswith(self._library) or "site-packages" in path or "dist-packages" in path
+        return None if is_installed else path
+
+
+def _attributes(name: str) -> dict[str, Any]:
+    """Does not load a lazy module."""
+    module = sys.modules.get(name)
+    return object.__getattribute__(module, "__dict__") if issubclass(type(module), ModuleType) else {}
+
+
+def _read(names: Iterable[str]) -> Iterator[tuple[str, bytes]]:
+    for name in names:
+        attributes = _attributes(name)
+        path = name.replace(".", "/") + ("/__init__.py" if "__path__" in attributes else ".py")
+        try:
+            yield path, Path(attributes.get("__file__") or "").read_bytes()
+        except OSError:
+            # If a call needs the module, its error names it.
+            continue

@@ -1,0 +1,146 @@
+"""Pickles functions, arguments and shared objects on the client."""
+
+from __future__ import annotations
+
+import importlib
+import itertools
+import operator
+import pickle
+import weakref
+from collections import deque
+from collections.abc import Callable, Sequence
+from typing import Any, Generic, NamedTuple, TypeVar
+
+import cloudpickle
+
+from proffer.pool.errors import SerializationError
+from proffer.pool.estimate import Estimate
+from proffer.pool.remote.chunks import Piece, dump
+
+T = TypeVar("T")
+
+RECENT_FUNCTIONS = 64
+RECENT_BYTES_MAX = 64 << 10
+
+_keys = itertools.count(1)
+
+
+class Pickled(NamedTuple):
+    pieces: list[Piece]
+    uses: list[Shared[Any]]
+    """The worker needs these objects to unpickle the pieces."""
+
+
+class Shared(Generic[T]):
+    """A value that each worker gets once. A call that is given this handle, however deeply nested, gets the value."""
+
+    def __init__(self, pickled: Pickled) -> None:
+        self.key = next(_keys)
+        self.pickled = pickled
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        """Other picklers than the pool's include the value."""
+        if self.pickled.uses:
+            raise pickle.PicklingError("only a pool can pickle a shared value that contains other shared values")
+        return pickle.loads, (b"".join(self.pickled.pieces),)
+
+    def __repr__(self) -> str:
+        return f"<Shared: {sum(map(len, self.pickled.pieces)):,} bytes>"
+
+
+class Function(Shared[Any]):
+    def __init__(self, pickled: Pickled) -> None:
+        super().__init__(pickled)
+        self.estimate = Estimate()
+
+
+class Functions:
+    """Recognises a function by its pickle. Its name and its id stay the same when its globals or defaults change."""
+
+    def __init__(self) -> None:
+        self._known: weakref.WeakValueDictionary[bytes, Function] = weakref.WeakValueDictionary()
+        self._recent: deque[Function] = deque(maxlen=RECENT_FUNCTIONS)
+        self._last: Function | None = None
+
+    def get(self, function: Callable[..., Any]) -> Function:
+        pieces, uses = pickle_function(function)
+        content = b"".join(pieces)
+        known = self._known.get(content)
+        if known is None:
+            known = self._known[content] = Function(Pickled([content], uses))
+            if len(content) <= RECENT_BYTES_MAX and not uses:
+                self._recent.append(known)
+        self._last = known
+        return known
+
+
+class _WorkersObjects:
+    def __reduce__(self) -> tuple[Any, ...]:
+        return importlib.import_module, ("_proffer_worker.objects",)
+
+
+class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
+    uses: list[Shared[Any]]
+
+    def reducer_override(self, value: object) -> Any:
+        if type(value) is not Shared:
+            return super().reducer_override(value)
+        self.uses.append(value)
+        return operator.methodcaller("get", value.key), (_WorkersObjects(),)
+
+
+def pickle_value(value: object, describe: Callable[[], str]) -> Pickled:
+    uses: list[Shared[Any]] = []
+
+    def pickler(file: object, protocol: int) -> _Pickler:
+        created = _Pickler(file, protocol)
+        created.uses = uses
+        return created
+
+    try:
+        return Pickled(dump([value], pickler), uses)
+    except Exception as error:
+        raise SerializationError(f"{describe()} cannot be pickled: {type(error).__name__}: {error}") from error
+
+
+def pickle_function(function: Callable[..., Any]) -> Pickled:
+    return pickle_value(function, lambda: f"the function {name_of(function)}{_culprit(_captured(function))}")
+
+
+def pickle_arguments(name: str, args: Sequence[object], kwargs: dict[str, object]) -> Pickled:
+    def describe() -> str:
+        named = {str(index): value for index, value in enumerate(args, 1)} | kwargs
+        found = _first_unpicklable(named)
+        return f"argument {found} of {name}" if found else f"the arguments of {name}"
+
+    return pickle_value([(args, kwargs)], describe)
+
+
+def name_of(function: object) -> str:
+    function = getattr(function, "func", function) if not hasattr(function, "__qualname__") else function
+    return str(getattr(function, "__qualname__", type(function).__qualname__))
+
+
+def _captured(function: object) -> dict[str, object]:
+    """The variables that are pickled with a function."""
+    import inspect
+
+    try:
+        variables = inspect.getclosurevars(function)  # type: ignore[arg-type]
+    except (TypeError, ValueError):
+        return {}
+    return {**variables.globals, **variables.nonlocals}
+
+
+def _culprit(variables: dict[str, object]) -> str:
+    found = _first_unpicklable(variables)
+    return f", which uses the variable {found}," if found else ""
+
+
+def _first_unpicklable(values: dict[str, object]) -> str | None:
+    for name, value in values.items():
+        try:
+            pickle_value(value, str)
+        except SerializationError:
+            return f"{name} ({type(value).__name__})"
+    return None

@@ -1,0 +1,105 @@
+"""Sends the outcomes of a batch's calls, in their order."""
+
+from __future__ import annotations
+
+import getpass
+import os
+import sys
+import time
+import traceback
+from typing import Any
+
+import cloudpickle
+
+from .chunks import Chunks, Piece, dump, load
+from .link import Link
+
+LARGE_BYTES = 4 << 20
+"""The worker keeps no result of this size while it runs the next call."""
+
+_PLAIN = frozenset({type(None), bool, int, float, str, bytes})
+
+
+def describe_worker() -> str:
+    try:
+        user = getpass.getuser()
+    except (KeyError, OSError):
+        user = str(os.getuid())
+    return f"{os.environ['PROFFER_TASK_ID']} on {os.environ['PROFFER_HOSTNAME']} ({sys.executable}, user {user})"
+
+
+def summarize(error: BaseException) -> str:
+    return traceback.format_exception_only(error)[-1].strip()
+
+
+def format_traceback(error: BaseException) -> str:
+    frames = error.__traceback__
+    while frames is not None and frames.tb_frame.f_globals.get("__package__") == __package__:
+        frames = frames.tb_next
+    return f"{describe_worker()}\n{''.join(traceback.format_exception(type(error), error, frames)).rstrip()}"
+
+
+class Results:
+    def __init__(self, link: Link, batch: int) -> None:
+        self.values: list[Any] = []
+        """Return values that are not sent yet."""
+        self._link = link
+        self._batch = batch
+        self._since = time.perf_counter()
+
+    def send_values(self, *, is_last: bool = False) -> None:
+        # The main thread may append meanwhile.
+        values = self.values[:]
+        del self.values[: len(values)]
+        if not values:
+            return
+        seconds = self._lap()
+        # Objects get a pickle each, so that the client can unpickle those before one that fails.
+        lists = [values] if _PLAIN.issuperset(map(type, values)) else [[value] for value in values]
+        try:
+            pieces = dump(lists, cloudpickle.Pickler, copy=not is_last)
+        except BaseException:
+            for value in values:
+                self._send_value(value, seconds / len(values))
+            return
+        is_large = is_last and sum(map(len, pieces)) >= LARGE_BYTES
+        self._link.send(("values", self._batch, len(values), seconds), pieces if is_large else [*map(bytes, pieces)])
+        if is_large:
+            self._link.wait_until_confirmed()
+
+    def send_exception(self, error: BaseException) -> None:
+        self.send_values()
+        pieces = _pickle_exception(error)
+        if pieces is None:
+            self.send_failure(1, f"raised an exception that cannot be pickled: {summarize(error)}", error)
+        else:
+            header = ("exception", self._batch, 1, self._lap(), summarize(error), format_traceback(error))
+            self._link.send(header, pieces)
+
+    def send_failure(self, count: int, message: str, error: BaseException) -> None:
+        """Fails calls because something cannot be pickled. The message follows the function's name."""
+        self._link.send(("failure", self._batch, count, self._lap(), message, format_traceback(error)))
+
+    def _send_value(self, value: object, seconds: float) -> None:
+        try:
+            pieces = dump([[value]], cloudpickle.Pickler)
+        except BaseException as error:
+            self.send_failure(1, f"returned a {type(value).__name__} that cannot be pickled: {summarize(error)}", error)
+        else:
+            self._link.send(("values", self._batch, 1, seconds), pieces)
+
+    def _lap(self) -> float:
+        before, self._since = self._since, time.perf_counter()
+        return self._since - before
+
+
+def _pickle_exception(error: BaseException) -> list[Piece] | None:
+    """An exception whose constructor does not take its `args` cannot be unpickled, so it is sent in parts."""
+    for form in (error, (type(error), error.args, vars(error))):
+        try:
+            pieces = dump([form], cloudpickle.Pickler)
+            load(Chunks(pieces))
+        except BaseException:
+            continue
+        return pieces
+    return None

@@ -1,0 +1,206 @@
+"""A worker's main loop. Calls run on the main thread, one at a time.
+
+Messages from the client, with the fields that follow the kind and the batch's number:
+    modules     directory                                   body: an archive of source files
+    object      key                                         body: a pickle
+    forget      keys
+    initialize                                              body: the initializer with its arguments
+    calls       recalls, function, shape, count, timeout, expected seconds      body: a list of arguments
+
+Messages to the client:
+    ready
+    failed      traceback                                   the initializer has failed
+    values      batch, count, seconds                       body: one or more lists
+    exception   batch, 1, seconds, summary, traceback       body: the exception
+    failure     batch, count, seconds, message, traceback   something cannot be pickled
+    split       batch                                       send these calls again, one per batch
+    recall      batch, count                                only so many calls of this batch run, and no later batch
+    leaking                                                 no later batch runs
+"""
+
+from __future__ import annotations
+
+import faulthandler
+import functools
+import importlib
+import mmap
+import os
+import socket
+import sys
+import threading
+import time
+from collections.abc import Callable, Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from . import objects
+from .boot import unpack
+from .chunks import Chunks, load
+from .link import Link
+from .memory import MemoryWatch
+from .output import Output
+from .protocol import NO_CALL, POSITION, SLOW
+from .results import Results, format_traceback, summarize
+
+WATCH_INTERVAL = 0.1
+TIMEOUT_MAX = 1e9
+
+
+@dataclass
+class _Running:
+    batch: int
+    count: int
+    unstarted: Iterator[Any]
+    results: Results
+    due: float
+
+
+class Worker:
+    def __init__(self, link: Link, memory_bytes: float, directory: str) -> None:
+        self._link = link
+        self._directory = directory
+        self._output = Output(link, directory)
+        self._memory = MemoryWatch(memory_bytes)
+        # The client reads this file if the worker dies.
+        self._report = os.open(f"{directory}/position", os.O_RDWR | os.O_CREAT | os.O_APPEND, 0o644)
+        os.write(self._report, POSITION.pack(0, NO_CALL))
+        self._position = memoryview(mmap.mmap(self._report, POSITION.size)).cast("q")
+        self._initialized: dict[str, Any] = {}
+        self._lock = threading.Lock()
+        self._running: _Running | None = None
+        self._delay = 0.0
+        self._recalls = 0
+        self._is_leaking = False
+
+    def run(self) -> None:
+        threading.Thread(target=self._watch, name="proffer-watch", daemon=True).start()
+        handlers: dict[str, Callable[..., None]] = {
+            "modules": lambda body, _, name: self._add_modules(body, name),
+            "object": lambda body, _, key: objects.add(key, body),
+            "forget": lambda body, _, keys: objects.forget(keys),
+            "initialize": lambda body, _: self._initialize(body),
+            "calls": self._run_batch,
+        }
+        while True:
+            kind, batch, *fields = self._link.header()
+            if batch:
+                self._position[1] = NO_CALL
+                self._position[0] = batch
+            handlers[kind](self._link.body(), batch, *fields)
+            if kind == "calls" and not self._is_leaking and self._memory.has_grown():
+                self._is_leaking = True
+                self._link.send(("leaking",))
+
+    def _add_modules(self, body: Chunks, name: str) -> None:
+        directory = f"{self._directory}/{name}"
+        unpack(body.read(body.size), directory)
+        if directory not in sys.path:
+            sys.path.insert(len(sys.path) if name == "fallback" else 0, directory)
+        importlib.invalidate_caches()
+
+    def _initialize(self, body: Chunks) -> None:
+        try:
+            initializer, arguments = load(body)
+            if initializer is not None:
+                initializer(*arguments)
+                self._initialized = _main_globals(initializer)
+        except BaseException as error:
+            self._output.finish()
+            self._link.send(("failed", format_traceback(error)))
+        else:
+            self._output.finish()
+            self._link.send(("ready",))
+
+    def _run_batch(
+        self,
+        body: Chunks,
+        batch: int,
+        recalls: int,
+        key: int,
+        shape: str,
+        count: int,
+        timeout: float | None,
+        expected: float,
+    ) -> None:
+        if recalls != self._recalls or self._is_leaking:
+            return
+        try:
+            function = self._load_function(key, shape, timeout)
+        except BaseException as error:
+            message = f"cannot be unpickled on the worker: {summarize(error)}"
+            return Results(self._link, batch).send_failure(count, message, error)
+        try:
+            unstarted = iter(load(body))
+        except BaseException as error:
+            if count > 1:
+                return self._link.send(("split", batch))
+            message = f"has an argument that cannot be unpickled on the worker: {summarize(error)}"
+            return Results(self._link, batch).send_failure(count, message, error)
+        results = Results(self._link, batch)
+        due = time.monotonic() + 2 * expected - self._delay
+        self._running = _Running(batch, count, unstarted, results, due)
+        self._call_each(function, unstarted, results)
+        with self._lock:
+            self._delay = max(time.monotonic() - due, 0) if self._running else 0
+            self._running = None
+        self._output.finish()
+        results.send_values(is_last=True)
+
+    def _load_function(self, key: int, shape: str, timeout: float | None) -> Callable[[Any], Any]:
+        """Returns a function of one item of a batch."""
+        function: Callable[..., Any] = objects.copy(key) if shape == "call" else objects.get(key)
+        if self._initialized:
+            _main_globals(function).update(self._initialized)
+        if timeout is not None:
+            function = functools.partial(self._call_with_timeout, timeout, function)
+        if shape == "call":
+            return lambda item: function(*item[0], **item[1])
+        return function if shape == "item" else lambda item: function(*item)
+
+    def _call_each(self, function: Callable[[Any], Any], items: Iterator[Any], results: Results) -> None:
+        position, append = self._position, results.values.append
+        for position[1], item in enumerate(items):
+            try:
+                append(function(item))
+            except BaseException as error:
+                self._output.finish()
+                with self._lock:
+                    results.send_exception(error)
+        position[1] = NO_CALL
+
+    def _call_with_timeout(self, timeout: float, function: Callable[..., Any], /, *args: Any, **kwargs: Any) -> Any:
+        # This timer needs neither the GIL nor a signal. It writes the call's stack, and ends the process.
+        faulthandler.dump_traceback_later(min(timeout, TIMEOUT_MAX), exit=True, file=self._report)
+        try:
+            return function(*args, **kwargs)
+        finally:
+            faulthandler.cancel_dump_traceback_later()
+
+    def _watch(self) -> None:
+        while True:
+            time.sleep(WATCH_INTERVAL)
+            self._output.forward()
+            with self._lock:
+                running = self._running
+                if running is not None and time.monotonic() > running.due + SLOW:
+                    self._running = None
+                    self._recalls += 1
+                    # The GIL makes this atomic, so the main thread gets no further call.
+                    started = running.count - len(list(running.unstarted))
+                    self._link.send(("recall", running.batch, started))
+                    running.results.send_values()
+                del running
+
+
+def _main_globals(function: object) -> dict[str, Any]:
+    """cloudpickle gives each function of the client's script its own globals, so the initializer's must be copied."""
+    while isinstance(function, functools.partial):
+        function = function.func
+    namespace: dict[str, Any] = getattr(function, "__globals__", {})
+    return namespace if namespace.get("__name__") == "__main__" else {}
+
+
+def main(listener: socket.socket, connection: socket.socket, number: int, memory_mib: float, directory: str) -> None:
+    worker = Worker(Link(listener, connection, number), memory_mib * 2**20, directory)
+    faulthandler.enable(all_threads=False)
+    worker.run()

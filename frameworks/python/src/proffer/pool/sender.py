@@ -1,0 +1,83 @@
+"""Sends batches to workers, each after the modules and objects that its worker lacks."""
+
+from __future__ import annotations
+
+import weakref
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+from typing import Any
+
+from proffer.pool.events import Events
+from proffer.pool.job import PoolJob
+from proffer.pool.ledger import LONG, Batch
+from proffer.pool.modules import Modules
+from proffer.pool.pickling import Pickled, Shared
+from proffer.pool.transport import Transport
+
+
+@dataclass
+class _Sent:
+    archives: int = 0
+    objects: set[int] = field(default_factory=set)
+    recalls: int = 0
+    """The worker ignores the batches that were sent before its latest recall arrived."""
+
+
+class Sender:
+    def __init__(self, transport: Transport, events: Events, modules: Modules, initializer: Pickled) -> None:
+        self._transport = transport
+        self._events = events
+        self._modules = modules
+        self._initializer = initializer
+        self._workers: dict[int, _Sent] = {}
+        self._objects: set[int] = set()
+
+    def add(self, worker: int) -> None:
+        self._workers[worker] = _Sent()
+        self._modules.notice(bytes(self._initializer.pieces[0]))
+        self._prepare(worker, 0, self._initializer.uses)
+        self._transport.send(worker, ("initialize", 0), self._initializer.pieces)
+
+    def remove(self, worker: int) -> None:
+        self._workers.pop(worker, None)
+
+    def count_recall(self, worker: int) -> None:
+        self._workers[worker].recalls += 1
+
+    def send(self, batch: Batch[PoolJob], arguments: Pickled) -> None:
+        job, count = batch.calls.job, batch.calls.stop - batch.calls.start
+        function = job.function()
+        if function.key not in self._objects:
+            self._modules.notice(bytes(function.pickled.pieces[0]))
+        self._prepare(batch.worker, batch.number, [function, *arguments.uses])
+        expected = 0.0 if batch.cost == LONG else batch.cost
+        recalls = self._workers[batch.worker].recalls
+        header = ("calls", batch.number, recalls, function.key, job.shape, count, job.timeout, expected)
+        self._transport.send(batch.worker, header, arguments.pieces)
+
+    def _prepare(self, worker: int, batch: int, objects: Iterable[Shared[Any]]) -> None:
+        sent = self._workers[worker]
+        for directory, archive in self._modules.archives[sent.archives :]:
+            self._transport.send(worker, ("modules", batch, directory), [archive])
+            sent.archives += 1
+        for shared in objects:
+            if shared.key in sent.objects:
+                continue
+            sent.objects.add(shared.key)
+            self._prepare(worker, batch, shared.pickled.uses)
+            self._transport.send(worker, ("object", batch, shared.key), shared.pickled.pieces)
+            if shared.key not in self._objects:
+                self._objects.add(shared.key)
+                weakref.finalize(shared, _post_forget, weakref.ref(self), shared.key)
+
+    def _forget(self, key: int) -> None:
+        self._objects.remove(key)
+        for worker, sent in self._workers.items():
+            if key in sent.objects:
+                sent.objects.remove(key)
+                self._transport.send(worker, ("forget", 0, [key]))
+
+
+def _post_forget(reference: weakref.ref[Sender], key: int) -> None:
+    if sender := reference():
+        sender._events.post(sender._forget, key)

@@ -1,0 +1,277 @@
+"""The life of workers: it launches and stops their tasks, and handles their deaths."""
+
+from __future__ import annotations
+
+import threading
+import time
+from dataclasses import dataclass, field
+from typing import TYPE_CHECKING
+
+from proffer.pool.crash import Crash, describe, read_crash
+from proffer.pool.errors import CallTimeout, PoolError, VersionMismatch, WorkerLost, WorkerStartError
+from proffer.pool.job import with_traceback
+from proffer.pool.launch import task_id
+from proffer.pool.placement import Placement
+from proffer.pool.remote.boot import WRONG_VERSION
+from proffer.pool.scheduler import PoolScheduler
+from proffer.types import Offer, Rejection, RejectionKind, TaskState, TaskStatus
+
+if TYPE_CHECKING:
+    from proffer.pool.dispatcher import Dispatcher
+
+START_TRIES = 3
+
+SILENCE_SECONDS_MAX = 60.0
+"""A worker is replaced if its task runs, but the client cannot reach it for so long."""
+
+WARN_SECONDS = 5.0
+
+_FAILURES = (TaskState.FAILED, TaskState.FINISHED, TaskState.ERROR)
+
+
+@dataclass(eq=False)
+class _Worker:
+    number: int
+    agent_id: str
+    hostname: str
+    tries_before: int
+    has_run: bool = False
+    is_ready: bool = False
+    has_ended: bool = False
+    active_at: float = field(default_factory=time.monotonic)
+    unreachable: tuple[float, TaskStatus] | None = None
+    silent: tuple[float, Exception] | None = None
+
+    def __str__(self) -> str:
+        return f"{task_id(self.number)} on {self.hostname}"
+
+
+class Workers:
+    def __init__(self, dispatcher: Dispatcher) -> None:
+        self.scheduler = PoolScheduler(dispatcher.events, self)
+        self.ready = 0
+        self._dispatcher = dispatcher
+        self._settings = dispatcher.settings
+        self._ledger = dispatcher.ledger
+        self._placement = Placement(self._settings, self.scheduler, dispatcher.events, dispatcher.say, self._give_up)
+        self._workers: dict[int, _Worker] = {}
+        self._leaving: set[int] = set()
+        """Workers that no longer count, but may still have calls."""
+        self._failed_tries = 0
+        self._start_error: PoolError | None = None
+        self._has_given_up = False
+        self._unsubscribed: tuple[float, str] | None = None
+
+    @property
+    def starting(self) -> int:
+        return max(len(self._workers) - len(self._leaving) - self.ready, 0)
+
+    def scale(self) -> None:
+        if self._failed_tries >= START_TRIES and self._start_error and not self._workers:
+            self._give_up(self._start_error)
+        self._placement.want_offers(self._missing() > 0)
+
+    def tick(self, now: float) -> None:
+        self._placement.check_waiting(not self._workers, now)
+        if self._unsubscribed and now > self._unsubscribed[0]:
+            self._dispatcher.say(f"waiting for a leading master: {self._unsubscribed[1]}")
+            self._unsubscribed = float("inf"), ""
+        # The oldest worker of an agent has the bridge, so it stops last.
+        for worker in reversed(list(self._workers.values())):
+            if worker.has_ended:
+                continue
+            if worker.unreachable and now >= worker.unreachable[0]:
+                self._lose(worker, Crash(describe(worker.unreachable[1])))
+            elif worker.silent and now >= worker.silent[0] and not self._unsubscribed and not worker.unreachable:
+                self._on_failure(worker, Crash(f"cannot be reached: {worker.silent[1]}"))
+            elif worker.is_ready and now >= worker.active_at + self._settings.idle_timeout and self._is_spare(worker):
+                self.stop(worker.number)
+
+    def check(self, number: int) -> None:
+        """Stops a worker that is used up, or that runs an interrupted call."""
+        worker = self._workers.get(number)
+        if worker is not None and worker.is_ready and not worker.has_ended:
+            worker.active_at = time.monotonic()
+            job = self._ledger.oldest_job(number)
+            if self._ledger.is_used_up(number) if job is None else job.is_interrupted:
+                self.stop(number)
+
+    def check_all(self) -> None:
+        for number in list(self._workers):
+            self.check(number)
+
+    def stop(self, number: int) -> None:
+        """Kills a worker. Its calls lose no attempt."""
+        worker = self._workers[number]
+        if worker.is_ready:
+            self._ledger.remove_worker(number)
+        self._remove(worker)
+
+    def replace_all(self) -> None:
+        """Replaces the workers that may have imported a module before it changed."""
+        for worker in list(self._workers.values()):
+            if worker.is_ready:
+                self._retire(worker)
+                self.check(worker.number)
+            elif worker.has_run and not worker.has_ended:
+                self.stop(worker.number)
+
+    def on_subscribed(self, framework_id: str) -> None:
+        if self._dispatcher.transport.framework_id:
+            # The streams may lead to an old leader that has gone silent.
+            self._dispatcher.cluster.close()
+        self._dispatcher.transport.framework_id = framework_id
+        self._unsubscribed = None
+        for worker in self._workers.values():
+            worker.silent = None
+
+    def on_unsubscribed(self, message: str) -> None:
+        self._unsubscribed = self._unsubscribed or (time.monotonic() + WARN_SECONDS, message)
+
+    def on_offers(self, offers: list[Offer]) -> None:
+        agents = {worker.agent_id for worker in self._workers.values()}
+        for number, offer in self._placement.launch(offers, self._missing(), agents):
+            self._workers[number] = _Worker(number, offer.agent_id, offer.hostname, self._failed_tries)
+        # The launch hides the rest of the offers for a while. Suppressing and reviving ends that.
+        self._placement.want_offers(self._missing() > 0)
+
+    def on_rejected(self, task: str, rejection: Rejection) -> None:
+        if (worker := self._find(task)) is None:
+            return
+        if rejection.kind in (RejectionKind.INVALID, RejectionKind.UNAUTHORIZED):
+            self._on_failure(worker, Crash(f"was rejected: {rejection}"))
+        else:
+            self._remove(worker)
+
+    def on_update(self, status: TaskStatus) -> None:
+        worker, has_ended = self._find(status.task_id), status.state.is_terminal or status.state is TaskState.UNKNOWN
+        if worker is None:
+            # It was given up while its agent was away.
+            if status.state in (TaskState.STAGING, TaskState.STARTING, TaskState.RUNNING):
+                self.scheduler.kill(status.task_id)
+        elif worker.has_ended:
+            return
+        elif has_ended:
+            self._on_ended(worker, status)
+        elif status.state is TaskState.UNREACHABLE:
+            worker.unreachable = worker.unreachable or (time.monotonic() + self._settings.unreachable_timeout, status)
+            self._retire(worker)
+            self.check(worker.number) if worker.is_ready else self._remove(worker)
+        elif status.state is TaskState.RUNNING:
+            worker.unreachable = None
+            if not worker.has_run:
+                self._dispatcher.refresh_modules()
+                worker.has_run = True
+                self._dispatcher.transport.add(worker.number, worker.agent_id)
+                self._dispatcher.sender.add(worker.number)
+
+    def on_ready(self, number: int) -> None:
+        worker = self._workers[number]
+        if not worker.has_ended:
+            worker.is_ready, worker.active_at = True, time.monotonic()
+            self.ready += 1
+            self._failed_tries, self._start_error = 0, None
+            self._placement.trust(worker.agent_id)
+            self._ledger.add_worker(number)
+
+    def on_initializer_failed(self, number: int, traceback: str) -> None:
+        self._on_failure(self._workers[number], Crash(f"failed in the initializer:\n{traceback.partition(chr(10))[2]}"))
+
+    def on_connected(self, number: int) -> None:
+        worker = self._workers[number]
+        worker.silent = None
+        if worker.is_ready:
+            self._ledger.pause(number, False)
+
+    def on_disconnected(self, number: int, error: Exception, is_final: bool) -> None:
+        worker = self._workers[number]
+        deadline = worker.silent[0] if worker.silent else time.monotonic() + SILENCE_SECONDS_MAX
+        worker.silent = 0.0 if is_final else deadline, error
+        if worker.is_ready:
+            self._ledger.pause(number, True)
+
+    def _on_ended(self, worker: _Worker, status: TaskStatus) -> None:
+        has_calls = worker.is_ready and self._ledger.oldest_job(worker.number) is not None
+        worker.has_ended = True
+        self._retire(worker)
+        if not has_calls and (worker.is_ready or status.state not in _FAILURES):
+            return self.stop(worker.number)
+        if status.state not in (*_FAILURES, TaskState.KILLED):
+            return self._lose(worker, Crash(describe(status)))
+        cluster, framework_id = self._dispatcher.cluster, self._dispatcher.transport.framework_id
+        kind = VersionMismatch if status.exit_code == WRONG_VERSION else WorkerStartError
+
+        def read() -> None:
+            crash = read_crash(cluster, framework_id, worker.agent_id, status)
+            self._dispatcher.events.post(self._on_failure, worker, crash, kind)
+
+        threading.Thread(target=read, name="proffer-pool-crash", daemon=True).start()
+
+    def _on_failure(self, worker: _Worker, crash: Crash, kind: type[PoolError] = WorkerStartError) -> None:
+        if worker.number not in self._workers:
+            return
+        if worker.is_ready:
+            return self._lose(worker, crash)
+        self._remove(worker)
+        self._placement.avoid(worker.agent_id)
+        advice = "\nSet `python` or `image`, or change the client's version" if kind is VersionMismatch else ""
+        if self.ready and self._start_error is None:
+            self._dispatcher.say(f"a worker could not start: {worker} {crash}{advice}")
+        self._start_error = kind(f"no worker started in {START_TRIES} tries. {worker} {crash}{advice}")
+        if not self.ready:
+            # Workers that were launched together count as one try.
+            self._failed_tries = max(self._failed_tries, worker.tries_before + 1)
+
+    def _lose(self, worker: _Worker, crash: Crash) -> None:
+        call = self._ledger.lose_worker(worker.number, crash.position, retry=crash.timeout_stack is None)
+        self._remove(worker)
+        if call is None:
+            return
+        job = call.job
+        error: BaseException
+        if crash.timeout_stack is None:
+            attempts = "1 attempt" if call.lost == 1 else f"{call.lost} attempts"
+            error = WorkerLost(f"{job.name} lost its worker in {attempts}. {worker} {crash}")
+        else:
+            error = CallTimeout(f"{job.name} exceeded its timeout of {job.timeout:g} s, so {worker} was stopped")
+            with_traceback(error, f"The call was here (most recent call last):\n{crash.timeout_stack}")
+        self._dispatcher.deliver(job, call.start, 1, error)
+
+    def _retire(self, worker: _Worker) -> None:
+        """A replacement may start while the worker finishes its calls."""
+        if worker.is_ready and worker.number not in self._leaving:
+            self._ledger.retire(worker.number)
+            self._leaving.add(worker.number)
+            self.ready -= 1
+
+    def _remove(self, worker: _Worker) -> None:
+        del self._workers[worker.number]
+        if worker.number in self._leaving:
+            self._leaving.remove(worker.number)
+        elif worker.is_ready:
+            self.ready -= 1
+        self._dispatcher.transport.remove(worker.number)
+        self._dispatcher.sender.remove(worker.number)
+        if not worker.has_ended:
+            self.scheduler.kill(task_id(worker.number))
+
+    def _give_up(self, error: PoolError) -> None:
+        """Fails all calls. The next call tries again."""
+        self._has_given_up, self._failed_tries, self._start_error = True, 0, None
+        self._placement.trust()
+        self._dispatcher.fail_all(error)
+
+    def _missing(self) -> int:
+        """How many workers to launch. It is negative if there are too many."""
+        backlog = self._ledger.waiting + self._ledger.running
+        self._has_given_up = self._has_given_up and not backlog
+        if self._has_given_up or self._failed_tries >= START_TRIES:
+            return 0
+        wanted = min(max(backlog, self._settings.min_workers), self._settings.max_workers)
+        return wanted - len(self._workers) + len(self._leaving)
+
+    def _is_spare(self, worker: _Worker) -> bool:
+        return self._missing() < 0 and self._ledger.oldest_job(worker.number) is None
+
+    def _find(self, task: str) -> _Worker | None:
+        return self._workers.get(int(task.rpartition("-")[2]))
