@@ -19,6 +19,8 @@
 mod builder;
 mod connect;
 mod context;
+#[cfg(test)]
+mod conversations;
 mod driver;
 mod election;
 mod error;
