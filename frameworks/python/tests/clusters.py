@@ -43,7 +43,8 @@ class LocalCluster:
         self._secure = secure
         self._ca = ca
         self._master_flags = ["--secure"] * secure + list(master_flags)
-        self._agent_flags = ["--resources", resources, *agent_flags]
+        self.resources = resources
+        self._agent_flags = list(agent_flags)
         self._join = []
         try:
             self._start_masters()
@@ -121,7 +122,7 @@ class LocalCluster:
         own = ["--master", ",".join(self.masters), "--listen", listen, "--hostname", f"agent{index}"]
         # Sandboxes are kept even if the machine's disk is nearly full.
         flags = [*own, "--stop-tasks", "--gc-disk-headroom", "0", *self._agent_flags, *self._join]
-        self._start_role(f"agent{index}", "agent", flags)
+        self._start_role(f"agent{index}", "agent", ["--resources", self.resources, *flags])
 
     def start_batch(self):
         self.batch = f"127.0.0.1:{free_port()}"

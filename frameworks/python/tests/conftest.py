@@ -3,6 +3,8 @@
 import contextlib
 import os
 import shutil
+import tempfile
+from pathlib import Path
 
 import pytest
 
@@ -92,3 +94,11 @@ def failover_cluster(start_cluster):
     """A secured cluster of three masters and two agents, which notices a lost agent within three seconds."""
     flags = ["--ping-interval", "500ms", "--ping-misses", "6"]
     return start_cluster(masters=3, agents=2, secure=True, master_flags=flags)
+
+
+@pytest.fixture
+def evidence():
+    """A directory in which the tasks of any user can write."""
+    with tempfile.TemporaryDirectory(prefix="proffer-evidence-") as directory:
+        os.chmod(directory, 0o777)
+        yield Path(directory)
