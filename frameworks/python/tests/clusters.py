@@ -45,7 +45,7 @@ class LocalCluster:
         self._master_flags = ["--secure"] * secure + list(master_flags)
         self.resources = resources
         self._agent_flags = list(agent_flags)
-        self._join = []
+        self._join = {"master": [], "agent": [], "service": []}
         try:
             self._start_masters()
             for index in range(agents):
@@ -114,19 +114,20 @@ class LocalCluster:
         process.wait()
 
     def start_master(self, index):
-        flags = ["--listen", self.masters[index], *self._master_flags, *(self._join if index else [])]
+        flags = ["--listen", self.masters[index], *self._master_flags, *(self._join["master"] if index else [])]
         self._start_role(f"master{index}", "master", flags)
 
     def start_agent(self, index):
         listen = self.agents[index] if index < len(self.agents) else "127.0.0.1:0"
         own = ["--master", ",".join(self.masters), "--listen", listen, "--hostname", f"agent{index}"]
         # Sandboxes are kept even if the machine's disk is nearly full.
-        flags = [*own, "--stop-tasks", "--gc-disk-headroom", "0", *self._agent_flags, *self._join]
+        flags = [*own, "--stop-tasks", "--gc-disk-headroom", "0", *self._agent_flags, *self._join["agent"]]
         self._start_role(f"agent{index}", "agent", ["--resources", self.resources, *flags])
 
     def start_batch(self):
         self.batch = f"127.0.0.1:{free_port()}"
-        self._start_role("batch", "batch", ["--master", ",".join(self.masters), "--listen", self.batch, *self._join])
+        flags = ["--master", ",".join(self.masters), "--listen", self.batch, *self._join["service"]]
+        self._start_role("batch", "batch", flags)
 
     def close(self):
         # An agent that stops in order removes its tasks' cgroups.
@@ -150,8 +151,8 @@ class LocalCluster:
             file = self.directory / "master0/security/administrator.token"
             self.token = until("the cluster is secured", lambda: file.exists() and file.read_text().strip())
         self.leader()
-        if self._secure:
-            self._join = ["--join", self.run("token", "create", "all", "--quiet").strip()]
+        for kind in self._join if self._secure else ():
+            self._join[kind] = ["--join", self.run("token", "create", kind, "--quiet").strip()]
         for index in range(1, len(self.masters)):
             self.start_master(index)
         until("the leader lists all masters", lambda: set(self._listed_masters()) == set(self.masters))
