@@ -13,7 +13,7 @@ pub(crate) struct MasterRole {
     #[command(subcommand)]
     action: Option<MasterAction>,
     #[command(flatten)]
-    options: master::Options,
+    pub(crate) options: master::Options,
     #[command(flatten)]
     log: LogOptions,
 }
@@ -50,7 +50,7 @@ pub(crate) struct MarathonRole {
 #[derive(Debug, Args)]
 pub(crate) struct BatchRole {
     #[command(flatten)]
-    options: batch::Options,
+    pub(crate) options: batch::Options,
     #[command(flatten)]
     log: LogOptions,
 }

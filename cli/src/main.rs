@@ -77,10 +77,16 @@ fn main() -> ExitCode {
 /// waking another thread for each costs more than the work.
 fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = match command {
-        Command::Master(_) | Command::Batch(_) => on_half_of_the_cores(),
-        Command::Marathon(_) | Command::HaproxyGen(_) | Command::Dns(_) | Command::Map(_) | Command::Demo(_) => {
-            tokio::runtime::Builder::new_multi_thread()
-        }
+        Command::Master(Lazy(role)) if role.options.zk.is_none() => on_half_of_the_cores(),
+        Command::Batch(Lazy(role)) if role.options.instance.zk.is_none() => on_half_of_the_cores(),
+        // With fewer threads, thousands of returning agents would delay the pings to ZooKeeper until the session ends.
+        Command::Master(_)
+        | Command::Batch(_)
+        | Command::Marathon(_)
+        | Command::HaproxyGen(_)
+        | Command::Dns(_)
+        | Command::Map(_)
+        | Command::Demo(_) => tokio::runtime::Builder::new_multi_thread(),
         _ => tokio::runtime::Builder::new_current_thread(),
     };
     builder.enable_all().build()
