@@ -21,6 +21,7 @@ pub struct Root {
     groups: OrdMap<PathId, Arc<Group>>,
     service_ports: PortUses,
     roles: RoleUses,
+    run_once_apps: usize,
     /// The names of the top-level groups that enforce their role.
     enforcing: OrdSet<String>,
 }
@@ -35,11 +36,13 @@ impl Root {
             groups: OrdMap::unit(PathId::root(), Arc::new(root)),
             service_ports: PortUses::default(),
             roles: RoleUses::default(),
+            run_once_apps: 0,
             enforcing: OrdSet::new(),
         }
     }
 
-    /// The part that is in a scope, with the groups above it. It is for reading: ports and roles are not counted.
+    /// The part that is in a scope, with the groups above it. It is for reading: ports, roles and run-once
+    /// apps are not counted.
     #[must_use]
     pub fn within(&self, scope: &Scope) -> Self {
         let mut groups = scope.select(&self.groups);
@@ -96,6 +99,11 @@ impl Root {
     #[must_use]
     pub fn apps_len(&self) -> usize {
         self.apps.len()
+    }
+
+    #[must_use]
+    pub const fn has_run_once_apps(&self) -> bool {
+        self.run_once_apps > 0
     }
 
     /// The apps below a group, at any depth.
@@ -249,8 +257,11 @@ impl Root {
         }
     }
 
-    /// Counts the service ports and the role of an app that was added or taken away.
+    /// Counts the service ports, the role and the kind of an app that was added or taken away.
     fn count(&mut self, app: &AppDefinition, added: bool) {
+        if app.run_once.is_some() {
+            self.run_once_apps = if added { self.run_once_apps + 1 } else { self.run_once_apps - 1 };
+        }
         if added {
             self.roles.add(app.role.as_ref())
         } else {

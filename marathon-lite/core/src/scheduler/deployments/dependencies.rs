@@ -117,6 +117,10 @@ impl View {
 
 /// The run-once apps that an app or pod depends on: directly, through its groups, or through other apps.
 fn run_once_dependencies(root: &Root, id: &PathId) -> Vec<RunSpec> {
+    // The search visits every app that this one depends on.
+    if !root.has_run_once_apps() {
+        return Vec::new();
+    }
     let (mut open, mut seen, mut found) = (vec![Milestone::Done(id.clone())], BTreeSet::new(), Vec::new());
     while let Some(moment) = open.pop() {
         for earlier in moment.waits_for(root).into_iter().filter(|earlier| seen.insert(earlier.clone())) {
