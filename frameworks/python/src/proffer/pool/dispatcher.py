@@ -15,6 +15,7 @@ from proffer.errors import ProfferError
 from proffer.pool.errors import PoolError, SerializationError
 from proffer.pool.events import Events
 from proffer.pool.job import Call, Outcome, PoolJob, load_exception, with_traceback
+from proffer.pool.large_result import LargeResult
 from proffer.pool.launch import bridge_command, worker_code
 from proffer.pool.ledger import Batch, Ledger
 from proffer.pool.map import Map
@@ -183,13 +184,13 @@ class Dispatcher:
     def on_disconnected(self, worker: int, error: Exception, is_final: bool) -> None:
         self._workers.on_disconnected(worker, error, is_final)
 
-    def on_message(self, worker: int, header: Header, body: Chunks) -> None:
+    def on_message(self, worker: int, header: Header, body: Chunks | LargeResult) -> None:
         match header:
             case ("values", batch, count, seconds):
                 job, start = self.ledger.finish(worker, batch, count)
                 job.estimate.record_results(count, seconds, body.size)
                 self.deliver(job, start, count, body)
-            case ("exception", batch, count, seconds, summary, traceback):
+            case ("exception", batch, count, seconds, summary, traceback) if isinstance(body, Chunks):
                 job, start = self.ledger.finish(worker, batch, count)
                 job.estimate.record_results(count, seconds, body.size + len(traceback))
                 self.deliver(job, start, count, load_exception(job.name, body, summary, traceback))

@@ -10,11 +10,12 @@ from typing import Any, NamedTuple
 
 from proffer.pool.errors import RemoteTraceback, SerializationError
 from proffer.pool.estimate import Estimate
+from proffer.pool.large_result import LargeResult
 from proffer.pool.ledger import Job
 from proffer.pool.pickling import Function, Pickled, Shared
 from proffer.pool.remote.chunks import Chunks, load, load_each
 
-Outcome = Chunks | BaseException
+Outcome = Chunks | LargeResult | BaseException
 """Pickled lists of return values, or the error of all calls in a range."""
 
 
@@ -92,9 +93,9 @@ class Call(PoolJob):
         return not self.future.done()
 
 
-def load_values(name: str, pickled: Chunks) -> Iterator[list[Any]]:
+def load_values(name: str, pickled: Chunks | LargeResult) -> Iterator[list[Any]]:
     try:
-        yield from load_each(pickled)
+        yield from load_each(pickled) if isinstance(pickled, Chunks) else pickled
     except Exception as error:
         message = f"{name} returned a value that the client cannot unpickle: {type(error).__name__}: {error}"
         raise SerializationError(message) from error

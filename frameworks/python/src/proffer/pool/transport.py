@@ -11,9 +11,21 @@ from proffer.connection import Cluster
 from proffer.errors import PermissionDenied, Unauthenticated
 from proffer.pool.events import Events
 from proffer.pool.exec_stream import ExecStream
+from proffer.pool.large_result import LargeResult
 from proffer.pool.launch import task_id, worker_code
 from proffer.pool.remote.chunks import Chunks, Piece
-from proffer.pool.remote.protocol import CLOSE, CONFIRM_BYTES, DATA, OPEN, STDERR, STDOUT, Channel, Frame, Header
+from proffer.pool.remote.protocol import (
+    CLOSE,
+    CONFIRM_BYTES,
+    DATA,
+    LARGE_BYTES,
+    OPEN,
+    STDERR,
+    STDOUT,
+    Channel,
+    Frame,
+    Header,
+)
 from proffer.v1.exec_pb2 import ExecCommand, ExecStart
 
 WINDOW_BYTES = 1 << 20
@@ -23,7 +35,7 @@ RETRY_DELAY_MAX = 1.0
 
 
 class Receiver(Protocol):
-    def on_message(self, worker: int, header: Header, body: Chunks) -> None: ...
+    def on_message(self, worker: int, header: Header, body: Chunks | LargeResult) -> None: ...
 
     def on_output(self, text: str, is_error: bool) -> None: ...
 
@@ -49,6 +61,7 @@ class _Peer:
     channel: Channel
     is_open: bool = False
     has_answered: bool = False
+    result: LargeResult | None = None
 
 
 class Transport:
@@ -74,6 +87,8 @@ class Transport:
         agent, had_bridge = peer.agent, peer.agent.workers[0] == worker
         agent.workers.remove(worker)
         self._changed.discard(peer)
+        if peer.result is not None:
+            peer.result.abandon()
         if agent.stream is not None and had_bridge:
             self._disconnect(agent)
             # Other workers often stop together with this one.
@@ -105,9 +120,8 @@ class Transport:
             self._connect(agent)
 
     def close(self) -> None:
-        for agent in self._agents.values():
-            self._disconnect(agent)
-            agent.workers.clear()
+        for worker in list(self._peers):
+            self.remove(worker)
 
     def _connect(self, agent: _Agent) -> None:
         if agent.stream is None:
@@ -165,8 +179,22 @@ class Transport:
             self._changed.add(peer)
         if frame.kind in (STDOUT, STDERR):
             self._receiver.on_output(b"".join(frame.payload).decode(errors="replace"), frame.kind == STDERR)
-        while worker in self._peers and (header := channel.header()) and (body := channel.body()) is not None:
+        while worker in self._peers and (header := channel.header()) and (body := _take_body(peer, header)):
             if max(channel.unreported, body.size) >= CONFIRM_BYTES:
                 peer.agent.unsent.append(channel.frame(DATA))
                 self._changed.add(peer)
             self._receiver.on_message(worker, header, body)
+
+
+def _take_body(peer: _Peer, header: Header) -> Chunks | LargeResult | None:
+    if peer.result is None and header[0] == "values" and peer.channel.body_size >= LARGE_BYTES:
+        peer.result = LargeResult(peer.channel.body_size)
+    result, rest = peer.result, peer.channel.body()
+    if result is None:
+        return rest
+    if rest is None:
+        result.add(peer.channel.take_partial_body())
+        return None
+    result.add(rest.take(rest.size))
+    peer.result = None
+    return result

@@ -53,8 +53,8 @@ class Chunks:
     def readinto(self, buffer: memoryview) -> int:
         filled = 0
         # Pieces are freed as they are copied, so that a large value does not need its memory twice.
-        while self.size and filled < len(buffer):
-            for piece in self.take(min(len(buffer) - filled, JOIN_BYTES_MAX)):
+        while pieces := self.take(min(len(buffer) - filled, JOIN_BYTES_MAX)):
+            for piece in pieces:
                 buffer[filled : filled + len(piece)] = piece
                 filled += len(piece)
         return filled

@@ -30,6 +30,9 @@ PAYLOAD_BYTES_MAX = 256 << 10
 CONFIRM_BYTES = 256 << 10
 """A receiver confirms at the latest after so many bytes, or at the end of a message of this size."""
 
+LARGE_BYTES = 4 << 20
+"""The client unpickles a result of this size while it arrives, and its worker waits until it is confirmed."""
+
 SLOW = 0.2
 """A worker that is so many seconds behind the client's estimates gives back the calls that it has not started."""
 
@@ -146,6 +149,17 @@ class Channel:
         if self._header is None and self._lengths is not None and self._input.size >= self._lengths[0]:
             self._header = marshal.loads(self._input.read(self._lengths[0]))
         return self._header
+
+    @property
+    def body_size(self) -> int:
+        """How much of the current message's body has not been taken."""
+        return self._lengths[1] if self._lengths else 0
+
+    def take_partial_body(self) -> list[Piece]:
+        """Takes the start of a body that is not complete."""
+        assert self._lengths is not None
+        self._lengths = self._lengths[0], self._lengths[1] - self._input.size
+        return self._input.take(self._input.size)
 
     def body(self) -> Chunks | None:
         """Removes the message whose header has arrived, if its body is complete."""

@@ -13,9 +13,7 @@ import cloudpickle
 
 from .chunks import Chunks, Piece, dump, load
 from .link import Link
-
-LARGE_BYTES = 4 << 20
-"""The worker keeps no result of this size while it runs the next call."""
+from .protocol import LARGE_BYTES
 
 _PLAIN = frozenset({type(None), bool, int, float, str, bytes})
 
