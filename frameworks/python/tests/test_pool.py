@@ -284,3 +284,10 @@ def test_map_keeps_few_large_results_for_a_slow_reader(pool):
     until("the pool is idle", lambda: pool.stats().waiting == pool.stats().running == 0)
     results.close()
     assert next(counter) <= 10
+
+
+@pytest.mark.requires("root")
+def test_an_argument_that_exceeds_the_workers_memory_names_the_cause(secured_cluster):
+    with proffer.Pool(1, cpus=0.1, mem=40, retries=0, **secured_cluster.arguments) as pool:
+        error = pool.submit(len, bytes(50 << 20)).exception()
+    assert isinstance(error, proffer.WorkerLost) and "ran out of memory" in str(error)

@@ -155,7 +155,10 @@ class Dispatcher:
         """Ends the thread when all calls have ended."""
         self._is_closing = True
         for job in list(self._maps):
-            self.cancel(job, False) if cancels_waiting else job.finish(reads_input=reads_inputs)
+            if cancels_waiting:
+                self.cancel(job, False)
+            else:
+                job.finish(reads_input=reads_inputs)
         if cancels_waiting:
             for future in list(self._calls):
                 future.cancel()

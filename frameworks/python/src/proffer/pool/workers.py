@@ -156,7 +156,10 @@ class Workers:
         elif status.state is TaskState.UNREACHABLE:
             worker.unreachable = worker.unreachable or (time.monotonic() + self._settings.unreachable_timeout, status)
             self._retire(worker)
-            self.check(worker.number) if worker.is_ready else self._remove(worker)
+            if worker.is_ready:
+                self.check(worker.number)
+            else:
+                self._remove(worker)
         elif status.state is TaskState.RUNNING:
             worker.unreachable = None
             if not worker.has_run:

@@ -2,8 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import gc
 import os
+
+
+def raise_oom_score() -> None:
+    """The agent gives the bridge this score. Without it, the kernel would kill bridge after bridge, but no worker."""
+    with contextlib.suppress(OSError), open("/proc/self/oom_score_adj", "w") as file:
+        file.write("1000")
 
 
 class MemoryWatch:

@@ -37,7 +37,7 @@ from . import objects
 from .boot import unpack
 from .chunks import Chunks, load
 from .link import Link
-from .memory import MemoryWatch
+from .memory import MemoryWatch, raise_oom_score
 from .output import Output
 from .protocol import NO_CALL, POSITION, SLOW
 from .results import Results, format_traceback, summarize
@@ -202,5 +202,6 @@ def _main_globals(function: object) -> dict[str, Any]:
 
 def main(listener: socket.socket, connection: socket.socket, number: int, memory_mib: float, directory: str) -> None:
     worker = Worker(Link(listener, connection, number), memory_mib * 2**20, directory)
+    raise_oom_score()
     faulthandler.enable(all_threads=False)
     worker.run()
