@@ -177,7 +177,8 @@ impl Connector {
     }
 
     /// Learns the standbys for tasks, because ZooKeeper only names the leader. It never returns.
-    async fn follow_masters(&self, address: &str, channel: Channel) {
+    async fn follow_masters(&self, address: &str, channel: Channel, wait: Duration) {
+        tokio::time::sleep(wait).await;
         Box::pin(self.cluster.discovery.follow_at(address, channel)).await;
         std::future::pending().await
     }
@@ -259,7 +260,7 @@ impl Connector {
         let tickets = proffer_client::channel::keep_tickets(address.to_owned(), self.member.credential());
         let _tickets = AbortOnDropHandle::new(tokio::spawn(tickets));
         let mut leader_change = std::pin::pin!(self.leader_change(address, leader));
-        let mut masters = std::pin::pin!(self.follow_masters(address, channel.clone()));
+        let mut masters = std::pin::pin!(futures::future::OptionFuture::from(None));
         let (mut ping_timeout, mut is_registered) = (PING_TIMEOUT, false);
         loop {
             tokio::select! {
@@ -268,7 +269,7 @@ impl Connector {
                 // A leader that is cut off from ZooKeeper may not know yet that it leads no more.
                 // The masters of a cluster that refuses the agent must not replace those that it knows.
                 leader = &mut leader_change, if is_registered || leader.is_none() => return Ended::Elsewhere(leader),
-                () = &mut masters, if is_registered && leader.is_none() => {}
+                _ = &mut masters, if is_registered && leader.is_none() => {}
                 why = &mut closed => return match why {
                     Ok(why) => Ended::Closed(why),
                     // The driver let go of a link on which too much waited.
@@ -276,7 +277,11 @@ impl Connector {
                 },
                 message = incoming.message() => match message {
                     Ok(Some(message)) => match self.on_message((link, &sender, &channel), address, message, delay).await {
-                        Ok(Some(ping_interval)) => (ping_timeout, is_registered) = (ping_interval * 2, true),
+                        Ok(Some(ping_interval)) => {
+                            (ping_timeout, is_registered) = (ping_interval * 2, true);
+                            let wait = delay.following_delay(rand::random());
+                            masters.set(Some(self.follow_masters(address, channel.clone(), wait)).into());
+                        }
                         Ok(None) => {}
                         Err(ended) => return ended,
                     },

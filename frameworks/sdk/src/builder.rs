@@ -117,7 +117,7 @@ impl Builder {
     /// Sets the address of any master, `host:port`, or several separated by commas. The driver finds the leader through
     /// them, and learns and stores the other masters.
     /// With the feature `zookeeper`, `zk://host:port[,host:port ...]/path` also works. Default: the masters of the
-    /// latest login, or of the task that runs this program, or else 127.0.0.1:5050.
+    /// latest login, or else 127.0.0.1:5050.
     #[must_use]
     pub fn master(mut self, addresses: impl Into<String>) -> Self {
         self.masters.push(addresses.into());

@@ -1,6 +1,6 @@
 //! The tokens that `proffer login` stores: one file for each cluster, in `~/.config/proffer/logins`.
 
-use super::{Credential, TASK_MASTERS_VARIABLE, is_loopback, variable};
+use super::{Credential, is_loopback, variable};
 use access::token::Token;
 use serde::{Deserialize, Serialize};
 use std::{fs, io, path::PathBuf};
@@ -68,12 +68,10 @@ pub fn all() -> Vec<Login> {
     files().into_iter().take(LOGINS_MAX).map(|(_, login)| login).collect()
 }
 
-/// The addresses of the latest login that has some, or else the masters of the task to which this process belongs.
+/// The addresses of the latest login that has some.
 #[must_use]
 pub fn addresses() -> Addresses {
-    let of_login = all().into_iter().map(|login| login.addresses).find(|addresses| !addresses.master.is_empty());
-    let of_task = || Some(Addresses { master: variable(TASK_MASTERS_VARIABLE)?, ..Addresses::default() });
-    of_login.or_else(of_task).unwrap_or_default()
+    all().into_iter().map(|login| login.addresses).find(|addresses| !addresses.master.is_empty()).unwrap_or_default()
 }
 
 /// Removes the logins to the cluster whose authorities have these fingerprints.

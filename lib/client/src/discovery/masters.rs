@@ -176,6 +176,7 @@ impl Discovery {
     /// earlier release and lists none.
     pub async fn follow_at(&self, address: &str, channel: tonic::transport::Channel) {
         let leader = Leader { address: address.to_owned(), channel, contact: None, reported: Default::default() };
+        let mut pauses = Backoff::new(LATENESS_MAX, Duration::from_secs(60));
         loop {
             match discover(&leader.channel, true).await {
                 Ok(mut stream) => {
@@ -186,7 +187,7 @@ impl Discovery {
                 Err(status) if proffer_proto::convert::status::is_unknown_call(&status) => return,
                 Err(_) => {}
             }
-            sleep(LATENESS_MAX).await;
+            sleep(pauses.next_pause()).await;
         }
     }
 

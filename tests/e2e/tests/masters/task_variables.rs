@@ -52,7 +52,7 @@ async fn processes_and_custom_executors_are_told_and_commands_use_it() -> Result
         let cluster = Plan { security, ..Plan::agents(1, "cpus:2;mem:512") }.start().await?;
         assert_eq!(output(&cluster, shell("print", PRINT)).await?, expected(&cluster));
 
-        let mut list = shell("list", "$PROFFER_PROGRAM tasks --json");
+        let mut list = shell("list", "PROFFER_MASTER=$PROFFER_TASK_MASTERS $PROFFER_PROGRAM tasks --json");
         list.resources[1] = scalar("mem", 256_000);
         assert!(output(&cluster, list).await?.contains("\"list\""), "the command finds its own task");
 
