@@ -244,13 +244,20 @@ def test_local_modules_are_shipped_also_after_a_reload(pool, tmp_path, monkeypat
 
 def test_a_script_sees_its_initializers_globals_and_waits_for_its_calls(secured_cluster):
     script = """
-        import proffer
+        import itertools, threading, proffer
         model = None
         def load():
             global model
             model = "loaded"
         pool = proffer.Pool(1, cpus=0.1, mem=256, initializer=load)
         pool.submit(lambda: print(model))
+        def submit_until_refused():
+            try:
+                for number in itertools.count():
+                    pool.submit(abs, number).result()
+            except RuntimeError:
+                pass
+        threading.Thread(target=submit_until_refused).start()
     """
     command = [sys.executable, "-c", textwrap.dedent(script)]
     assert subprocess.check_output(command, env=secured_cluster.environment, text=True) == "loaded\n"
@@ -291,3 +298,13 @@ def test_an_argument_that_exceeds_the_workers_memory_names_the_cause(secured_clu
     with proffer.Pool(1, cpus=0.1, mem=40, retries=0, **secured_cluster.arguments) as pool:
         error = pool.submit(len, bytes(50 << 20)).exception()
     assert isinstance(error, proffer.WorkerLost) and "ran out of memory" in str(error)
+
+
+def test_a_function_may_reuse_the_object_that_it_returns(pool):
+    row = []
+
+    def fill(number):
+        row[:] = [number]
+        return row
+
+    assert list(pool.map(fill, range(100), chunksize=50)) == [[number] for number in range(100)]

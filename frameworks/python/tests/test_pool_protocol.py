@@ -56,7 +56,7 @@ def test_messages_arrive_once_and_in_order(monkeypatch):
 def test_a_large_pickle_is_read_from_any_pieces():
     chance = random.Random(1)
     value = [chance.randbytes(3 << 20), bytearray(100_000), "é" * 100_000, list(range(50_000))]
-    whole, pieces = Chunks(dump([value], pickle.Pickler, copy=False)), []
+    whole, pieces = Chunks(dump(value, pickle.Pickler, copy=False)), []
     while whole.size:
         pieces += whole.take(chance.choice([1, 7, 65_536]))
     assert load(Chunks(pieces)) == value

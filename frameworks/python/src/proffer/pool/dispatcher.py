@@ -12,12 +12,12 @@ from typing import Any
 
 from proffer.connection import Cluster
 from proffer.errors import ProfferError
+from proffer.pool.assignments import Assignments, Batch
 from proffer.pool.errors import PoolError, SerializationError
 from proffer.pool.events import Events
 from proffer.pool.job import Call, Outcome, PoolJob, load_exception, with_traceback
 from proffer.pool.large_result import LargeResult
 from proffer.pool.launch import bridge_command, worker_code
-from proffer.pool.ledger import Batch, Ledger
 from proffer.pool.map import Map
 from proffer.pool.modules import Modules
 from proffer.pool.progress import Progress
@@ -44,7 +44,7 @@ class Dispatcher:
         self.settings = settings
         self.cluster = cluster
         self.events = Events()
-        self.ledger: Ledger[PoolJob] = Ledger(settings.max_calls_per_worker)
+        self.assignments: Assignments[PoolJob] = Assignments(settings.max_calls_per_worker)
         self.transport = Transport(cluster, self.events, bridge_command(settings), self)
         self._modules = Modules(settings.named_modules, settings.ships_imported_modules)
         self.sender = Sender(self.transport, self.events, self._modules, settings.initializer)
@@ -52,6 +52,8 @@ class Dispatcher:
         self.error: PoolError | None = None
         """Why the pool can no longer work."""
         self.ended = threading.Event()
+        self.submit_lock = threading.RLock()
+        self.refuses_jobs = False
         self.thread = threading.Thread(target=self._run, name="proffer-pool", daemon=True)
         self._calls: dict[Future[Any], Call] = {}
         self._maps: set[Map] = set()
@@ -85,6 +87,11 @@ class Dispatcher:
         self.thread.start()
         return scheduler.first_subscription.result()
 
+    def refuse_jobs(self) -> None:
+        """Any thread calls this before it posts `close`, so that no job is posted after that."""
+        with self.submit_lock:
+            self.refuses_jobs = True
+
     @property
     def expected_workers(self) -> int:
         return max(self._workers.ready, self.settings.min_workers)
@@ -92,12 +99,12 @@ class Dispatcher:
     def stats(self) -> PoolStats:
         unread = [job.unread for job in self._maps.copy()]
         return PoolStats(
-            waiting=self.ledger.waiting,
-            running=0 if self.ended.is_set() else self.ledger.running,
+            waiting=self.assignments.waiting,
+            running=0 if self.ended.is_set() else self.assignments.running,
             succeeded=self._succeeded,
             failed=self._failed,
             unread=None if None in unread else sum(filter(None, unread)),
-            retried=self.ledger.retried,
+            retried=self.assignments.retried,
             workers=0 if self.ended.is_set() else self._workers.ready,
             starting=0 if self.ended.is_set() else self._workers.starting,
         )
@@ -107,7 +114,7 @@ class Dispatcher:
             job.abort(copy.copy(self.error))
         elif isinstance(job, Call):
             self._calls[job.future] = job
-            self.ledger.allow(job, 1)
+            self.assignments.allow(job, 1)
         else:
             self._maps.add(job)
             job.start()
@@ -122,7 +129,7 @@ class Dispatcher:
 
     def cancel(self, job: PoolJob, kills: bool, error: BaseException | None = None) -> None:
         if self.remove(job):
-            self._failed += self.ledger.cancel(job)
+            self._failed += self.assignments.cancel(job)
             job.abort(error or CancelledError())
         if kills and job.is_cancelled and job.assigned:
             job.is_interrupted = True
@@ -181,6 +188,9 @@ class Dispatcher:
         if stream := sys.stderr if is_error else sys.stdout:
             self._progress.write(text, stream)
 
+    def on_reached(self, worker: int) -> None:
+        self._workers.on_reached(worker)
+
     def on_connected(self, worker: int) -> None:
         self._workers.on_connected(worker)
 
@@ -190,21 +200,21 @@ class Dispatcher:
     def on_message(self, worker: int, header: Header, body: Chunks | LargeResult) -> None:
         match header:
             case ("values", batch, count, seconds):
-                job, start = self.ledger.finish(worker, batch, count)
+                job, start = self.assignments.finish(worker, batch, count)
                 job.estimate.record_results(count, seconds, body.size)
                 self.deliver(job, start, count, body)
             case ("exception", batch, count, seconds, summary, traceback) if isinstance(body, Chunks):
-                job, start = self.ledger.finish(worker, batch, count)
+                job, start = self.assignments.finish(worker, batch, count)
                 job.estimate.record_results(count, seconds, body.size + len(traceback))
                 self.deliver(job, start, count, load_exception(job.name, body, summary, traceback))
             case ("failure", batch, count, _, message, traceback):
-                job, start = self.ledger.finish(worker, batch, count)
+                job, start = self.assignments.finish(worker, batch, count)
                 self.deliver(job, start, count, with_traceback(SerializationError(f"{job.name} {message}"), traceback))
             case ("split", batch):
-                self.ledger.split(worker, batch)
+                self.assignments.split(worker, batch)
             case ("recall", batch, started):
                 self.sender.count_recall(worker)
-                self.ledger.recall(worker, batch, started)
+                self.assignments.recall(worker, batch, started)
             case ("leaking",):
                 self._workers.stop(worker)
             case ("ready",):
@@ -232,16 +242,18 @@ class Dispatcher:
 
     def _work(self) -> None:
         tick_at = 0.0
-        while not (self._is_aborted or (self._is_closing and not (self._calls or self._maps or self.ledger.running))):
+        while not (
+            self._is_aborted or (self._is_closing and not (self._calls or self._maps or self.assignments.running))
+        ):
             self.events.handle(TICK)
             if (now := time.monotonic()) >= tick_at:
                 tick_at = now + TICK / 2
                 self._workers.tick(now)
                 self.transport.reconnect()
                 self._progress.update(self.stats())
-            if self.ledger.waiting:
+            if self.assignments.waiting:
                 self.refresh_modules()
-                for batch in self.ledger.assign():
+                for batch in self.assignments.assign():
                     self._send(batch)
             self.transport.flush()
             self._workers.scale()
@@ -254,9 +266,9 @@ class Dispatcher:
                 return self.sender.send(batch, arguments)
         except SerializationError as failure:
             if count > 1:
-                return self.ledger.split(batch.worker, batch.number)
+                return self.assignments.split(batch.worker, batch.number)
             error = failure
-        self.ledger.finish(batch.worker, batch.number, 1)
+        self.assignments.finish(batch.worker, batch.number, 1)
         self.deliver(job, start, 1, error)
         self.events.post(self._workers.check, batch.worker)
 

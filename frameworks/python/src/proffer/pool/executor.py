@@ -71,7 +71,8 @@ class Pool(Executor):
             packages here, or pass False to send none.
         initializer, initargs: Each worker makes this call first.
         max_calls_per_worker: Replaces a worker after so many calls.
-        retries: How often a call runs again if its worker is lost.
+        retries: How often a call runs again if its worker is lost. With 0, calls are not batched, and none
+            runs twice.
         timeout: The time limit of each call, from its start on a worker.
         wait_for_resources: Waits even if no agent is large enough for a worker, instead of raising `Unschedulable`.
         idle_timeout: Workers above the minimum stop when they have been idle for so long.
@@ -137,8 +138,6 @@ class Pool(Executor):
         )
         self._dispatcher = Dispatcher(settings, Cluster(master, token, ca))
         self._functions = Functions()
-        self._lock = threading.RLock()
-        self._is_shut_down = False
         self._process = os.getpid()
         self.framework_id = self._dispatcher.start()
         _running[self._dispatcher] = self._process
@@ -210,9 +209,8 @@ class Pool(Executor):
     def _shut_down(self, wait: bool, close: Callable[..., None], *args: bool) -> None:
         if os.getpid() != self._process:
             return
-        with self._lock:
-            self._is_shut_down = True
-            self._dispatcher.events.post(close, *args)
+        self._dispatcher.refuse_jobs()
+        self._dispatcher.events.post(close, *args)
         if wait and threading.current_thread() is not self._dispatcher.thread:
             _wait_until_ended(self._dispatcher)
 
@@ -253,14 +251,14 @@ class Pool(Executor):
         return MapResults(job, timeout, self)
 
     def _add(self, job: Call | Map) -> None:
-        with self._lock:
+        with self._dispatcher.submit_lock:
             self._check_usable()
             self._dispatcher.events.post(self._dispatcher.add, job)
 
     def _check_usable(self) -> None:
         if os.getpid() != self._process:
             raise RuntimeError("a Pool cannot be used after a fork")
-        if self._is_shut_down or self._dispatcher.ended.is_set():
+        if self._dispatcher.refuses_jobs:
             raise RuntimeError("cannot schedule new futures after shutdown")
         if error := self._dispatcher.error:
             raise PoolError(*error.args) from error.__cause__
@@ -303,6 +301,8 @@ def _shut_down_all() -> None:
     for dispatcher, process in list(_running.items()):
         if process != os.getpid() or dispatcher.ended.is_set():
             continue
+        # Other threads are still running.
+        dispatcher.refuse_jobs()
         if isinstance(error, KeyboardInterrupt):
             dispatcher.events.post(dispatcher.abort)
         dispatcher.events.post(dispatcher.close, False, error is None)

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 from concurrent.futures import Future, InvalidStateError
 from typing import Any, NamedTuple
 
+from proffer.pool.assignments import Job
 from proffer.pool.errors import RemoteTraceback, SerializationError
 from proffer.pool.estimate import Estimate
 from proffer.pool.large_result import LargeResult
-from proffer.pool.ledger import Job
 from proffer.pool.pickling import Function, Pickled, Shared
 from proffer.pool.remote.chunks import Chunks, load, load_each
 

@@ -35,10 +35,9 @@ class LargeResult:
             raise self._error
 
     def _load(self) -> None:
-        unpickler = pickle.Unpickler(self._input)
         try:
             while self._input.unread:
-                self._values.append(unpickler.load())
+                self._values.append(pickle.load(self._input))
         except BaseException as error:
             self._error = error
 

@@ -138,7 +138,7 @@ class Map(PoolJob):
         window = self._buffersize or self.estimate.read_ahead(self.dispatcher.expected_workers, self.chunksize)
         limit = (self._delivered if self._is_dropped or self._must_finish else self._taken) + window
         read = self._delivered + len(self._input.items) if self._total is None else self._total
-        self.dispatcher.ledger.allow(self, min(read, limit))
+        self.dispatcher.assignments.allow(self, min(read, limit))
         self._input.grant(limit)
 
     def end_input(self, error: BaseException | None) -> None:

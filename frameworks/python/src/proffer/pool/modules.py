@@ -81,7 +81,7 @@ class Modules:
         self._add(files)
         return has_changed
 
-    def notice(self, content: bytes) -> None:
+    def add_own_package_if_used(self, content: bytes) -> None:
         """Code that imports this package must also work on agents that lack it. An installed package wins."""
         if not self._has_own_package and b"proffer" in content:
             self._has_own_package = True
@@ -93,7 +93,7 @@ class Modules:
             self._files.update(files)
             self.archives.append(("modules", archive(files)))
         for source in files.values():
-            self.notice(source)
+            self.add_own_package_if_used(source)
 
     def _of_project(self, names: Iterable[str]) -> list[str]:
         paths = {name: path for name in names if (path := self._project_path(name))}

@@ -98,7 +98,7 @@ def pickle_value(value: object, describe: Callable[[], str]) -> Pickled:
         return created
 
     try:
-        return Pickled(dump([value], pickler), uses)
+        return Pickled(dump(value, pickler), uses)
     except Exception as error:
         raise SerializationError(f"{describe()} cannot be pickled: {type(error).__name__}: {error}") from error
 

@@ -77,7 +77,7 @@ class Placement:
         if time.monotonic() >= until:
             self._avoided[agent] = failures + 1, time.monotonic() + min(0.1 * 3 ** min(failures, 9), AVOID_SECONDS_MAX)
 
-    def trust(self, agent: str | None = None) -> None:
+    def clear_failures(self, agent: str | None = None) -> None:
         """Forgets the failures of one agent, or of all."""
         self._avoided = {other: entry for other, entry in self._avoided.items() if agent not in (None, other)}
 

@@ -7,9 +7,9 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
+from proffer.pool.assignments import LONG, Batch
 from proffer.pool.events import Events
 from proffer.pool.job import PoolJob
-from proffer.pool.ledger import LONG, Batch
 from proffer.pool.modules import Modules
 from proffer.pool.pickling import Pickled, Shared
 from proffer.pool.transport import Transport
@@ -34,7 +34,7 @@ class Sender:
 
     def add(self, worker: int) -> None:
         self._workers[worker] = _Sent()
-        self._modules.notice(bytes(self._initializer.pieces[0]))
+        self._modules.add_own_package_if_used(bytes(self._initializer.pieces[0]))
         self._prepare(worker, 0, self._initializer.uses)
         self._transport.send(worker, ("initialize", 0), self._initializer.pieces)
 
@@ -48,7 +48,7 @@ class Sender:
         job, count = batch.calls.job, batch.calls.stop - batch.calls.start
         function = job.function()
         if function.key not in self._objects:
-            self._modules.notice(bytes(function.pickled.pieces[0]))
+            self._modules.add_own_package_if_used(bytes(function.pickled.pieces[0]))
         self._prepare(batch.worker, batch.number, [function, *arguments.uses])
         expected = 0.0 if batch.cost == LONG else batch.cost
         recalls = self._workers[batch.worker].recalls

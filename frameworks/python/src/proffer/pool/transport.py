@@ -39,6 +39,9 @@ class Receiver(Protocol):
 
     def on_output(self, text: str, is_error: bool) -> None: ...
 
+    def on_reached(self, worker: int) -> None:
+        """The worker lives, but cannot answer while a call holds the GIL."""
+
     def on_connected(self, worker: int) -> None: ...
 
     def on_disconnected(self, worker: int, error: Exception, is_final: bool) -> None: ...
@@ -171,6 +174,8 @@ class Transport:
         if frame.kind == CLOSE:
             peer.is_open = peer.has_answered = False
             return self._receiver.on_disconnected(worker, ConnectionError("the worker closed its socket"), False)
+        if frame.kind == OPEN:
+            return self._receiver.on_reached(worker)
         if not peer.has_answered:
             peer.has_answered, peer.agent.failures = True, 0
             self._receiver.on_connected(worker)

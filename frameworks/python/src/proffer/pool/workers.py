@@ -52,7 +52,7 @@ class Workers:
         self.ready = 0
         self._dispatcher = dispatcher
         self._settings = dispatcher.settings
-        self._ledger = dispatcher.ledger
+        self._assignments = dispatcher.assignments
         self._placement = Placement(self._settings, self.scheduler, dispatcher.events, dispatcher.say, self._give_up)
         self._workers: dict[int, _Worker] = {}
         self._leaving: set[int] = set()
@@ -92,8 +92,8 @@ class Workers:
         worker = self._workers.get(number)
         if worker is not None and worker.is_ready and not worker.has_ended:
             worker.active_at = time.monotonic()
-            job = self._ledger.oldest_job(number)
-            if self._ledger.is_used_up(number) if job is None else job.is_interrupted:
+            job = self._assignments.oldest_job(number)
+            if self._assignments.is_used_up(number) if job is None else job.is_interrupted:
                 self.stop(number)
 
     def check_all(self) -> None:
@@ -104,7 +104,7 @@ class Workers:
         """Kills a worker. Its calls lose no attempt."""
         worker = self._workers[number]
         if worker.is_ready:
-            self._ledger.remove_worker(number)
+            self._assignments.remove_worker(number)
         self._remove(worker)
 
     def replace_all(self) -> None:
@@ -174,27 +174,28 @@ class Workers:
             worker.is_ready, worker.active_at = True, time.monotonic()
             self.ready += 1
             self._failed_tries, self._start_error = 0, None
-            self._placement.trust(worker.agent_id)
-            self._ledger.add_worker(number)
+            self._placement.clear_failures(worker.agent_id)
+            self._assignments.add_worker(number)
 
     def on_initializer_failed(self, number: int, traceback: str) -> None:
         self._on_failure(self._workers[number], Crash(f"failed in the initializer:\n{traceback.partition(chr(10))[2]}"))
 
+    def on_reached(self, number: int) -> None:
+        self._workers[number].silent = None
+
     def on_connected(self, number: int) -> None:
-        worker = self._workers[number]
-        worker.silent = None
-        if worker.is_ready:
-            self._ledger.pause(number, False)
+        if self._workers[number].is_ready:
+            self._assignments.pause(number, False)
 
     def on_disconnected(self, number: int, error: Exception, is_final: bool) -> None:
         worker = self._workers[number]
         deadline = worker.silent[0] if worker.silent else time.monotonic() + SILENCE_SECONDS_MAX
         worker.silent = 0.0 if is_final else deadline, error
         if worker.is_ready:
-            self._ledger.pause(number, True)
+            self._assignments.pause(number, True)
 
     def _on_ended(self, worker: _Worker, status: TaskStatus) -> None:
-        has_calls = worker.is_ready and self._ledger.oldest_job(worker.number) is not None
+        has_calls = worker.is_ready and self._assignments.oldest_job(worker.number) is not None
         worker.has_ended = True
         self._retire(worker)
         if not has_calls and (worker.is_ready or status.state not in _FAILURES):
@@ -226,7 +227,7 @@ class Workers:
             self._failed_tries = max(self._failed_tries, worker.tries_before + 1)
 
     def _lose(self, worker: _Worker, crash: Crash) -> None:
-        call = self._ledger.lose_worker(worker.number, crash.position, retry=crash.timeout_stack is None)
+        call = self._assignments.lose_worker(worker.number, crash.position, retry=crash.timeout_stack is None)
         self._remove(worker)
         if call is None:
             return
@@ -243,7 +244,7 @@ class Workers:
     def _retire(self, worker: _Worker) -> None:
         """A replacement may start while the worker finishes its calls."""
         if worker.is_ready and worker.number not in self._leaving:
-            self._ledger.retire(worker.number)
+            self._assignments.retire(worker.number)
             self._leaving.add(worker.number)
             self.ready -= 1
 
@@ -261,12 +262,12 @@ class Workers:
     def _give_up(self, error: PoolError) -> None:
         """Fails all calls. The next call tries again."""
         self._has_given_up, self._failed_tries, self._start_error = True, 0, None
-        self._placement.trust()
+        self._placement.clear_failures()
         self._dispatcher.fail_all(error)
 
     def _missing(self) -> int:
         """How many workers to launch. It is negative if there are too many."""
-        backlog = self._ledger.waiting + self._ledger.running
+        backlog = self._assignments.waiting + self._assignments.running
         self._has_given_up = self._has_given_up and not backlog
         if self._has_given_up or self._failed_tries >= START_TRIES:
             return 0
@@ -274,7 +275,7 @@ class Workers:
         return wanted - len(self._workers) + len(self._leaving)
 
     def _is_spare(self, worker: _Worker) -> bool:
-        return self._missing() < 0 and self._ledger.oldest_job(worker.number) is None
+        return self._missing() < 0 and self._assignments.oldest_job(worker.number) is None
 
     def _find(self, task: str) -> _Worker | None:
         return self._workers.get(int(task.rpartition("-")[2]))

@@ -57,6 +57,7 @@ class Bridge:
                 worker.is_connected = True
                 self._by_descriptor[worker.socket.fileno()] = worker
                 self._poll.register(worker.socket, select.POLLIN)
+                write(FRAME.pack(worker.number, OPEN, 0, 0, 0))
                 self._write_worker(worker)
 
     def _read_client(self) -> None:

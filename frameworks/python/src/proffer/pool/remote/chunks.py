@@ -68,12 +68,10 @@ class _Output:
         self.write = write
 
 
-def dump(values: Iterable[object], create: Callable[[Any, int], pickle.Pickler], *, copy: bool = True) -> list[Piece]:
-    """Pickles values in a row. Without `copy`, the result refers to the memory of large arrays."""
+def dump(value: object, create: Callable[[Any, int], pickle.Pickler], *, copy: bool = True) -> list[Piece]:
+    """Pickles a value. Without `copy`, the result refers to the memory of large arrays."""
     written: list[Any] = []
-    pickler = create(_Output(written.append), 5)
-    for value in values:
-        pickler.dump(value)
+    create(_Output(written.append), 5).dump(value)
     pieces: list[Piece] = [one if type(one) is bytes else pickle.PickleBuffer(one).raw() for one in written]
     return [bytes(piece) for piece in pieces] if copy else pieces
 
@@ -87,6 +85,5 @@ def load_each(chunks: Chunks) -> Iterator[Any]:
     """Unpickles values in a row, and empties `chunks`."""
     size = chunks.size
     small = io.BytesIO(chunks.read(size)) if size < JOIN_BYTES_MAX else None
-    unpickler = pickle.Unpickler(small or chunks)
     while small.tell() < size if small else chunks.size:
-        yield unpickler.load()
+        yield pickle.load(small or chunks)

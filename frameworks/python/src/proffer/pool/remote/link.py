@@ -24,7 +24,7 @@ class Link:
         self._parser = FrameParser()
         self._lock = threading.Lock()
         self._opened = threading.Condition(self._lock)
-        self._greet()
+        self._resend()
         threading.Thread(target=self._accept, args=(listener,), name="proffer-accept", daemon=True).start()
 
     def send(self, header: Header, body: Sequence[Piece] = ()) -> None:
@@ -51,10 +51,13 @@ class Link:
     def wait_until_confirmed(self) -> None:
         """The last message must have at least CONFIRM_BYTES."""
         while self._channel.kept:
-            self._receive()
+            self._receive(only_confirmation=True)
 
-    def _receive(self) -> None:
+    def _receive(self, *, only_confirmation: bool = False) -> None:
         with self._lock:
+            # A new connection may just have brought the confirmation.
+            if only_confirmation and not self._channel.kept:
+                return
             if not self._is_open:
                 self._opened.wait()
                 return
@@ -101,9 +104,9 @@ class Link:
                 self._channel.receive(Frame(worker, kind, offset, confirmed, []))
                 self._opened.notify()
             # Writing can block until the next bridge connects, which this thread must then accept.
-            threading.Thread(target=self._greet, name="proffer-resend", daemon=True).start()
+            threading.Thread(target=self._resend, name="proffer-resend", daemon=True).start()
 
-    def _greet(self) -> None:
+    def _resend(self) -> None:
         with self._lock:
             self._write([self._channel.frame(DATA)])
             self._write(self._channel.frames())

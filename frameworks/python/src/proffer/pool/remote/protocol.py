@@ -19,7 +19,7 @@ FRAME = struct.Struct("!IBIQQ")
 """Worker, kind, length of the payload, its offset in the stream, and the number of bytes that the sender confirms."""
 
 OPEN = 0
-"""Connects to a worker. The payload is the worker's code, unless the worker is known to have it."""
+"""From the client: connect to a worker, and give it its code if it may lack that. From the bridge: connected."""
 CLOSE = 1
 """From the client: disconnect from the worker. From the bridge: the worker has disconnected."""
 DATA = 2

@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import getpass
 import os
+import pickle
 import sys
 import time
 import traceback
-from typing import Any
+from typing import Any, NamedTuple
 
 import cloudpickle
 
@@ -15,7 +16,7 @@ from .chunks import Chunks, Piece, dump, load
 from .link import Link
 from .protocol import LARGE_BYTES
 
-_PLAIN = frozenset({type(None), bool, int, float, str, bytes})
+IMMUTABLE = frozenset({type(None), bool, int, float, str, bytes})
 
 
 def describe_worker() -> str:
@@ -37,6 +38,28 @@ def format_traceback(error: BaseException) -> str:
     return f"{describe_worker()}\n{''.join(traceback.format_exception(type(error), error, frames)).rstrip()}"
 
 
+class _Snapshot(NamedTuple):
+    pieces: list[Piece]
+
+
+def snapshot(value: object) -> object:
+    """Pickles a result before the next call can change it. An error appears again when the result is sent."""
+    try:
+        return _Snapshot(dump([value], cloudpickle.Pickler))
+    except BaseException:
+        return value
+
+
+def _pickle_values(values: list[Any], *, copy: bool) -> list[Piece]:
+    """Objects get a pickle each, so that the client can unpickle those before one that fails."""
+    if IMMUTABLE.issuperset(map(type, values)):
+        return dump(values, pickle.Pickler)
+    pieces: list[Piece] = []
+    for value in values:
+        pieces += value.pieces if type(value) is _Snapshot else dump([value], cloudpickle.Pickler, copy=copy)
+    return pieces
+
+
 class Results:
     def __init__(self, link: Link, batch: int) -> None:
         self.values: list[Any] = []
@@ -52,10 +75,8 @@ class Results:
         if not values:
             return
         seconds = self._lap()
-        # Objects get a pickle each, so that the client can unpickle those before one that fails.
-        lists = [values] if _PLAIN.issuperset(map(type, values)) else [[value] for value in values]
         try:
-            pieces = dump(lists, cloudpickle.Pickler, copy=not is_last)
+            pieces = _pickle_values(values, copy=not is_last)
         except BaseException:
             for value in values:
                 self._send_value(value, seconds / len(values))
@@ -80,7 +101,7 @@ class Results:
 
     def _send_value(self, value: object, seconds: float) -> None:
         try:
-            pieces = dump([[value]], cloudpickle.Pickler)
+            pieces = _pickle_values([value], copy=True)
         except BaseException as error:
             self.send_failure(1, f"returned a {type(value).__name__} that cannot be pickled: {summarize(error)}", error)
         else:
@@ -95,7 +116,7 @@ def _pickle_exception(error: BaseException) -> list[Piece] | None:
     """An exception whose constructor does not take its `args` cannot be unpickled, so it is sent in parts."""
     for form in (error, (type(error), error.args, vars(error))):
         try:
-            pieces = dump([form], cloudpickle.Pickler)
+            pieces = dump(form, cloudpickle.Pickler)
             load(Chunks(pieces))
         except BaseException:
             continue

@@ -40,7 +40,7 @@ from .link import Link
 from .memory import MemoryWatch, raise_oom_score
 from .output import Output
 from .protocol import NO_CALL, POSITION, SLOW
-from .results import Results, format_traceback, summarize
+from .results import IMMUTABLE, Results, format_traceback, snapshot, summarize
 
 WATCH_INTERVAL = 0.1
 TIMEOUT_MAX = 1e9
@@ -139,7 +139,7 @@ class Worker:
         results = Results(self._link, batch)
         due = time.monotonic() + 2 * expected - self._delay
         self._running = _Running(batch, count, unstarted, results, due)
-        self._call_each(function, unstarted, results)
+        self._call_each(function, unstarted, count - 1, results)
         with self._lock:
             self._delay = max(time.monotonic() - due, 0) if self._running else 0
             self._running = None
@@ -157,11 +157,12 @@ class Worker:
             return lambda item: function(*item[0], **item[1])
         return function if shape == "item" else lambda item: function(*item)
 
-    def _call_each(self, function: Callable[[Any], Any], items: Iterator[Any], results: Results) -> None:
+    def _call_each(self, function: Callable[[Any], Any], items: Iterator[Any], last: int, results: Results) -> None:
         position, append = self._position, results.values.append
         for position[1], item in enumerate(items):
             try:
-                append(function(item))
+                value = function(item)
+                append(value if type(value) in IMMUTABLE or position[1] == last else snapshot(value))
             except BaseException as error:
                 self._output.finish()
                 with self._lock:

@@ -1,6 +1,6 @@
 """Which call is where. This module has no I/O and no clock.
 
-A job is one `submit` or one `map`, and its calls are numbered from 0. The ledger only handles ranges of these numbers,
+A job is one `submit` or one `map`, and its calls are numbered from 0. The module only handles ranges of these numbers,
 so its cost does not depend on the size of batches.
 """
 
@@ -47,6 +47,11 @@ class Range(Generic[J]):
     is_split: bool = False
     """Whether each call needs its own batch, to find the one that fails."""
 
+    @property
+    def runs_alone(self) -> bool:
+        """Other calls of a lost worker run again for free, which a call without retries must not."""
+        return self.lost > 0 or self.job.retries == 0
+
     def part(self, start: int, stop: int) -> Range[J]:
         return Range(self.job, start, stop, self.lost, self.is_split)
 
@@ -75,7 +80,7 @@ class _Worker(Generic[J]):
         return self.cost < (SLOW if len(self.batches) == 1 else 2 * BATCH_SECONDS)
 
 
-class Ledger(Generic[J]):
+class Assignments(Generic[J]):
     def __init__(self, calls_per_worker: int | None = None) -> None:
         self.waiting = 0
         self.running = 0
@@ -129,11 +134,11 @@ class Ledger(Generic[J]):
         """Gives waiting calls to the workers with the least work. The caller may finish a batch before the next."""
         while self.waiting:
             worker = min(filter(_Worker.has_room, self._workers.values()), key=lambda one: one.cost, default=None)
-            if worker is None or (self._returned and self._returned[0].lost and worker.batches):
+            if worker is None or (worker.batches and self._next_calls().runs_alone):
                 return
             calls = self._take_returned(worker) if self._returned else self._take_new(worker)
             count, estimate = calls.stop - calls.start, calls.job.estimate
-            cost = max(count * estimate.seconds, COST_MIN) if estimate.calls and not calls.lost else LONG
+            cost = max(count * estimate.seconds, COST_MIN) if estimate.calls and not calls.runs_alone else LONG
             self._batches += 1
             batch = worker.batches[self._batches] = Batch(self._batches, worker.number, calls.start, calls, cost)
             worker.cost += cost
@@ -222,6 +227,17 @@ class Ledger(Generic[J]):
         if worker.calls_left is not None:
             worker.calls_left -= count
 
+    def _next_calls(self) -> Range[J]:
+        if self._returned:
+            return self._returned[0]
+        job = self._next_job()
+        return Range(job, job.assigned, job.allowed)
+
+    def _next_job(self) -> J:
+        while (job := self._jobs[0]).assigned == job.allowed:
+            self._jobs.popleft().is_queued = False
+        return job
+
     def _take_returned(self, worker: _Worker[J]) -> Range[J]:
         calls = self._returned[0]
         start = calls.start
@@ -232,8 +248,8 @@ class Ledger(Generic[J]):
 
     def _take_new(self, worker: _Worker[J]) -> Range[J]:
         """Jobs take turns."""
-        while (job := self._jobs.popleft()).assigned == job.allowed:
-            job.is_queued = False
+        job = self._next_job()
+        self._jobs.popleft()
         start = job.assigned
         job.assigned += self._batch_size(worker, job, job.allowed - start)
         job.is_queued = job.assigned < job.allowed
@@ -242,7 +258,7 @@ class Ledger(Generic[J]):
         return Range(job, start, job.assigned)
 
     def _batch_size(self, worker: _Worker[J], job: J, available: int) -> int:
-        if available == 1:
+        if available == 1 or job.retries == 0:
             return 1
         share = -(-available // len(self._workers))
         return min(job.chunksize or min(job.estimate.batch_size(), share), available, worker.calls_left or available)

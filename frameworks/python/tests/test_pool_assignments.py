@@ -5,8 +5,8 @@ from collections import Counter
 
 import pytest
 
+from proffer.pool.assignments import Assignments, Job
 from proffer.pool.estimate import BATCH_CALLS_MAX, Estimate
-from proffer.pool.ledger import Job, Ledger
 from proffer.pool.remote.protocol import NO_CALL
 
 
@@ -16,28 +16,28 @@ def estimate(seconds, calls=10_000, size=10):
     return measured
 
 
-def ledger_with(workers, count, seconds=None, retries=2, **settings):
-    ledger, job = Ledger(**settings), Job(Estimate() if seconds is None else estimate(seconds), retries)
+def assignments_with(workers, count, seconds=None, retries=2, **settings):
+    assignments, job = Assignments(**settings), Job(Estimate() if seconds is None else estimate(seconds), retries)
     for worker in range(workers):
-        ledger.add_worker(worker)
-    ledger.allow(job, count)
-    return ledger, job
+        assignments.add_worker(worker)
+    assignments.allow(job, count)
+    return assignments, job
 
 
-def ranges(ledger):
-    return [(batch.worker, batch.calls.start, batch.calls.stop) for batch in ledger.assign()]
+def ranges(assignments):
+    return [(batch.worker, batch.calls.start, batch.calls.stop) for batch in assignments.assign()]
 
 
 def test_an_unknown_function_starts_with_one_call_per_worker():
-    assert ranges(ledger_with(2, 100)[0]) == [(0, 0, 1), (1, 1, 2)]
+    assert ranges(assignments_with(2, 100)[0]) == [(0, 0, 1), (1, 1, 2)]
 
 
 def test_each_worker_gets_two_batches_of_20_ms():
-    assert ranges(ledger_with(2, 1000, seconds=0.001)[0]) == [(0, 0, 20), (1, 20, 40), (0, 40, 60), (1, 60, 80)]
+    assert ranges(assignments_with(2, 1000, seconds=0.001)[0]) == [(0, 0, 20), (1, 20, 40), (0, 40, 60), (1, 60, 80)]
 
 
 def test_no_call_waits_behind_a_long_one():
-    assert ranges(ledger_with(2, 100, seconds=5)[0]) == [(0, 0, 1), (1, 1, 2)]
+    assert ranges(assignments_with(2, 100, seconds=5)[0]) == [(0, 0, 1), (1, 1, 2)]
 
 
 def test_batches_are_limited_by_bytes_and_by_what_was_measured():
@@ -48,39 +48,45 @@ def test_batches_are_limited_by_bytes_and_by_what_was_measured():
 
 
 def test_a_map_does_not_delay_a_later_call():
-    ledger, _ = ledger_with(2, 100)
+    assignments, _ = assignments_with(2, 100)
     later = Job(Estimate(), 0)
-    ledger.allow(later, 1)
-    assert [batch.calls.job for batch in ledger.assign()][1] is later
+    assignments.allow(later, 1)
+    assert [batch.calls.job for batch in assignments.assign()][1] is later
 
 
 def test_only_the_running_call_loses_an_attempt_and_then_runs_alone():
-    ledger, _ = ledger_with(1, 40, seconds=0.001)
-    first, _ = ledger.assign()
-    assert ledger.lose_worker(0, (first.number, 7)) is None
-    ledger.add_worker(1)
-    (alone,) = ledger.assign()
+    assignments, _ = assignments_with(1, 40, seconds=0.001)
+    first, _ = assignments.assign()
+    assert assignments.lose_worker(0, (first.number, 7)) is None
+    assignments.add_worker(1)
+    (alone,) = assignments.assign()
     assert (alone.calls.start, alone.calls.stop, alone.calls.lost) == (7, 8, 1)
-    ledger.finish(1, alone.number, 1)
-    assert {batch.calls.lost for batch in ledger.assign()} == {0}
+    assignments.finish(1, alone.number, 1)
+    assert {batch.calls.lost for batch in assignments.assign()} == {0}
 
 
 def test_a_batch_is_split_if_its_running_call_is_unknown():
-    ledger, _ = ledger_with(1, 3, seconds=0.001, retries=0)
-    list(ledger.assign())
-    assert ledger.lose_worker(0, None) is None
-    ledger.add_worker(1)
-    assert ranges(ledger) == [(1, 0, 1), (1, 1, 2), (1, 2, 3)]
-    assert ledger.lose_worker(1, None).start == 0
+    assignments, _ = assignments_with(1, 3, seconds=0.001)
+    list(assignments.assign())
+    assert assignments.lose_worker(0, None) is None
+    assignments.add_worker(1)
+    assert ranges(assignments) == [(1, 0, 1), (1, 1, 2), (1, 2, 3)]
+    assert (assignments.lose_worker(1, None), assignments.retried) == (None, 1)
+
+
+def test_a_call_without_retries_shares_its_worker_with_no_other():
+    assignments, _ = assignments_with(1, 3, seconds=0.001, retries=0)
+    assert ranges(assignments) == [(0, 0, 1)]
+    assert assignments.lose_worker(0, None).start == 0
 
 
 class World:
-    """Does to a ledger what the pool's thread does, in random order."""
+    """Does to the assignments what the pool's thread does, in random order."""
 
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.limit = self.random.choice([None, None, 1, 7])
-        self.ledger = Ledger(self.limit)
+        self.assignments = Assignments(self.limit)
         self.sizes, self.poisoned = {}, set()
         self.outcomes, self.crashes, self.completed = {}, Counter(), Counter()
         self.workers, self.launched = {}, 0
@@ -95,24 +101,24 @@ class World:
 
     def allow(self):
         job = self.random.choice(list(self.sizes))
-        self.ledger.allow(job, self.random.randint(0, self.sizes[job]))
+        self.assignments.allow(job, self.random.randint(0, self.sizes[job]))
 
     def cancel(self):
-        before = self.ledger.waiting
-        assert self.ledger.cancel(self.random.choice(list(self.sizes))) == before - self.ledger.waiting
+        before = self.assignments.waiting
+        assert self.assignments.cancel(self.random.choice(list(self.sizes))) == before - self.assignments.waiting
 
     def add_worker(self):
         self.launched += 1
         self.workers[self.launched] = []
-        self.ledger.add_worker(self.launched)
+        self.assignments.add_worker(self.launched)
 
     def assign(self):
-        for batch in self.ledger.assign():
+        for batch in self.assignments.assign():
             assert batch.calls.start < batch.calls.stop <= batch.calls.job.allowed
             assert not batch.calls.job.is_cancelled
             queue = self.workers[batch.worker]
-            assert not any(other.calls.lost for other in queue)
-            assert not batch.calls.lost or (not queue and batch.calls.stop - batch.calls.start == 1)
+            assert not any(other.calls.runs_alone for other in queue)
+            assert not batch.calls.runs_alone or (not queue and batch.calls.stop - batch.calls.start == 1)
             queue.append(batch)
 
     def record(self, job, call, outcome):
@@ -129,18 +135,18 @@ class World:
             if (job, call) in self.poisoned:
                 self.crashes[job, call] += 1
                 return self.lose(worker, (batch.number, call - batch.first))
-        assert self.ledger.finish(worker, batch.number, len(calls)) == (job, start)
+        assert self.assignments.finish(worker, batch.number, len(calls)) == (job, start)
         for call in calls:
             self.record(job, call, "value")
         self.completed[worker] += len(calls)
         assert self.limit is None or self.completed[worker] <= self.limit
         self.workers[worker] = [one for one in self.workers[worker] if one.calls.start < one.calls.stop]
-        if self.ledger.is_used_up(worker):
+        if self.assignments.is_used_up(worker):
             self.stop(worker)
 
     def lose(self, worker, position):
         del self.workers[worker]
-        if failed := self.ledger.lose_worker(worker, position):
+        if failed := self.assignments.lose_worker(worker, position):
             assert (failed.stop - failed.start, failed.lost) == (1, failed.job.retries + 1)
             self.record(failed.job, failed.start, "lost")
 
@@ -150,17 +156,17 @@ class World:
 
     def stop(self, worker):
         del self.workers[worker]
-        self.ledger.remove_worker(worker)
+        self.assignments.remove_worker(worker)
 
     def recall(self, worker):
         if self.workers[worker]:
             batch = self.workers[worker][0]
-            self.ledger.recall(worker, batch.number, self.random.randint(0, batch.calls.stop - batch.first))
+            self.assignments.recall(worker, batch.number, self.random.randint(0, batch.calls.stop - batch.first))
             self.workers[worker] = [batch] * (batch.calls.start < batch.calls.stop)
 
     def split(self, worker):
         if self.workers[worker]:
-            self.ledger.split(worker, self.workers[worker].pop().number)
+            self.assignments.split(worker, self.workers[worker].pop().number)
 
     def step(self):
         if self.workers and self.random.random() < 0.5:
@@ -170,18 +176,18 @@ class World:
             actions = [self.assign, self.allow, self.add_worker, self.add_job, self.cancel]
             self.random.choices(actions, [20, 10, 6, 3, 1])[0]()
         batches = [batch for queue in self.workers.values() for batch in queue]
-        assert self.ledger.running == sum(batch.calls.stop - batch.calls.start for batch in batches)
+        assert self.assignments.running == sum(batch.calls.stop - batch.calls.start for batch in batches)
 
     def converge(self):
         for job, size in self.sizes.items():
-            self.ledger.allow(job, size)
+            self.assignments.allow(job, size)
         for _ in range(10_000):
             if not self.workers:
                 self.add_worker()
             self.assign()
             for worker in list(self.workers):
                 self.run(worker)
-            if self.ledger.waiting == self.ledger.running == 0:
+            if self.assignments.waiting == self.assignments.running == 0:
                 return
         pytest.fail("the calls do not end")
 
