@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 BATCH_SECONDS = 0.02
+BATCH_SECONDS_MAX = 0.05
+"""A batch costs about 2 ms of CPU time on its way. So batches grow to a hundredth of the work that is done."""
+
 BATCH_BYTES = 1 << 20
 BATCH_CALLS_MAX = 1024
 
@@ -32,7 +35,8 @@ class Estimate:
         self.result_bytes = _follow(self.result_bytes, size / count)
 
     def batch_size(self) -> int:
-        by_time = BATCH_SECONDS / max(self.seconds, 1e-9)
+        target = min(max(self.calls * self.seconds / 100, BATCH_SECONDS), BATCH_SECONDS_MAX)
+        by_time = target / max(self.seconds, 1e-9)
         return max(1, round(min(by_time, BATCH_BYTES / self._bytes(), GROWTH * self.calls, BATCH_CALLS_MAX)))
 
     def read_ahead(self, workers: int, chunksize: int | None = None) -> int:

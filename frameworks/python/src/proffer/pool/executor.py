@@ -161,7 +161,7 @@ class Pool(Executor):
 
         Args:
             timeout: The time limit of the whole map.
-            chunksize: The number of calls per batch. Default: about 20 ms of work.
+            chunksize: The number of calls per batch. Default: 20 to 50 ms of work.
             buffersize: How many inputs may be read ahead. Default: a few batches per worker.
         """
         return self._map(self._options, fn, iterables, timeout, chunksize, buffersize)
