@@ -78,6 +78,10 @@ def test_refusals_of_the_batch_framework_are_typed(jobs, cluster):
         proffer.Jobs(viewer, batch=cluster.agents[0]).list()
 
 
+def test_an_untrusted_instance_does_not_hide_the_next_one(client, cluster):
+    assert proffer.Jobs(client, batch=f"{cluster.agents[0]},{cluster.batch}").list(name="none") == []
+
+
 def test_a_job_finds_its_cluster_with_the_tasks_token(jobs):
     program = """
 import os, proffer

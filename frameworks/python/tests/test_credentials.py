@@ -114,6 +114,7 @@ def test_a_login_may_be_edited_by_hand():
         ({"master": "host:65536"}, "from 1 to 65535"),
         ({"master": " , "}, "names no address"),
         ({"master": "zk://me:7777@zk:1/p"}, "name a master as host:port"),
+        ({"master": token(7)}, "the argument master: this is a token, not an address"),
         ({"token": "7777"}, "not a Proffer token"),
         ({"token": token(7)[:-1]}, "cut off or damaged"),
         ({"ca": "/no/such/file"}, "cannot read /no/such/file"),

@@ -60,6 +60,28 @@ def test_own_connections_are_independent(secured_cluster):
     assert cluster.wait_replaced(own) is False
 
 
+def test_a_call_that_is_not_idempotent_is_not_repeated_if_its_channel_is_closed(open_cluster):
+    answers = []
+
+    def call_twice(channel):
+        answers.append(OperatorServiceStub(channel).GetCluster(GetClusterRequest()))
+        if len(answers) == 1:
+            cluster.close()
+        OperatorServiceStub(channel).GetCluster(GetClusterRequest())
+
+    with open_cluster.client() as cluster, pytest.raises(errors.Unavailable, match="closed"):
+        cluster.call(call_twice, idempotent=False)
+    assert len(answers) == 1
+
+
+def test_one_late_call_does_not_close_the_shared_connection(open_cluster):
+    with open_cluster.client() as cluster:
+        shared = cluster.leader()
+        with pytest.raises(errors.Unavailable):
+            cluster.call(lambda channel: list(OperatorServiceStub(channel).Watch(WatchRequest(), 0.01)), False)
+        assert cluster.leader() is shared
+
+
 def test_asyncio_has_the_same_channels_and_errors(secured_cluster):
     async def ask():
         async with await secured_cluster.client().connect_async() as connection:

@@ -28,6 +28,12 @@ def is_administrator(*arguments, **settings):
     return "admin" in who(*arguments, **settings).principal
 
 
+def log_in(directory, monkeypatch, master, token):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(directory))
+    (directory / "proffer/logins").mkdir(parents=True)
+    (directory / "proffer/logins/own.toml").write_text(f'token = "{token}"\nmaster = "{master}"\n')
+
+
 def create_certificate(directory, subject):
     certificate, key = directory / "own.pem", directory / "own.key"
     options = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -addext subjectAltName=IP:127.0.0.1"
@@ -71,7 +77,8 @@ def test_the_login_of_the_command_is_used(secured_cluster, open_cluster, tmp_pat
     other = tmp_path / "proffer/logins/other.toml"
     other.write_text(f'token = "proffer.user.{"a" * 32}.{"1" * 48}"\n')
     assert is_administrator()
-    assert is_administrator(ca=secured_cluster.run("ca", "show"))
+    for master in (None, secured_cluster.master.replace("127.0.0.1", "localhost")):
+        assert is_administrator(master, ca=secured_cluster.run("ca", "show"))
     with proffer.Cluster(open_cluster.master) as cluster:
         assert cluster.leader().target.token is None
 
@@ -115,6 +122,32 @@ def test_a_server_gets_nothing_if_the_ca_in_its_chain_has_not_signed_it(secured_
     assert not any(received)
 
 
+@pytest.mark.requires("openssl")
+@pytest.mark.parametrize("is_bundle", [False, True])
+def test_a_chain_does_not_choose_the_login_for_a_server_that_only_the_argument_ca_verifies(
+    secured_cluster, tmp_path, monkeypatch, is_bundle
+):
+    log_in(tmp_path, monkeypatch, secured_cluster.master, secured_cluster.token)
+    certificate, key = create_certificate(tmp_path, "/CN=other")
+    own, authority = certificate.read_text(), secured_cluster.run("ca", "show")
+    certificate.write_text(own + authority)
+    with recording_server(certificate, key) as (address, _):
+        verifier = proffer.Cluster(address, ca=own + authority * is_bundle).verifier
+        verified = verifier.connect(address, ("proffer-master",), ["h2"])
+        verified.socket.close()
+    assert verified.token is None
+
+
+def test_a_client_that_has_verified_a_master_does_not_go_on_without_tls(
+    secured_cluster, open_cluster, tmp_path, monkeypatch
+):
+    log_in(tmp_path, monkeypatch, secured_cluster.master, secured_cluster.token)
+    cluster = proffer.Cluster()
+    cluster.connect().close()
+    with pytest.raises(OSError, match="does not answer with TLS"):
+        cluster.verifier.connect(open_cluster.master, ("proffer-master",), ["h2"])
+
+
 def test_old_and_new_tokens_work_after_the_ca_is_replaced(start_cluster):
     cluster = start_cluster(agents=0, secure=True)
     with cluster.client() as client:
@@ -131,7 +164,7 @@ def test_old_and_new_tokens_work_after_the_ca_is_replaced(start_cluster):
 
 
 @pytest.mark.requires("openssl")
-def test_the_operators_own_certificate_needs_its_ca(start_cluster, tmp_path):
+def test_the_operators_own_certificate_needs_its_ca(start_cluster, tmp_path, monkeypatch):
     certificate, key = create_certificate(tmp_path, "/CN=public")
     flags = ["--certificate", certificate, "--key", key]
     cluster = start_cluster(agents=0, secure=True, master_flags=flags, ca=certificate)
@@ -140,6 +173,12 @@ def test_the_operators_own_certificate_needs_its_ca(start_cluster, tmp_path):
         who(**cluster.arguments)
     with pytest.raises(errors.UntrustedServer, match="the argument ca does not verify the server"):
         who(cluster.master.replace("127.0.0.1", "localhost"), cluster.token, certificate)
+    monkeypatch.setenv("PROFFER_TASK_MASTERS", cluster.master)
+    monkeypatch.setenv("PROFFER_TASK_TOKEN", cluster.token)
+    assert is_administrator(ca=certificate)
+    monkeypatch.delenv("PROFFER_TASK_TOKEN")
+    log_in(tmp_path, monkeypatch, cluster.master, cluster.token)
+    assert is_administrator(ca=certificate)
 
 
 def test_fingerprints_match_the_token_and_damaged_certificates_raise_nothing(secured_cluster):

@@ -7,6 +7,7 @@ from collections.abc import Iterable
 from proffer.errors import ConfigurationError
 
 _ADDRESS = re.compile(r"(?:https?://)?((?:[\w.-]+|\[[0-9a-fA-F:.]+\]):(\d{1,5}))/*", re.ASCII)
+_TOKEN_START = re.compile(r"proffer\.\w+\.[0-9a-f]{32}", re.IGNORECASE)
 
 
 def parse_addresses(given: str | Iterable[str], origin: str) -> list[str]:
@@ -14,6 +15,8 @@ def parse_addresses(given: str | Iterable[str], origin: str) -> list[str]:
     text = given if isinstance(given, str) else ",".join(given)
     addresses = []
     for part in filter(None, map(str.strip, text.split(","))):
+        if _TOKEN_START.search(part):
+            raise ConfigurationError(f"{origin}: this is a token, not an address; use Cluster(token=...)")
         match = _ADDRESS.fullmatch(part)
         if not match or not 0 < int(match[2]) < 65536:
             shown = part.rpartition("@")[2]

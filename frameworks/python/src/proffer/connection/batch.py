@@ -53,13 +53,17 @@ class BatchApi:
         begun = time.monotonic()
         while True:
             self._instances = self._instances or self._discover()
-            failure: errors.CallError = _NotSent("the masters list no instance of the batch framework", "UNAVAILABLE")
+            failure: Exception = _NotSent("the masters list no instance of the batch framework", "UNAVAILABLE")
+            untrusted = 0
             is_expected = self._has_answered or (bool(self._instances) and not self._given)
             for address in self._instances:
                 try:
                     answer = self._send(address, method, path, query, data)
                 except (_NotSent, errors.ResourceExhausted) as error:
                     failure = error
+                except errors.UntrustedServer as error:
+                    # Another server may have taken the address of an instance that is gone.
+                    failure, untrusted = error, untrusted + 1
                 except errors.Unavailable as error:
                     if not idempotent:
                         raise
@@ -67,7 +71,8 @@ class BatchApi:
                 else:
                     self._instances, self._has_answered = list(dict.fromkeys([address, *self._instances])), True
                     return answer
-            if time.monotonic() - begun >= (FAILOVER_TIME if is_expected else RESTART_TIME):
+            is_final = bool(self._given) and untrusted == len(self._instances)
+            if is_final or time.monotonic() - begun >= (FAILOVER_TIME if is_expected else RESTART_TIME):
                 raise errors.Unavailable(str(failure), failure.code) if isinstance(failure, _NotSent) else failure
             self._instances = self._given
             time.sleep(STAGGER_DELAY)

@@ -48,8 +48,8 @@ class Cluster:
         ca: str | os.PathLike[str] | None = None,
     ) -> None:
         credentials = Credentials(token)
-        self.verifier = Verifier(credentials, ca)
         self._given, self._known = _find_masters(master, credentials)
+        self.verifier = Verifier(credentials, ca, self._given or self.masters)
         self._last_leader: str | None = None
         self._shared: Connection | None = None
         self._lock = threading.Lock()
@@ -143,10 +143,12 @@ class Cluster:
                 # grpcio raises this if another thread has closed the channel.
                 if not connection.closed.is_set():
                     raise
-                continue
+                failure = Unavailable("the connection was closed during the call", "CANCELLED")
             if not isinstance(failure, Unavailable):
                 raise failure
-            self.forget(connection)
+            # Closing the connection cancels the calls of other threads, and this failure may concern only one agent.
+            if isinstance(failure, NotLeader) or not self._works(connection):
+                self.forget(connection)
             if not (may_repeat or isinstance(failure, NotLeader)) or time.monotonic() > deadline:
                 raise failure
             time.sleep(STAGGER_DELAY)
@@ -202,6 +204,7 @@ class Cluster:
             search = Search(self.verifier, self._given, self._known, self._last_leader)
             if leader := search.run():
                 address = self._last_leader = leader.connection.address
+                self.verifier.keep(leader.connection.target.token)
                 self._learn(address, leader.reported, search.contacts(address))
                 return leader.connection
             error, retry_for = search.failure()
@@ -210,6 +213,12 @@ class Cluster:
             is_final = isinstance(error, UntrustedServer) or time.monotonic() - begun >= patience
             if is_final or cancelled.wait(STAGGER_DELAY):
                 raise error
+
+    def _works(self, connection: Connection) -> bool:
+        try:
+            return self._still_leads(connection, discover(connection.channel, CONNECT_TIMEOUT))
+        except (ProfferError, ValueError):
+            return False
 
     def _still_leads(self, connection: Connection | AsyncConnection, reported: ClusterAddresses) -> bool:
         if reported.cluster_id and (reported.cluster_id, reported.epoch) != (connection.cluster_id, connection.epoch):

@@ -102,6 +102,14 @@ class Credentials:
         tokens = [login.token for login in self.logins if is_local or not login.is_local] + self._of_task
         return tokens, is_local or all(token.is_optional for token in tokens)
 
+    def for_masters(self, masters: list[str]) -> Token | None:
+        """The named token, or else that of a login or a task whose own masters include one of these."""
+        if self.is_named:
+            return next(iter(self._named), None)
+        owners = [(login.token, login.master) for login in self.logins]
+        owners += [(token, os.environ.get("PROFFER_TASK_MASTERS", "")) for token in self._of_task]
+        return next((token for token, own in owners if any(one.strip() in masters for one in own.split(","))), None)
+
 
 def _token_from_variables() -> tuple[str | None, str]:
     if text := os.environ.get("PROFFER_TOKEN"):

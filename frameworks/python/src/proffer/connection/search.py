@@ -9,7 +9,7 @@ import grpc
 from proffer.connection.addresses import is_address
 from proffer.connection.channels import Connection, Target
 from proffer.connection.store import KnownCluster
-from proffer.connection.tls import CONNECT_TIMEOUT, Verifier
+from proffer.connection.tls import CONNECT_TIMEOUT, MASTER, Verifier
 from proffer.errors import CallError, NoLeader, NotLeader, ProfferError, Unavailable, UntrustedServer, from_rpc
 from proffer.v1.discovery_pb2 import ClusterAddresses, DiscoverRequest
 from proffer.v1.discovery_pb2_grpc import DiscoveryServiceStub
@@ -51,7 +51,7 @@ def without_lists(error: grpc.RpcError) -> ClusterAddresses:
 
 def _probe(address: str, verifier: Verifier) -> Leader:
     target = Target(address)
-    if verified := verifier.connect(address, ("proffer-master",), ["h2"]):
+    if verified := verifier.connect(address, MASTER, ["h2"]):
         verified.socket.close()
         target = Target(address, verified.token, verified.roots, verified.name)
     channel = target.open()

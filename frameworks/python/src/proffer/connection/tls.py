@@ -4,8 +4,10 @@ A token holds only the fingerprint of its CA. So a first handshake fetches the s
 the server against the certificate in that chain whose key has this fingerprint. Neither sends the token.
 """
 
+import contextlib
 import hashlib
 import os
+import re
 import socket
 import ssl
 from dataclasses import dataclass
@@ -21,8 +23,11 @@ CONNECT_TIMEOUT = 5.0
 # To a client that offers this protocol, a server shows the cluster's certificate instead of the operator's.
 OWN_CLIENT = "proffer"
 
+MASTER = ("proffer-master",)
+
 _NO_TLS = "the server does not answer with TLS; it has not joined a secured cluster, or is still starting"
 _VERSION_TAG = 0xA0
+_PEM = re.compile("-----BEGIN CERTIFICATE-----.*?-----END CERTIFICATE-----", re.DOTALL)
 
 
 @dataclass(frozen=True)
@@ -40,13 +45,22 @@ class Verified:
 class Verifier:
     """Decides how to talk to a server: with which token, and whether with TLS."""
 
-    def __init__(self, credentials: Credentials, ca: str | os.PathLike[str] | None) -> None:
+    def __init__(self, credentials: Credentials, ca: str | os.PathLike[str] | None, masters: list[str]) -> None:
         self._credentials = credentials
         self._ca = None if ca is None else _read_ca(ca)
+        self._masters = masters
+        self._kept: Token | None = None
+
+    def keep(self, token: Token | None) -> None:
+        """Requires this token's CA of all later masters. Otherwise anybody could take a dead master's loopback port."""
+        if token and not token.is_optional:
+            self._kept = token
 
     def connect(self, address: str, roles: tuple[str, ...], protocols: list[str]) -> Verified | None:
         """Verifies that the server has one of these roles. None: talk to it without TLS, and send no token."""
         tokens, may_be_plain = self._credentials.for_address(address)
+        if self._kept and roles == MASTER:
+            tokens, may_be_plain = [self._kept], False
         if self._ca is not None:
             return self._connect_by_ca(address, roles, protocols, tokens, self._ca)
         if not tokens:
@@ -66,18 +80,12 @@ class Verifier:
     def _connect_by_ca(
         self, address: str, roles: tuple[str, ...], protocols: list[str], tokens: list[Token], ca: str
     ) -> Verified:
-        token = tokens[0] if tokens else None
-        if tokens and not self._credentials.is_named:
-            # Of several logins, only the one for this cluster may be sent.
-            match = _find_authority(_fetch_chain(address, protocols), tokens)
-            token = match[0] if match else None
-        context = _context([one for one in protocols if one != OWN_CLIENT], ca)
-        context.check_hostname = True
-        try:
-            stream = _shake_hands(address, context)
-        except ssl.SSLCertVerificationError as error:
-            raise UntrustedServer(f"the argument ca does not verify the server: {error.verify_message}") from None
-        return _pin(stream, roles, token) if _role(stream) else Verified(stream, token, ca, None)
+        """The server's chain must not choose the login here, because any server can show another cluster's CA."""
+        for token in [] if self._credentials.is_named else tokens:
+            if own := _certificates_of(token, ca):
+                with contextlib.suppress(UntrustedServer):
+                    return _connect_by_host_name(address, roles, protocols, token, own)
+        return _connect_by_host_name(address, roles, protocols, self._credentials.for_masters(self._masters), ca)
 
 
 def fingerprint(certificate: bytes) -> str | None:
@@ -108,6 +116,24 @@ def _element(der: bytes, position: int) -> tuple[int, int]:
 def _find_authority(chain: list[bytes], tokens: list[Token]) -> tuple[Token, bytes] | None:
     pairs = ((token, certificate) for token in tokens for certificate in chain[1:])
     return next(((token, one) for token, one in pairs if fingerprint(one) in token.fingerprints), None)
+
+
+def _certificates_of(token: Token, ca: str) -> str:
+    """The PEM certificates in `ca` that the token names."""
+    certificates = _PEM.findall(ca)
+    return "\n".join(one for one in certificates if fingerprint(ssl.PEM_cert_to_DER_cert(one)) in token.fingerprints)
+
+
+def _connect_by_host_name(
+    address: str, roles: tuple[str, ...], protocols: list[str], token: Token | None, ca: str
+) -> Verified:
+    context = _context([one for one in protocols if one != OWN_CLIENT], ca)
+    context.check_hostname = True
+    try:
+        stream = _shake_hands(address, context)
+    except ssl.SSLCertVerificationError as error:
+        raise UntrustedServer(f"the argument ca does not verify the server: {error.verify_message}") from None
+    return _pin(stream, roles, token) if _role(stream) else Verified(stream, token, ca, None)
 
 
 def _connect_by_authority(
