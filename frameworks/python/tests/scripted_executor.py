@@ -39,6 +39,9 @@ class Plain(proffer.Executor):
                     self.update(task.id, TaskState.FINISHED, data=bytes(1 << 20))
                 case b"raise":
                     raise ValueError("no such model")
+                case b"exit":
+                    self.update(task.id, TaskState.FINISHED, data=bytes(400_000))
+                    sys.exit(0)
                 case b"gate":
                     threading.Thread(target=self.finish_at_gate, args=[task.id], daemon=True).start()
 

@@ -149,6 +149,17 @@ def test_an_exception_in_a_handler_fails_the_tasks_and_is_raised(open_cluster, k
         client.noted("raised ValueError: no such model")
 
 
+@both_kinds
+def test_exit_in_a_handler_keeps_its_updates(open_cluster, kind):
+    with subscribed(open_cluster, kind) as client:
+        client.begin(task("running", b"wait"))
+        client.reaches("running", TaskState.RUNNING)
+        client.begin(task("exits", b"exit"))
+        assert "raised SystemExit" in client.reaches("running", TaskState.FAILED).message
+        client.reaches("exits", TaskState.FINISHED)
+        assert "returned" not in client.evidence()
+
+
 def test_an_async_handler_in_a_plain_executor_is_an_error(open_cluster):
     with subscribed(open_cluster, "mixed") as client:
         client.begin(task("a", b"wait"))

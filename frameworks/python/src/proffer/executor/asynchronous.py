@@ -48,7 +48,7 @@ class AsyncExecutor(ExecutorCalls, ABC):
                     try:
                         if isawaitable(result := call()):
                             await result
-                    except Exception as error:
+                    except (Exception, SystemExit) as error:
                         dispatcher.raised(error)
             dispatcher.end(event.error)
         finally:

@@ -102,7 +102,7 @@ class Dispatcher:
         self._executor = executor
         self._link = link
         self._kill_grace = 0.0
-        self._error: Exception | None = None
+        self._error: BaseException | None = None
 
     def calls(self, event: executor_pb2.ExecutorEvent | Disconnected) -> Iterator[Callable[[], Any]]:
         if self._error is None:
@@ -114,7 +114,7 @@ class Dispatcher:
             self._fail_tasks(self._error)
         self._link.handled()
 
-    def raised(self, error: Exception) -> None:
+    def raised(self, error: BaseException) -> None:
         self._error = error
 
     def end(self, error: Exception | None) -> None:
@@ -158,7 +158,7 @@ class Dispatcher:
                     own_drain if drain is None else drain,
                 )
 
-    def _fail_tasks(self, error: Exception) -> None:
+    def _fail_tasks(self, error: BaseException) -> None:
         """The agent would fail the tasks when the process ends, but could not name the cause."""
         message = f"a handler of the executor raised {type(error).__name__}: {error}"[:4096]
         for task_id in self._link.active():

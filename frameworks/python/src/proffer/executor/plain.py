@@ -54,7 +54,7 @@ class Executor(ExecutorCalls, ABC):
                         if iscoroutine(result := call()):
                             result.close()
                             raise TypeError(f"{result.__qualname__} is async; derive the class from AsyncExecutor")
-                    except Exception as error:
+                    except (Exception, SystemExit) as error:
                         dispatcher.raised(error)
             dispatcher.end(event.error)
         finally:
