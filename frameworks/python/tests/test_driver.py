@@ -6,7 +6,7 @@ import sys
 import pytest
 
 from proffer import AsyncScheduler, RejectionKind, Scheduler, SchedulerStopped, Task, errors
-from proffer.scheduler.core.messages import CallFailed, Received, Replied
+from proffer.scheduler.core.messages import CallFailed, Received, Replied, StreamEnded
 from proffer.scheduler.driver import Driver
 from proffer.scheduler.settings import make_config
 from proffer.v1 import scheduler_pb2
@@ -19,7 +19,7 @@ class Script:
         self.now, self.number, self.stream, self.calls, self.subscriptions = 0, 0, None, {}, []
         config = make_config("test", settings, identity=None, incarnation=1, scheduler_id="s")
         self.driver = Driver(scheduler, config, self, lambda: self.now, lambda: 0)
-        self.driver.settle()
+        self.driver.run_until_idle()
         self.event(subscribed={"framework_id": "f", "session_id": "1", "heartbeat_interval_ms": 15_000})
 
     def open(self, stream, leader, request):
@@ -45,18 +45,18 @@ class Script:
     def answer_all(self):
         """Returns the calls."""
         answered = []
-        self.driver.settle()
+        self.driver.run_until_idle()
         while self.calls:
             number = min(self.calls)
             answered.append(self.calls.pop(number))
             self.driver.put(Replied(number, getattr(scheduler_pb2, f"{answered[-1][0]}Response")()))
-            self.driver.settle()
+            self.driver.run_until_idle()
         return answered
 
     def advance(self, seconds):
-        self.driver.settle()
+        self.driver.run_until_idle()
         self.now += seconds
-        self.driver.settle()
+        self.driver.run_until_idle()
 
 
 class Collector(Scheduler):
@@ -105,7 +105,7 @@ def test_a_failed_batch_is_not_acknowledged_but_earlier_ones_are(handler):
     for batch in ["a", "b", "cd", "e"]:
         for task_id in batch:
             script.update(task_id)
-        script.driver.settle()
+        script.driver.run_until_idle()
     script.advance(0.01)
     calls = script.answer_all()
     assert acknowledged(calls) == ["a", "b"]
@@ -125,7 +125,7 @@ def test_an_end_that_reconciliation_reported_first_is_only_acknowledged_if_it_wa
     scheduler = Failing()
     script = Script(scheduler)
     scheduler.reconcile("a")
-    script.driver.settle()
+    script.driver.run_until_idle()
     status = {"task_id": "a", "state": "TASK_FINISHED"}
     script.driver.put(Replied(script.calls.popitem()[0], scheduler_pb2.ReconcileResponse(answers=[{"status": status}])))
     script.update("a", "TASK_FINISHED")
@@ -148,7 +148,7 @@ def test_mistakes_in_a_subclass_are_named():
     for scheduler, message in [(Mixed(), "must derive from AsyncScheduler"), (Scheduler(), "must define on_offers")]:
         script = Script(scheduler)
         script.offer()
-        script.driver.settle()
+        script.driver.run_until_idle()
         assert message in str(script.driver.error)
 
 
@@ -194,13 +194,79 @@ def test_a_handler_that_awaits_an_answer_holds_back_its_other_calls():
         await asyncio.sleep(0)
         turn.cancel()
         await asyncio.wait([turn])
-        await script.driver.settle_async()
+        await script.driver.run_until_idle_async()
 
     script = Script(Asking())
     script.update("a")
     asyncio.run(cancel_the_handler())
     assert [method for method, _ in script.answer_all()] == ["Explain"]
     assert script.driver.is_stopped
+
+
+def test_events_that_arrive_while_a_handler_waits_belong_to_the_next_batch():
+    class Asking(Collector):
+        def on_update(self, status):
+            super().on_update(status)
+            self.kill(status.task_id)
+            self.explain().result()
+
+    def answer_after_an_update(timeout):
+        if len(scheduler.updates) == 1:
+            script.update("b")
+        (number,) = (number for number, (method, _) in script.calls.items() if method == "Explain")
+        del script.calls[number]
+        script.driver.put(Replied(number, scheduler_pb2.ExplainResponse()))
+
+    scheduler = Asking()
+    script = Script(scheduler)
+    script.wait = answer_after_an_update
+    script.update("a")
+    script.driver.turn()
+    assert [status.task_id for status in scheduler.updates] == ["a"]
+    assert [request.task_ids for method, request in script.calls.values() if method == "Kill"] == [["a"]]
+    scheduler.on_update = lambda status: 1 / 0
+    script.advance(1)
+    assert acknowledged(script.answer_all()) == ["a"]
+
+
+@pytest.mark.parametrize("ending", ["stop", "teardown", "interrupt"])
+def test_a_handler_does_not_wait_for_absent_masters_when_the_scheduler_should_end(ending):
+    class Asking(Scheduler):
+        def on_disconnected(self, message):
+            self.explain().result()
+
+        def on_interrupt(self):
+            self.teardown()
+
+    scheduler = Asking()
+    script = Script(scheduler)
+    waits = [script.driver.interrupt if ending == "interrupt" else getattr(scheduler, ending)]
+    script.wait = lambda timeout: waits.pop()()
+    script.driver.put(StreamEnded(script.stream, errors.Unavailable("down")))
+    script.advance(1)
+    if ending != "stop":
+        script.event(subscribed={"framework_id": "f", "session_id": "2", "heartbeat_interval_ms": 15_000})
+        assert "Teardown" in [method for method, _ in script.answer_all()]
+    assert script.driver.is_stopped and script.driver.error is None
+
+
+def test_stop_ends_an_await_for_absent_masters():
+    class Asking(AsyncScheduler):
+        async def on_disconnected(self, message):
+            await self.explain()
+
+    async def stop_meanwhile():
+        turn = asyncio.create_task(script.driver.run_until_idle_async())
+        await asyncio.sleep(0)
+        scheduler.stop()
+        assert script.driver.serve_awaited() is None
+        await turn
+
+    scheduler = Asking()
+    script = Script(scheduler)
+    script.driver.put(StreamEnded(script.stream, errors.Unavailable("down")))
+    asyncio.run(stop_meanwhile())
+    assert script.driver.is_stopped and script.driver.error is None
 
 
 @pytest.mark.parametrize(
@@ -236,7 +302,7 @@ def test_long_lists_are_split_and_a_barrier_waits_for_them():
     script = Script(scheduler)
     scheduler.kill(f"t{number}" for number in range(4500))
     scheduler.suppress()
-    script.driver.settle()
+    script.driver.run_until_idle()
     assert [len(request.task_ids) for _, request in script.calls.values()] == [2000, 2000, 500]
     assert script.answer_all()[-1][0] == "Suppress"
 
@@ -245,7 +311,7 @@ def test_reconciliation_continues_after_a_full_answer():
     scheduler = Collector()
     script = Script(scheduler)
     scheduler.reconcile()
-    script.driver.settle()
+    script.driver.run_until_idle()
     page = scheduler_pb2.ReconcileResponse(answers=[{"status": {"task_id": "m", "state": "TASK_RUNNING"}}], more=True)
     script.driver.put(Replied(script.calls.popitem()[0], page))
     assert [request.after_task_id for _, request in script.answer_all()] == ["m"]
@@ -256,11 +322,11 @@ def test_limits_reject_launches():
     script = Script(scheduler, tasks_max=2)
     for _ in range(3):
         script.offer()
-    script.driver.settle()
+    script.driver.run_until_idle()
     scheduler.launch(scheduler.offers[0], Task("large", data=bytes(4 << 20), cpus=1))
     scheduler.launch(scheduler.offers[1], tasks("a", "b"))
     scheduler.launch(scheduler.offers[2], tasks("c"))
-    script.driver.settle()
+    script.driver.run_until_idle()
     assert "one Accept may have at most" in scheduler.rejections.pop("large").message
     assert {task: rejection.kind for task, rejection in scheduler.rejections.items()} == {"c": RejectionKind.CONFLICT}
 
@@ -269,9 +335,9 @@ def test_the_other_tasks_are_sent_again_if_a_master_refuses_an_accept_because_of
     scheduler = Collector()
     script = Script(scheduler)
     script.offer()
-    script.driver.settle()
+    script.driver.run_until_idle()
     scheduler.launch(scheduler.offers, tasks("a", "b", "c"))
-    script.driver.settle()
+    script.driver.run_until_idle()
     field = {"field": "accepts[0].operations[0].launch.tasks[1].command"}
     script.driver.put(CallFailed(script.calls.popitem()[0], errors.InvalidArgument("wrong", metadata=field)))
     again = script.answer_all()[0][1]

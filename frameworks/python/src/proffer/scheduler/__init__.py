@@ -2,8 +2,8 @@
 
 from proffer.scheduler.asynchronous import AsyncScheduler
 from proffer.scheduler.core.messages import SchedulerStopped
-from proffer.scheduler.mailbox import Answer, Timer
 from proffer.scheduler.packing import Acceptance, Launch, Packing, pack
+from proffer.scheduler.pending_calls import Answer, Timer
 from proffer.scheduler.plain import Scheduler
 from proffer.scheduler.settings import Constraint, OfferConstraints, Settings
 

@@ -14,8 +14,8 @@ from google.protobuf.message import Message
 from proffer.arguments import milliseconds, one_or_many, optional_milliseconds, seconds, valid_id
 from proffer.resources import Resources
 from proffer.scheduler.core import messages
-from proffer.scheduler.mailbox import Answer, Mailbox, Timer
 from proffer.scheduler.packing import REFUSE_DEFAULT, Acceptance, Launch
+from proffer.scheduler.pending_calls import Answer, PendingCalls, Timer
 from proffer.scheduler.settings import ChangeableSettings, apply, check_names, valid_roles
 from proffer.task import ExecutorInfo, Task
 from proffer.types import Explanation, Offer, TaskStatus
@@ -40,12 +40,12 @@ class BaseScheduler:
     framework_id: str | None = None
     """The framework's id. None until the first subscription, unless the scheduler takes over a framework."""
 
-    _proffer_mailbox: Mailbox
+    _proffer_pending: PendingCalls
 
     def __new__(cls, *_arguments: Any, **_keywords: Any) -> Self:
         # Subclasses need not call super().__init__(), which dataclasses never do.
         scheduler = super().__new__(cls)
-        object.__setattr__(scheduler, "_proffer_mailbox", Mailbox())
+        object.__setattr__(scheduler, "_proffer_pending", PendingCalls())
         return scheduler
 
     def __init__(self) -> None:
@@ -53,7 +53,7 @@ class BaseScheduler:
 
     def now(self) -> float:
         """A monotonic clock. In a test, it shows the simulated time."""
-        return self._proffer_mailbox.clock()
+        return self._proffer_pending.clock()
 
     def launch(
         self,
@@ -78,28 +78,28 @@ class BaseScheduler:
             if acceptance.operations:
                 launching.append(acceptance)
             else:
-                self._proffer_mailbox.put(messages.Decline(list(acceptance.offer_ids), acceptance.filters.refuse_ms))
+                self._proffer_pending.put(messages.Decline(list(acceptance.offer_ids), acceptance.filters.refuse_ms))
         if launching:
-            self._proffer_mailbox.put(messages.Accept(launching, bool(all_or_nothing)))
+            self._proffer_pending.put(messages.Accept(launching, bool(all_or_nothing)))
 
     def decline(self, offers: Offer | str | Iterable[Offer | str], refuse: float = REFUSE_DEFAULT) -> None:
         """Declines offers. For `refuse` seconds, the master only offers their agents again if they have more."""
         many = [offers] if isinstance(offers, Offer | str) else offers
         offer_ids = [offer.id if isinstance(offer, Offer) else valid_id("offer id", offer) for offer in many]
-        self._proffer_mailbox.put(messages.Decline(offer_ids, milliseconds("refuse", refuse)))
+        self._proffer_pending.put(messages.Decline(offer_ids, milliseconds("refuse", refuse)))
 
     def kill(self, task_ids: str | Iterable[str], *, grace: float | None = None, drain: float | None = None) -> None:
         """Kills tasks. The times default to each task's own settings. Another kill can only shorten them."""
         policy = messages.KillPolicy(optional_milliseconds("drain", drain), optional_milliseconds("grace", grace))
-        self._proffer_mailbox.put(messages.Kill(_task_ids(task_ids), policy))
+        self._proffer_pending.put(messages.Kill(_task_ids(task_ids), policy))
 
     def revive(self, roles: str | Iterable[str] = ()) -> None:
         """Resumes offers, also of declined resources. Default: for all roles."""
-        self._proffer_mailbox.put(messages.Revive(valid_roles("roles", roles)))
+        self._proffer_pending.put(messages.Revive(valid_roles("roles", roles)))
 
     def suppress(self, roles: str | Iterable[str] = ()) -> None:
         """Stops offers until `revive`. Default: for all roles."""
-        self._proffer_mailbox.put(messages.Suppress(valid_roles("roles", roles)))
+        self._proffer_pending.put(messages.Suppress(valid_roles("roles", roles)))
 
     def set_roles(self, roles: str | Iterable[str]) -> None:
         """Replaces the roles for which the framework gets offers."""
@@ -111,11 +111,11 @@ class BaseScheduler:
         change = partial(apply, settings=copy.deepcopy(settings))
         # Invalid settings raise here, in the caller's thread.
         change(scheduler_pb2.SubscribeRequest(credit=scheduler_pb2.Credit(offers=1, updates=1)))
-        self._proffer_mailbox.put(messages.UpdateFramework(change))
+        self._proffer_pending.put(messages.UpdateFramework(change))
 
     def acknowledge(self, status: TaskStatus) -> None:
         """Acknowledges an update and the task's earlier ones. Only call this with `explicit_acknowledgements`."""
-        self._proffer_mailbox.put(messages.Acknowledge(status.task_id, status.sequence))
+        self._proffer_pending.put(messages.Acknowledge(status.task_id, status.sequence))
 
     def reconcile(self, task_ids: str | Iterable[str] | Mapping[str, str | None] = ()) -> None:
         """Requests the status of tasks, by default of all. The answers come to `on_update`.
@@ -126,7 +126,7 @@ class BaseScheduler:
         queries = {task: agents.get(task) for task in _task_ids(task_ids)}
         for agent_id in filter(None, queries.values()):
             valid_id("agent id", agent_id)
-        self._proffer_mailbox.put(messages.Reconcile(queries))
+        self._proffer_pending.put(messages.Reconcile(queries))
 
     def explain(self, subject: str | Task | Resources | None = None, role: str | None = None) -> Answer[Explanation]:
         """Explains why there are no offers, the state of the task with this id, or where these resources would fit."""
@@ -180,7 +180,7 @@ class BaseScheduler:
     def call_later(self, delay: float, function: Callable[..., object], *arguments: object) -> Timer:
         """Calls a function like a handler, after `delay` seconds."""
         timer = Timer(seconds("delay", delay), partial(function, *arguments))
-        self._proffer_mailbox.put(timer)
+        self._proffer_pending.put(timer)
         return timer
 
     def stop(self) -> None:
@@ -189,11 +189,11 @@ class BaseScheduler:
         After `teardown`, this stops waiting for the master's confirmation.
         """
         with contextlib.suppress(messages.SchedulerStopped):
-            self._proffer_mailbox.put(messages.Stop())
+            self._proffer_pending.put(messages.Stop())
 
     def teardown(self) -> None:
         """Removes the framework permanently, kills its tasks and stops the scheduler."""
-        self._proffer_mailbox.put(messages.Teardown())
+        self._proffer_pending.put(messages.Teardown())
 
 
 def _task_ids(task_ids: str | Iterable[str]) -> list[str]:
@@ -201,6 +201,6 @@ def _task_ids(task_ids: str | Iterable[str]) -> list[str]:
 
 
 def _ask(scheduler: BaseScheduler, method: str, request: Message, read: Callable[[Any], _T]) -> Answer[_T]:
-    answer = Answer(scheduler._proffer_mailbox, read)
-    scheduler._proffer_mailbox.put(messages.Ask(answer, method, request))
+    answer = Answer(scheduler._proffer_pending, read)
+    scheduler._proffer_pending.put(messages.Ask(answer, method, request))
     return answer

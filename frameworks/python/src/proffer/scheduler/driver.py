@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Any, Protocol
 from google.protobuf.message import Message
 
 from proffer.scheduler.core import messages
-from proffer.scheduler.core.messages import SECOND, Config, Identity, NetworkInput, SchedulerStopped
+from proffer.scheduler.core.messages import SECOND, Config, Identity, NetworkInput, SchedulerStopped, WaitEnded
 from proffer.scheduler.core.session import Session
-from proffer.scheduler.mailbox import Answer, Timer
+from proffer.scheduler.pending_calls import Answer, Timer
 from proffer.v1 import scheduler_pb2
 
 if TYPE_CHECKING:
@@ -82,8 +82,8 @@ class Driver:
         self._stream: int | None = None
         self._has_started = self._has_delivered = self._has_failed = False
         self._is_handling = self._is_async = self._must_interrupt = False
-        self._mailbox = scheduler._proffer_mailbox
-        self._mailbox.open(self, clock)
+        self._pending = scheduler._proffer_pending
+        self._pending.open(self, clock)
 
     @property
     def identity(self) -> Identity | None:
@@ -97,7 +97,7 @@ class Driver:
     def has_work(self) -> bool:
         if self.is_stopped:
             return False
-        if self._inputs or self._work or self._mailbox or self._must_interrupt or not self._has_started:
+        if self._inputs or self._work or self._pending or self._must_interrupt or not self._has_started:
             return True
         deadline = self._deadline()
         return self._session.is_stopped or (deadline is not None and deadline <= self._now())
@@ -119,12 +119,12 @@ class Driver:
     def time_to_deadline(self) -> float | None:
         return self._time_to(self._deadline())
 
-    def settle(self) -> None:
+    def run_until_idle(self) -> None:
         """Handles inputs, timers and calls until none is left."""
         while self.has_work:
             self.turn()
 
-    async def settle_async(self) -> None:
+    async def run_until_idle_async(self) -> None:
         while self.has_work:
             await self.turn_async()
 
@@ -154,13 +154,13 @@ class Driver:
     def wait_for(self, answer: Answer[Any], timeout: float | None) -> None:
         """Keeps the session going while a handler blocks. Other handlers run afterwards."""
         end = None if timeout is None else self._now() + round(timeout * SECOND)
-        self._exchange()
+        self._exchange(answer)
         while not answer.done() and (end is None or self._now() < end):
             if not self._inputs:
                 if self._is_async:
                     raise RuntimeError("waiting for this answer would block the event loop; use await")
                 self._transport.wait(self._time_to(self._session.next_deadline(), end))
-            self._exchange()
+            self._exchange(answer)
 
     def on_awaited(self, answer: Answer[Any]) -> None:
         self._awaited.add(answer)
@@ -182,7 +182,7 @@ class Driver:
         self.is_stopped = True
         if self._stream is not None:
             self._transport.close(self._stream)
-        self._mailbox.close()
+        self._pending.close()
         for answer in list(self._answers):
             answer.resolve(SchedulerStopped("the scheduler stopped before the answer arrived"))
 
@@ -194,42 +194,53 @@ class Driver:
         if self._must_interrupt:
             self._must_interrupt = False
             self._work.append(partial(self._call_handler, "on_interrupt"))
+        if self._has_delivered:
+            self._work.append(partial(self._call_handler, "after_events"))
+        # Events that arrive while a handler waits for an answer go into the next batch, so that this one ends.
+        batch, self._work, self._has_delivered = self._work, deque(), False
+        count = self._session.unhandled_count
         self._is_handling = True
-        while self._work or self._has_delivered:
-            if self._work:
-                yield self._work.popleft()
-            else:
-                self._has_delivered = False
-                yield partial(self._call_handler, "after_events")
+        for handler in batch:
+            yield handler
+            if self._has_failed:
+                break
         self._is_handling = False
-        if self._session.is_stopped:
+        if self._has_failed and self._must_interrupt:
+            # on_interrupt may still tear the framework down.
+            return
+        if self._session.is_stopped and not self._work:
             self.close()
             return
         self._take_calls()
-        self._handle(messages.HandlerFailed() if self._has_failed else messages.Handled())
+        handled = messages.Handled(count if self._has_delivered else None)
+        self._handle(messages.HandlerFailed() if self._has_failed else handled)
 
     def _call_handler(self, name: str, *arguments: object) -> object:
         return getattr(self._scheduler, name)(*arguments)
 
     def _fail(self, error: BaseException | None) -> None:
         """No handler runs from now on, and the calls of this batch are not sent."""
-        if error is not None and not (self._has_failed and self.error):
+        if error is not None and not isinstance(error, WaitEnded) and not (self._has_failed and self.error):
             self.error = error
         self._has_failed, self._has_delivered = True, False
         self._work.clear()
         self._timers.clear()
-        discarded = self._mailbox.discard_calls()
-        if isinstance(error, SystemExit) and messages.Teardown() in discarded:
+        discarded = self._pending.discard_calls()
+        if isinstance(error, SystemExit | WaitEnded) and messages.Teardown() in discarded:
             self._handle(messages.Teardown())
 
-    def _exchange(self) -> None:
+    def _exchange(self, *blocking: Answer[Any]) -> None:
         self._take_calls()
         self._take_inputs()
+        if self._is_handling and not self._session.is_subscribed and (self._must_interrupt or self._pending.has_ending):
+            waiting, self._awaited = [*blocking, *self._awaited], set()
+            for answer in waiting:
+                answer.resolve(WaitEnded("the scheduler was asked to end, and no master is connected"))
 
     def _take_calls(self) -> None:
-        for call in self._mailbox.take_questions() if self._is_handling else self._mailbox.take_calls():
+        for call in self._pending.take_questions() if self._is_handling else self._pending.take_calls():
             if isinstance(call, messages.Ask):
-                self._answers.add(call.ticket)
+                self._answers.add(call.answer)
             self._handle(call)
 
     def _take_inputs(self) -> None:
@@ -248,7 +259,7 @@ class Driver:
 
     def _take_timers(self) -> None:
         now = self._now()
-        for timer in self._mailbox.take_timers():
+        for timer in self._pending.take_timers():
             if not self._has_failed:
                 heapq.heappush(self._timers, (now + round(timer.delay * SECOND), next(self._timer_numbers), timer))
         while self._timers and self._timers[0][0] <= now:
@@ -279,9 +290,9 @@ class Driver:
                     self.error = self.error or error
         # The callbacks of an answer may wait for another one, so they must not run between two effects.
         for effect in answered:
-            self._answers.discard(effect.ticket)
-            self._awaited.discard(effect.ticket)
-            effect.ticket.resolve(effect.result)
+            self._answers.discard(effect.answer)
+            self._awaited.discard(effect.answer)
+            effect.answer.resolve(effect.result)
 
     def _store_identity(self, identity: Identity | None) -> None:
         if identity:

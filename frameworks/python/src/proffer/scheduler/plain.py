@@ -127,10 +127,10 @@ class _Wakeups:
 
 def _drive(driver: Driver, wakeups: _Wakeups) -> None:
     try:
-        driver.settle()
+        driver.run_until_idle()
         while not driver.is_stopped:
             wakeups.wait(driver.time_to_deadline())
-            driver.settle()
+            driver.run_until_idle()
     finally:
         driver.close()
     if driver.error is not None:

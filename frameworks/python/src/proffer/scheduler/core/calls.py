@@ -27,7 +27,7 @@ class Call:
     method: str
     request: Any
     tag: Any = None
-    """The ticket of a question, the policy of a Kill, or the queries of a Reconcile."""
+    """The future of a question, the policy of a Kill, or the queries of a Reconcile."""
     weight: int = 0
     session_id: str = ""
     epoch: int | None = None

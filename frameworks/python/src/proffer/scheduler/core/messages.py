@@ -19,6 +19,10 @@ class SchedulerStopped(ProfferError):
     """The scheduler has stopped, so it cannot make the call."""
 
 
+class WaitEnded(SchedulerStopped):
+    """A handler waited for an answer while no master was connected, and the scheduler was asked to end."""
+
+
 @dataclass(frozen=True)
 class Config:
     """What a session is told once."""
@@ -95,6 +99,9 @@ class Tick:
 class Handled:
     """The scheduler has handled everything that was delivered, and has made its calls."""
 
+    count: int | None = None
+    """If more was delivered meanwhile: `Session.unhandled_count` before that. The rest is not handled yet."""
+
 
 @dataclass(frozen=True)
 class HandlerFailed:
@@ -148,9 +155,9 @@ class Reconcile:
 
 @dataclass(frozen=True)
 class Ask:
-    """A call whose answer the scheduler wants. The ticket comes back in `Answered`."""
+    """A call whose answer the scheduler wants. The future `answer` comes back in `Answered`."""
 
-    ticket: Any
+    answer: Any
     method: str
     request: Message
 
@@ -203,7 +210,7 @@ class Deliver:
 
 @dataclass(frozen=True)
 class Answered:
-    ticket: Any
+    answer: Any
     result: Message | Exception
 
 

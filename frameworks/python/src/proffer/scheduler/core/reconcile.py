@@ -167,7 +167,7 @@ class Reconciler:
         elif task.phase is Phase.LAUNCHING and answer.state in _ABSENT:
             # The query overtook the launch.
             self.ask(answer.task_id, answer.agent_id, _UNANSWERED_RETRY, is_wanted)
-        elif task.state is None or is_wanted or _is_news(answer, task.state, task.healthy):
+        elif task.state is None or is_wanted or _is_new(answer, task.state, task.healthy):
             self._deliver(answer)
         else:
             self._updates.kill_if_wanted(answer)
@@ -181,5 +181,5 @@ class Reconciler:
         self._updates.deliver(status)
 
 
-def _is_news(answer: TaskStatus, state: TaskState, healthy: bool | None) -> bool:
+def _is_new(answer: TaskStatus, state: TaskState, healthy: bool | None) -> bool:
     return (answer.state, answer.healthy) != (state, healthy) and answer.state not in _EARLIER_STATES.get(state, ())

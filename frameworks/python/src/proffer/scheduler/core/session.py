@@ -55,12 +55,20 @@ class Session:
         request = self._subscribe
         return Identity(request.framework.id, request.cluster_id, request.incarnation) if request.framework.id else None
 
+    @property
+    def is_subscribed(self) -> bool:
+        return self._link.is_open
+
+    @property
+    def unhandled_count(self) -> int:
+        return len(self._updates.unhandled)
+
     def handle(self, now: int, jitter_permille: int, message: Input) -> list[Effect]:
         """Handles an input, and returns the effects to perform in order."""
         self._step.now, self._step.jitter_permille = now, jitter_permille
         if self.is_stopped:
             if isinstance(message, messages.Ask):
-                self._answer_stopped(message.ticket)
+                self._answer_stopped(message.answer)
         elif isinstance(message, messages.UserCall):
             # Whatever else the scheduler asks for until Handled travels in the same calls.
             self._on_user_call(message)
@@ -96,8 +104,8 @@ class Session:
                 self._on_call_failed(self._calls.in_flight.pop(number), error)
             case messages.Tick():
                 self._on_tick()
-            case messages.Handled():
-                self._updates.on_handled()
+            case messages.Handled(count):
+                self._updates.on_handled(count)
             case messages.HandlerFailed():
                 self._has_failed = True
                 if not self._tears_down:
@@ -238,8 +246,8 @@ class Session:
                     self._reconciler.ask_all(is_wanted=True)
                 for task_id, agent_id in agents.items():
                     self._reconciler.ask(task_id, agent_id, is_wanted=True)
-            case messages.Ask(ticket, method, request):
-                self._enqueue(Call(method, request, tag=ticket))
+            case messages.Ask(answer, method, request):
+                self._enqueue(Call(method, request, tag=answer))
             case messages.Teardown():
                 self._tears_down, self._stop_deadline = True, self._step.now + _TEARDOWN_TIMEOUT
                 self._calls.waiting.append(Call("Teardown", scheduler_pb2.TeardownRequest()))
@@ -346,8 +354,8 @@ class Session:
             self._step.effects.append(messages.StoreIdentity(None))
         self._step.effects.append(messages.Stopped(error))
 
-    def _answer_stopped(self, ticket: Any) -> None:
-        self._step.effects.append(Answered(ticket, SchedulerStopped("the scheduler stopped before the answer arrived")))
+    def _answer_stopped(self, answer: Any) -> None:
+        self._step.effects.append(Answered(answer, SchedulerStopped("the scheduler stopped before the answer arrived")))
 
 
 def _is_transient(error: Exception) -> bool:

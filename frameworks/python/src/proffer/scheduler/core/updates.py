@@ -32,7 +32,7 @@ class Updates:
 
     def on_update(self, status: TaskStatus) -> None:
         has_pending_kill = self._tasks.has_pending_kill(status.task_id)
-        if self._is_news(status):
+        if self._is_new(status):
             self._tasks.note(status)
             if has_pending_kill:
                 self.kill_if_wanted(status)
@@ -50,11 +50,12 @@ class Updates:
         if task and task.kill is not None and not task.has_ended and status.state is not TaskState.KILLING:
             self._calls.kill([status.task_id], task.kill)
 
-    def on_handled(self) -> None:
-        for task_id, sequence in self.unhandled:
+    def on_handled(self, count: int | None) -> None:
+        for task_id, sequence in self.unhandled[:count]:
             self.acknowledge(task_id, sequence)
-        self.unhandled.clear()
-        self._is_handling = False
+        del self.unhandled[:count]
+        if count is None:
+            self._is_handling = False
 
     def acknowledge(self, task_id: str, sequence: int) -> None:
         if not sequence:
@@ -82,7 +83,7 @@ class Updates:
             request.acknowledgements.add(task_id=key[0], sequence=self.ready.pop(key))
         return Call("Acknowledge", request)
 
-    def _is_news(self, status: TaskStatus) -> bool:
+    def _is_new(self, status: TaskStatus) -> bool:
         task = self._tasks.track(status.task_id)
         if not status.sequence:
             return True

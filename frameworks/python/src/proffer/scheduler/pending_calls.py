@@ -9,7 +9,7 @@ from collections.abc import Callable, Generator
 from concurrent.futures import Future
 from typing import TYPE_CHECKING, Any, TypeVar
 
-from proffer.scheduler.core.messages import Ask, SchedulerStopped, UserCall
+from proffer.scheduler.core.messages import Ask, SchedulerStopped, Stop, Teardown, UserCall
 
 if TYPE_CHECKING:
     from proffer.scheduler.driver import Driver
@@ -38,9 +38,9 @@ class Answer(Future[_T]):
     A handler may wait for it. That sends such calls at once, while its other calls still wait until it returns.
     """
 
-    def __init__(self, mailbox: Mailbox, read: Callable[[Any], _T]) -> None:
+    def __init__(self, pending: PendingCalls, read: Callable[[Any], _T]) -> None:
         super().__init__()
-        self._mailbox = mailbox
+        self._pending = pending
         self._read = read
         self.set_running_or_notify_cancel()
 
@@ -71,11 +71,11 @@ class Answer(Future[_T]):
         return 0
 
     def _own_driver(self) -> Driver | None:
-        driver = self._mailbox.driver
+        driver = self._pending.driver
         return driver if driver and driver.thread == threading.get_ident() else None
 
 
-class Mailbox:
+class PendingCalls:
     """The calls and timers that wait for the driver. It also takes them before the scheduler runs."""
 
     def __init__(self) -> None:
@@ -89,6 +89,12 @@ class Mailbox:
     def __bool__(self) -> bool:
         """Whether anything waits."""
         return bool(self._calls or self._timers)
+
+    @property
+    def has_ending(self) -> bool:
+        """Whether a stop or a teardown waits."""
+        with self._lock:
+            return any(isinstance(call, Stop | Teardown) for call in self._calls)
 
     def open(self, driver: Driver, clock: Callable[[], float]) -> None:
         with self._lock:
@@ -105,7 +111,7 @@ class Mailbox:
                 self._timers.append(item)
             else:
                 self._calls.append(item)
-            if self.driver and is_first:
+            if self.driver and (is_first or isinstance(item, Stop | Teardown)):
                 self.driver.wake()
 
     def take_calls(self) -> list[UserCall]:
@@ -127,7 +133,7 @@ class Mailbox:
         calls = self.take_calls()
         for call in calls:
             if isinstance(call, Ask):
-                call.ticket.resolve(SchedulerStopped("the scheduler stopped before it sent the call"))
+                call.answer.resolve(SchedulerStopped("the scheduler stopped before it sent the call"))
         return calls
 
     def close(self) -> None:
