@@ -233,7 +233,7 @@ impl Driver {
         let Plan { batches, reload } = self.plan(&running, &model, &generated.rendered);
         let is_early = self.execute(&batches).await?;
         self.redirect_old_workers(&model, &generated.rendered, &running).await?;
-        let look = self.report_drained(&stopping, &running).await;
+        let look = self.report_drained(&generated.built.model, &stopping, &running).await;
         if !reload.is_empty() {
             let wait = self.next_reload().saturating_duration_since(Instant::now());
             if !wait.is_zero() {
@@ -294,13 +294,18 @@ impl Driver {
     }
 
     /// Lets go of those that nobody uses any more; when to look at the others, if there are any.
-    async fn report_drained(&mut self, stopping: &BTreeSet<TaskId>, running: &Running) -> Option<Duration> {
+    async fn report_drained(
+        &mut self,
+        model: &Model,
+        stopping: &BTreeSet<TaskId>,
+        running: &Running,
+    ) -> Option<Duration> {
         let mut unused = BTreeSet::new();
         if !stopping.is_empty() {
             match self.parts.haproxy.finishing().await {
                 Ok(finishing) => {
                     let busy = busy_servers(running, &finishing);
-                    self.stopping_tasks.note_earlier_servers(&busy);
+                    self.stopping_tasks.note_earlier_servers(model, running.servers.keys().chain(finishing.keys()));
                     unused =
                         stopping.iter().filter(|task| !self.stopping_tasks.is_used(task, &busy)).cloned().collect();
                 }

@@ -2,7 +2,7 @@
 
 use super::{Running, ServerKey};
 use crate::{
-    model::{Model, ServerState, server_name},
+    model::{Model, ServerState},
     source::{AppId, Apps, TaskId, TaskState},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,8 +14,6 @@ pub struct StoppingTasks {
     served: BTreeMap<TaskId, ServedTask>,
     /// The apps that have services here. Their tasks are ours even before they get traffic.
     apps: BTreeSet<AppId>,
-    /// The tasks of servers that get no new traffic, by the part of the server's name that says address and port.
-    places: BTreeMap<String, TaskId>,
 }
 
 /// A task that got traffic.
@@ -45,21 +43,24 @@ impl StoppingTasks {
         for (task, served) in &mut self.served {
             served.servers.retain(|server| holders.get(server.as_str()).is_none_or(|holder| *holder == task));
         }
-        let servers = model.services.values().flat_map(|service| service.servers.values());
-        let leaving = servers.filter(|server| server.state != ServerState::Ready);
-        self.places =
-            leaving.map(|server| (server_name("", server.address, server.port), server.task.clone())).collect();
         let own = model.services.values().map(|service| service.app.clone());
         self.apps = own.chain(self.served.values().map(|served| served.app.clone())).collect();
     }
 
-    /// Finds the servers that stopping tasks had under an earlier hostname. A restart of haproxy-gen forgets those names.
-    pub fn note_earlier_servers(&mut self, names: &BTreeSet<&str>) {
-        for name in names {
-            let mut endings = std::iter::successors(Some(*name), |rest| rest.split_once('_').map(|(_, rest)| rest));
-            let task = endings.find_map(|ending| self.places.get(ending));
-            if let Some(served) = task.and_then(|task| self.served.get_mut(task)) {
-                served.servers.insert((*name).to_owned());
+    /// Finds the servers that stopping tasks had under an earlier hostname or address, which a restart of haproxy-gen
+    /// forgets. A server that is no longer wanted counts for each stopping task with the same backend and port.
+    pub fn note_earlier_servers<'a>(&mut self, model: &Model, servers: impl Iterator<Item = &'a ServerKey>) {
+        for key in servers {
+            let Some(service) = model.services.get(&key.backend) else { continue };
+            if service.servers.contains_key(&key.server) {
+                continue;
+            }
+            let port = key.server.rsplit('_').next().and_then(|port| port.parse::<u16>().ok());
+            let leaving = service.servers.values().filter(|server| server.state != ServerState::Ready);
+            for server in leaving.filter(|server| Some(server.port) == port) {
+                if let Some(served) = self.served.get_mut(&server.task) {
+                    served.servers.insert(key.server.clone());
+                }
             }
         }
     }

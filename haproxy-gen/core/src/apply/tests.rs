@@ -198,14 +198,13 @@ fn a_task_that_is_being_killed_is_in_use_while_any_worker_has_sessions_with_it()
 }
 
 #[test]
-fn after_a_restart_a_task_is_in_use_under_its_earlier_hostname() {
+fn after_a_restart_a_task_is_in_use_under_its_earlier_address() {
     let tasks = [(1, true), (2, false)];
-    let mut stopping_tasks = StoppingTasks::default();
-    stopping_tasks.note(&apps(&tasks, json!({})), &wanted(&tasks, json!({})).0.model);
-    for (server, is_used) in [("old_10_0_0_2_31000", false), ("110_0_0_1_31000", false), ("old_10_0_0_1_31000", true)] {
-        let busy = BTreeSet::from([server]);
-        stopping_tasks.note_earlier_servers(&busy);
-        assert_eq!(stopping_tasks.is_used(&TaskId("web.1".to_owned()), &busy), is_used, "{server}");
+    let (mut stopping_tasks, model) = (StoppingTasks::default(), wanted(&tasks, json!({})).0.model);
+    stopping_tasks.note(&apps(&tasks, json!({})), &model);
+    for (server, is_used) in [("10_0_0_2_31000", false), ("old_10_0_0_9_31001", false), ("old_10_0_0_9_31000", true)] {
+        stopping_tasks.note_earlier_servers(&model, [ServerKey { server: server.to_owned(), ..key(1) }].iter());
+        assert_eq!(stopping_tasks.is_used(&TaskId("web.1".to_owned()), &BTreeSet::from([server])), is_used, "{server}");
     }
 }
 

@@ -20,7 +20,6 @@ pub use options::{Options, PortKey};
 pub use owners::Owners;
 pub use report::Report;
 pub use routes::Routes;
-pub(crate) use servers::server_name;
 pub use service::{Check, Server, ServerState, Service};
 
 #[cfg(test)]

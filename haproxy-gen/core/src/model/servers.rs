@@ -74,7 +74,7 @@ fn server_at(task: &Task, place: Endpoint, common: &ServerSettings<'_>) -> Serve
         TaskState::Killing => ServerState::Drain,
     };
     Server {
-        name: server_name(&task.host, place.address, place.port),
+        name: name_of(task, place.address, place.port),
         task: task.id.clone(),
         id: 0,
         address: place.address,
@@ -86,9 +86,9 @@ fn server_at(task: &Task, place: Endpoint, common: &ServerSettings<'_>) -> Serve
 }
 
 /// `<host>_<address>_<port>`, as marathon-lb names servers; the host only where it is a name.
-pub(crate) fn server_name(host: &str, address: IpAddr, port: u16) -> String {
-    let named = host.parse::<IpAddr>().is_err() && !host.is_empty();
-    let text = if named { format!("{host}_{address}_{port}") } else { format!("{address}_{port}") };
+fn name_of(task: &Task, address: IpAddr, port: u16) -> String {
+    let named = task.host.parse::<IpAddr>().is_err() && !task.host.is_empty();
+    let text = if named { format!("{}_{address}_{port}", task.host) } else { format!("{address}_{port}") };
     text.chars().map(|letter| if letter.is_ascii_alphanumeric() || letter == '-' { letter } else { '_' }).collect()
 }
 

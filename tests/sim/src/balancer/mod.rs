@@ -143,6 +143,7 @@ impl World {
             self.kernel.note(format_args!("haproxy <- {command}"));
             haproxy.run(command, &directory).map_err(|why| anyhow!("HAProxy rejects \"{command}\": {why}"))?;
         }
+        stopping_tasks.note_earlier_servers(model, running.servers.keys().chain(haproxy.finishing.keys()));
         let unused = self.unused(stopping_tasks, stopping, &running, haproxy);
         haproxy.write_configuration(model, rendered);
         if let Some(reason) = plan.reload.first() {
@@ -158,14 +159,13 @@ impl World {
 
     fn unused(
         &self,
-        stopping_tasks: &mut StoppingTasks,
+        stopping_tasks: &StoppingTasks,
         mut stopping: BTreeSet<TaskId>,
         running: &Running,
         haproxy: &Haproxy,
     ) -> BTreeSet<TaskId> {
         if !self.sabotages(Switch::InstanceReleasedInUse) {
             let busy = busy_servers(running, &haproxy.finishing);
-            stopping_tasks.note_earlier_servers(&busy);
             stopping.retain(|task| !stopping_tasks.is_used(task, &busy));
         }
         stopping
