@@ -110,6 +110,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Batch(Lazy(role)) => daemons::batch(role).await,
         Command::HaproxyGen(Lazy(role)) => daemons::haproxy_gen(role).await,
         Command::Dns(Lazy(role)) => daemons::dns(role).await,
+        Command::LoginNode(Lazy(options)) => security::login_node::run(options).await,
         Command::Executor(Lazy(role)) => daemons::executor(role).await,
         Command::Launcher(Lazy(role)) => Ok(daemons::launcher(&role)),
         Command::Demo(Lazy(options)) => demo::run(options).await,

@@ -120,6 +120,8 @@ pub(crate) enum Command {
     HaproxyGen(Lazy<Box<daemons::HaproxyGenRole>>),
     /// Serve DNS names for services, agents and masters.
     Dns(Lazy<Box<daemons::DnsRole>>),
+    /// Let the Unix users of this machine act as themselves, without `proffer login`.
+    LoginNode(Lazy<security::login_node::Options>),
     /// Run tasks for an agent; agents start this.
     #[command(hide = true)]
     Executor(Lazy<daemons::ExecutorRole>),
@@ -167,13 +169,14 @@ pub(crate) enum Command {
 }
 
 /// The roles, and the prefixes of their variables.
-pub(crate) const ROLES: [(&str, &str); 6] = [
+pub(crate) const ROLES: [(&str, &str); 7] = [
     ("master", "PROFFER_MASTER"),
     ("agent", "PROFFER_AGENT"),
     ("marathon", "PROFFER_MARATHON"),
     ("batch", "PROFFER_BATCH"),
     ("haproxy-gen", "PROFFER_HAPROXY"),
     ("dns", "PROFFER_DNS"),
+    ("login-node", "PROFFER_LOGIN_NODE"),
 ];
 
 /// The whole command line. Every option of a role can be set by a variable too.

@@ -5,6 +5,7 @@ pub(crate) mod ca;
 mod grants;
 mod hidden_objects;
 pub(crate) mod login;
+pub(crate) mod login_node;
 pub(crate) mod token;
 pub(crate) mod user;
 

@@ -1,7 +1,7 @@
 //! The text of tokens: `proffer.KIND.FINGERPRINT[_FINGERPRINT…].SECRET`.
 //!
 //! The fingerprints name the certificate authorities of the cluster, so a client can check a server before it shows the
-//! token. A task's secret also says which task it is.
+//! token. A task's secret also says which task it is, and one from a login node names its user.
 
 use crate::Kind;
 use std::{fmt, str::FromStr};
@@ -65,7 +65,8 @@ impl FromStr for Token {
         let is_hexadecimal = |text: &str| text.bytes().all(|digit| digit.is_ascii_hexdigit());
         let is_whole = fingerprints.split('_').all(|one| one.len() == FINGERPRINT_DIGITS && is_hexadecimal(one))
             && is_hexadecimal(secret)
-            && (secret.len() == SECRET_DIGITS || kind == Kind::Task && secret.len() > SECRET_DIGITS);
+            && (secret.len() == SECRET_DIGITS
+                || matches!(kind, Kind::Task | Kind::User) && secret.len() > SECRET_DIGITS);
         let fingerprints = fingerprints.split('_').map(str::to_owned).collect();
         is_whole.then(|| Self { kind, fingerprints, secret: secret.to_owned() }).ok_or(InvalidToken::Damaged)
     }

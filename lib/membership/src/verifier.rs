@@ -23,7 +23,7 @@ const TASK_STALENESS_MAX: Duration = Duration::from_secs(600);
 const TIMEOUT: Duration = Duration::from_secs(10);
 const TIMEOUT_IF_KNOWN: Duration = Duration::from_secs(1);
 
-/// With so many answers, those about tasks are forgotten.
+/// With so many answers, those about tasks and expired tokens are forgotten.
 const ANSWERS_MAX: usize = 50_000;
 
 /// The master's answers about credentials that are valid.
@@ -90,7 +90,10 @@ impl Answers {
         let answers = &mut self.known().answers;
         let Some(answer) = answer else { return drop(answers.remove(&key)) };
         if answers.len() >= ANSWERS_MAX {
-            answers.retain(|_, answer| answer.verified.identity.kind != Kind::Task);
+            let now_ms = datetime::now();
+            answers.retain(|_, Answer { verified, .. }| {
+                verified.identity.kind != Kind::Task && verified.expires_ms.is_none_or(|expires| expires > now_ms)
+            });
         }
         answers.insert(key, answer);
     }

@@ -270,6 +270,9 @@ impl AccessStore {
         let directory = self.directory();
         let (mut identity, expires_ms) = match proof {
             Proof::Token(token) if token.kind == Kind::Task => (self.identify_task(token)?, None),
+            Proof::Token(token) if let Some(claim) = proffer_client::credentials::login_node::Claim::of(token) => {
+                super::login_nodes::identify(&directory, token, &claim, datetime::now()).map_err(denied)?
+            }
             Proof::Token(token) => {
                 let hash = proffer_client::secrets::hash(&token.secret);
                 directory.identify_user(token, &hash, datetime::now()).map_err(|refusal| {

@@ -11,6 +11,7 @@ mod bootstrap;
 mod issuing;
 mod key;
 mod local_copy;
+mod login_nodes;
 mod renewal;
 mod visibility;
 mod warnings;

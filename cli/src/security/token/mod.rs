@@ -9,6 +9,7 @@ use crate::{
     output::{self, Listed, Output},
     usage,
 };
+use access::directory::ANY_UNIX_USER;
 use anyhow::Result;
 use clap::{Args, Subcommand, ValueEnum};
 use proffer_framework::operator::v1;
@@ -47,6 +48,8 @@ enum Kind {
     Service,
     /// Another token for a user.
     User,
+    /// Lets `proffer login-node` log in the Unix users of a machine. They get --may, by default view and jobs.
+    LoginNode,
     /// One token for each kind of server, with all commands that complete a cluster.
     All,
 }
@@ -60,7 +63,7 @@ pub(crate) struct Create {
     /// For a user token: the user (default: you). For other tokens: a prefix for the names of joining machines.
     name: Option<String>,
     /// Lifetime of the token, or `forever`. Machines stay in the cluster after it expires. Default: 1day, or forever
-    /// for user tokens.
+    /// for users and login nodes.
     #[arg(long, value_name = "TIME", value_parser = validity)]
     valid: Option<u64>,
     /// Number of machines that may join with the token. Default: unlimited.
@@ -95,6 +98,7 @@ async fn create(options: &Create) -> Result<()> {
     let account = options.grants.change()?;
     let tokens = match options.kind {
         Kind::All => create_all(options, &account).await?,
+        Kind::LoginNode => return create_for_login_node(options, account).await,
         kind => vec![create_one(options, kind, account).await?],
     };
     if options.quiet || options.kind == Kind::User {
@@ -118,6 +122,24 @@ async fn create_all(options: &Create, account: &v1::AccountChange) -> Result<Vec
         tokens.push(create_one(options, kind, account).await?);
     }
     Ok(tokens)
+}
+
+async fn create_for_login_node(options: &Create, account: v1::AccountChange) -> Result<()> {
+    if options.name.is_some() || options.uses.is_some() {
+        return Err(usage("the token of a login node takes neither a name nor --uses"));
+    }
+    let (kind, name) = ("user".to_owned(), ANY_UNIX_USER.to_owned());
+    let request = v1::CreateTokenRequest { kind, name, valid_ms: options.valid, uses: None, account: Some(account) };
+    let created = call!(options.master.operator(), create_token, request)?;
+    output::text(&created.token)?;
+    if !options.quiet {
+        eprintln!(
+            "This token is shown only once. On the login node, save it as /etc/proffer/login-node.token, closed to other \
+             users, and run `proffer login-node --master {}`.",
+            created.masters.join(",")
+        );
+    }
+    Ok(())
 }
 
 async fn create_one(options: &Create, kind: Kind, account: v1::AccountChange) -> Result<v1::CreatedToken> {

@@ -4,6 +4,7 @@
 //! them.
 
 mod authorities;
+mod login_nodes;
 mod machines;
 mod records;
 #[cfg(test)]
@@ -11,6 +12,7 @@ mod tests;
 mod tokens;
 mod users;
 
+pub use login_nodes::ANY_UNIX_USER;
 pub use machines::{Admission, CertificateRequester, Certified};
 pub use records::{Account, Authority, Change, Machine, Revocation, Settings, StoredToken};
 pub use tokens::{NewToken, token_id};

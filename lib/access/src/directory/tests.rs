@@ -291,3 +291,27 @@ fn the_user_of_a_token_is_known_after_it_is_withdrawn() {
     assert_eq!(["1", "2", "3"].map(|hash| world.0.holder(hash)), [Some("joe"), Some("joe"), None]);
     assert!(world.0.tokens.is_empty() && world.0.identify_user(&token(Kind::User), "1", NOW).is_err());
 }
+
+#[test]
+fn a_login_node_vouches_for_unix_users_but_not_for_root_or_namesakes() {
+    let mut world = World::new();
+    world.add("ann", "op", "operator").unwrap();
+    let node = |may| NewToken { account: granting(may), ..new_token(Kind::User, ANY_UNIX_USER, "node") };
+    assert!(world.create("op", node("")).unwrap_err().contains("lacks the permission"));
+    assert!(world.create("ann", node("jobs,run-as:root")).unwrap_err().contains("act as themselves"));
+    world.create("ann", node("")).unwrap();
+    let identify = |world: &World, name| world.0.identify_unix_user(world.0.login_node("node", NOW)?, name);
+    let joe = identify(&world, "joe").unwrap();
+    assert_eq!((joe.permissions.to_string().as_str(), joe.unix_user.as_deref()), ("view,jobs", Some("joe")));
+    assert!(world.0.create_token(&joe, new_token(Kind::User, "joe", "lasting"), NOW).is_err());
+    assert!(["root", "0", "nobody", "*", "ann"].into_iter().all(|name| identify(&world, name).is_err()));
+    assert!(world.0.identify_user(&token(Kind::User), "node", NOW).is_err());
+
+    let (ann, linked) = (world.user("ann"), AccountChange { unix_user: Some("op".to_owned()), ..granting("") });
+    world.run(|directory| directory.change_user(&ann, "op", &linked)).unwrap();
+    assert!(identify(&world, "op").unwrap().may(&Permission::Operate));
+    world.create("ann", new_token(Kind::User, "op", "own")).unwrap();
+    assert!(world.0.login_node("own", NOW).is_err(), "a user's token signs nothing");
+    world.run(|directory| directory.withdraw(&ann, "node")).unwrap();
+    assert!(identify(&world, "joe").is_err());
+}

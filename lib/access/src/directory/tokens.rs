@@ -1,8 +1,8 @@
 //! Creating, checking and withdrawing tokens.
 
 use super::{
-    Account, AccountChange, Change, Directory, Machine, Refusal, Revocation, Settings, StoredToken, check_name,
-    require_administrator, users::require_manager,
+    ANY_UNIX_USER, Account, AccountChange, Change, Directory, Machine, Refusal, Revocation, Settings, StoredToken,
+    check_name, login_nodes::account_of_login_node, require_administrator, users::require_manager,
 };
 use crate::{Identity, Kind, Limits, Permission, Permissions, token::Token};
 
@@ -40,7 +40,7 @@ pub fn token_id(hash: &str) -> &str {
 }
 
 impl StoredToken {
-    fn is_expired(&self, now_ms: u64) -> bool {
+    pub(super) fn is_expired(&self, now_ms: u64) -> bool {
         self.expires_ms.is_some_and(|expires| expires <= now_ms)
     }
 }
@@ -60,9 +60,12 @@ impl Directory {
 
     fn account_for(&self, caller: &Identity, new: &NewToken, now_ms: u64) -> Result<Account, Refusal> {
         let invalid = |why: &str| Err(Refusal::Invalid(why.to_owned()));
+        if new.kind == Kind::User && new.name == ANY_UNIX_USER && new.uses.is_none() {
+            return account_of_login_node(caller, &new.account);
+        }
         if new.kind != Kind::Service && new.account != AccountChange::default() {
             return invalid(
-                "only service tokens have their own permissions; change a user's permissions with `proffer user \
+                "only the tokens of services and login nodes have their own permissions; change a user's permissions with `proffer user \
                  change`",
             );
         }
@@ -138,7 +141,7 @@ impl Directory {
             || Refusal::NotFound("there is no such token or machine; `proffer token list` shows all".to_owned());
         match token.ok_or_else(unknown)? {
             token if is_own(token) => {}
-            token if token.kind == Kind::User => drop(self.managed(caller, &token.name)?),
+            token if token.kind == Kind::User && !token.is_of_login_node() => drop(self.managed(caller, &token.name)?),
             token => require_manager(caller, &token.account)?,
         }
         let removal = [Change::Token(id.to_owned(), None)].into_iter().chain(self.remember(token));
@@ -192,6 +195,11 @@ impl Directory {
     /// The token is not valid, or is one for joining.
     pub fn identify_user(&self, token: &Token, hash: &str, now_ms: u64) -> Result<(Identity, Option<u64>), Refusal> {
         let stored = self.valid_token(token, hash, now_ms)?;
+        if stored.is_of_login_node() {
+            return Err(Refusal::Unauthenticated(
+                "this token only works in the file of `proffer login-node`".to_owned(),
+            ));
+        }
         let account = self.accounts.get(&stored.name).filter(|_| stored.kind == Kind::User).ok_or_else(|| {
             Refusal::Unauthenticated(format!(
                 "this token only lets a new {} join, with --join; people and programs get their tokens from \

@@ -51,7 +51,7 @@ impl AccountChange {
     }
 }
 
-fn is_unix_user(user: &str) -> bool {
+pub(super) fn is_unix_user(user: &str) -> bool {
     check_name(user).is_ok() && user != "root" && user.parse::<u32>() != Ok(0)
 }
 

@@ -49,12 +49,22 @@ impl Login {
     pub fn save(&self) -> io::Result<PathBuf> {
         let directory = directory().ok_or_else(|| io::Error::other("neither HOME nor XDG_CONFIG_HOME is set"))?;
         let path = directory.join(format!("{}.toml", self.token.fingerprints.first().map_or("", String::as_str)));
-        let stored = Stored { token: self.token.reveal(), addresses: self.addresses.clone() };
-        crate::secrets::write(&path, toml::to_string(&stored).map_err(io::Error::other)?.as_bytes())?;
+        crate::secrets::write(&path, self.encode()?.as_bytes())?;
         let earlier =
             files().into_iter().filter(|(other, login)| *other != path && login.is_of(&self.token.fingerprints));
         earlier.into_iter().try_for_each(|(other, _)| fs::remove_file(other))?;
         Ok(path)
+    }
+
+    /// The text of its file, with the secret.
+    pub fn encode(&self) -> io::Result<String> {
+        toml::to_string(&Stored { token: self.token.reveal(), addresses: self.addresses.clone() })
+            .map_err(io::Error::other)
+    }
+
+    pub(super) fn decode(text: &str) -> Option<Self> {
+        let Stored { token, addresses } = toml::from_str(text).ok()?;
+        Some(Self { token: token.parse().ok()?, addresses })
     }
 
     fn is_of(&self, fingerprints: &[String]) -> bool {
@@ -68,10 +78,11 @@ pub fn all() -> Vec<Login> {
     files().into_iter().take(LOGINS_MAX).map(|(_, login)| login).collect()
 }
 
-/// The addresses of the latest login that has some.
+/// The addresses of the latest login that has some, or else those from the login node.
 #[must_use]
 pub fn addresses() -> Addresses {
-    all().into_iter().map(|login| login.addresses).find(|addresses| !addresses.master.is_empty()).unwrap_or_default()
+    let logins = all().into_iter().chain(std::iter::once_with(super::login_node::ask).flatten());
+    logins.map(|login| login.addresses).find(|addresses| !addresses.master.is_empty()).unwrap_or_default()
 }
 
 /// Removes the logins to the cluster whose authorities have these fingerprints.
@@ -93,8 +104,8 @@ fn files() -> Vec<(PathBuf, Login)> {
     let entries = directory().and_then(|directory| fs::read_dir(directory).ok()).into_iter().flatten().flatten();
     let read = |entry: fs::DirEntry| {
         let path = Some(entry.path()).filter(|path| path.extension().is_some_and(|end| end == "toml"))?;
-        let Stored { token, addresses } = toml::from_str(&fs::read_to_string(&path).ok()?).ok()?;
-        Some((entry.metadata().ok()?.modified().ok()?, path, Login { token: token.parse().ok()?, addresses }))
+        let login = Login::decode(&fs::read_to_string(&path).ok()?)?;
+        Some((entry.metadata().ok()?.modified().ok()?, path, login))
     };
     let mut files: Vec<_> = entries.filter_map(read).collect();
     files.sort_by_key(|(modified, ..)| std::cmp::Reverse(*modified));

@@ -1,5 +1,6 @@
 //! What a process shows to the servers of a cluster, and where it finds it.
 
+pub mod login_node;
 pub mod logins;
 
 use crate::tls::Keyring;
@@ -108,7 +109,7 @@ impl AuthMethods {
     }
 
     /// The methods for a host: with the credential of this process's role, `PROFFER_TOKEN` or `PROFFER_TOKEN_FILE`; or else
-    /// with the user's logins, and then with the credential of the task.
+    /// with the user's logins, then with the credential of the task, and then with a token from the login node.
     ///
     /// Whoever has a credential talks to other machines only with TLS, so that nobody in between can turn it off.
     pub fn for_host(host: &str) -> Result<Self, Error> {
@@ -119,8 +120,10 @@ impl AuthMethods {
             return Ok(given);
         }
         let is_local = is_loopback(host);
-        let logins = logins::all().into_iter().filter(|login| is_local || !login.is_local());
-        let credentials: Vec<Credential> = logins.map(|login| login.credential()).chain(of_task()).collect();
+        let credential = |login: logins::Login| (is_local || !login.is_local()).then(|| login.credential());
+        let stored = logins::all().into_iter().filter_map(credential);
+        let credentials: Vec<Credential> =
+            stored.chain(of_task()).chain(login_node::ask().and_then(credential)).collect();
         Ok(Self { may_be_plain: is_local || credentials.iter().all(Credential::is_optional), credentials })
     }
 

@@ -1,0 +1,83 @@
+//! The tokens that `proffer login-node` gives to the Unix users of its machine.
+//!
+//! Such a token is a [`Claim`] with a signature. The key is the hash of the login node's own token, which the masters have
+//! too. So nothing is stored for a user, and withdrawing the node's token ends all that it has signed.
+
+use super::{logins::Login, variable};
+use crate::secrets;
+use access::{
+    Kind,
+    token::{SECRET_DIGITS, Token},
+};
+use std::{io::Read, os::unix::net::UnixStream, time::Duration};
+
+pub const SOCKET: &str = "/run/proffer-login-node/socket";
+pub const SOCKET_VARIABLE: &str = "PROFFER_LOGIN_NODE_SOCKET";
+
+/// How long a command waits for its token. The lookup of the user may ask a directory server.
+const TIMEOUT: Duration = Duration::from_secs(5);
+const ANSWER_BYTES_MAX: u64 = 64 * 1024;
+
+/// What a login node says about the holder of a token.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Claim {
+    /// The id of the login node's token.
+    pub signer: String,
+    pub user: String,
+    /// In milliseconds since 1970.
+    pub expires_ms: u64,
+}
+
+impl Claim {
+    /// The claim in a token, which nobody has checked yet. None: it is another kind of token.
+    #[must_use]
+    pub fn of(token: &Token) -> Option<Self> {
+        let digits = token.secret.get(SECRET_DIGITS..).filter(|_| token.kind == Kind::User)?;
+        let text = String::from_utf8(hex::decode(digits).ok()?).ok()?;
+        let [signer, expires_ms, user] = text.splitn(3, '/').collect::<Vec<_>>()[..] else { return None };
+        Some(Self { signer: signer.to_owned(), user: user.to_owned(), expires_ms: expires_ms.parse().ok()? })
+    }
+
+    /// The secret of the token with this claim. `key` is the hash of the secret of the login node's token.
+    #[must_use]
+    pub fn sign(&self, key: &str) -> String {
+        let text = format!("{}/{}/{}", self.signer, self.expires_ms, self.user);
+        let signature = secrets::derive(key.as_bytes(), &text);
+        hex::encode([&signature[..SECRET_DIGITS / 2], text.as_bytes()].concat())
+    }
+
+    #[must_use]
+    pub fn is_signed(&self, token: &Token, key: &str) -> bool {
+        // The time that a comparison of hashes takes says nothing about the signature.
+        secrets::hash(self.sign(key)) == secrets::hash(&token.secret)
+    }
+}
+
+/// Asks for the login of this process's Unix user. None: this is no login node, or it refuses the user.
+pub(super) fn ask() -> Option<Login> {
+    let stream = UnixStream::connect(variable(SOCKET_VARIABLE).as_deref().unwrap_or(SOCKET)).ok()?;
+    stream.set_read_timeout(Some(TIMEOUT)).ok()?;
+    Login::decode(&std::io::read_to_string(stream.take(ANSWER_BYTES_MAX)).ok()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn token(secret: &str) -> Token {
+        format!("proffer.user.{}.{secret}", "a".repeat(32)).parse().unwrap()
+    }
+
+    #[test]
+    fn a_signature_holds_for_one_user_time_and_key() {
+        let claim = Claim { signer: "12ab".to_owned(), user: "ann".to_owned(), expires_ms: 7 };
+        let signed = token(&claim.sign("key"));
+        assert_eq!(Claim::of(&signed), Some(claim.clone()));
+        assert!(claim.is_signed(&signed, "key") && !claim.is_signed(&signed, "other"));
+        for text in ["12ab/7/bob", "12ab/8/ann"] {
+            let changed = token(&format!("{}{}", &signed.secret[..SECRET_DIGITS], hex::encode(text)));
+            assert!(!Claim::of(&changed).unwrap().is_signed(&changed, "key"));
+        }
+        assert_eq!(Claim::of(&token(&"c".repeat(SECRET_DIGITS))), None);
+    }
+}
