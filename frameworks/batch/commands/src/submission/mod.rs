@@ -138,6 +138,8 @@ impl Submission {
             CallerIdentity::Known { owner, unix_user } => {
                 (user.or(Some(owner)), serde_json::to_value(self.mapped_to(unix_user)))
             }
+            // The framework knows the owner of the job that submits.
+            CallerIdentity::Task => (user, serde_json::to_value(&self.spec)),
             _ => (user.or_else(whoami), serde_json::to_value(&self.spec)),
         };
         Ok((user.unwrap_or_else(|| ANONYMOUS.to_owned()), body.unwrap_or_default()))

@@ -25,7 +25,18 @@ pub fn owner(identity: &Identity) -> &str {
     if identity.kind == Kind::User { identity.name() } else { identity.principal.as_str() }
 }
 
-impl Checked<'_> {
+/// Whether a job has the owner and the Unix user of another, and does not leave that one's container.
+fn has_no_more_rights(user: &str, spec: &Spec, other: &Job) -> bool {
+    user == other.user && spec.run_as == other.spec.run_as && (spec.docker.is_some() || other.spec.docker.is_none())
+}
+
+impl<'a> Checked<'a> {
+    /// The job of a task's credential, if it may submit others. One from before the cluster was secured may not.
+    fn parent(self) -> Option<&'a Job> {
+        let job = self.view.jobs.get(&self.own_job()?)?;
+        job.spec.run_as.is_some().then_some(job)
+    }
+
     pub(crate) fn require_lists(self) -> Result<(), Refused> {
         if self.own_job().is_some() || self.identity.may(&Permission::View) {
             return Ok(());
@@ -43,12 +54,12 @@ impl Checked<'_> {
 
     pub(crate) fn controls(self, job: &Job) -> bool {
         let needed = if self.owns(job) { Permission::Jobs } else { Permission::AllJobs };
-        self.own_job() == Some(job.id) || self.identity.may(&needed)
+        self.acts_for(job) || self.identity.may(&needed)
     }
 
     /// Checks that the caller may act as the Unix user of a job.
     pub(crate) fn require_user_of(self, job: &Job) -> Result<(), Refused> {
-        if self.own_job() == Some(job.id) {
+        if self.acts_for(job) {
             return Ok(());
         }
         let user = job.spec.run_as.as_deref().unwrap_or(AGENTS_USER);
@@ -57,6 +68,9 @@ impl Checked<'_> {
 
     /// Checks a submission, and fills in the users that it leaves open.
     pub(crate) fn authorise_submission(self, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
+        if let Some(parent) = self.parent() {
+            return self.authorise_child(parent, user, spec);
+        }
         self.identity.require(&Permission::Jobs)?;
         if user == ANONYMOUS {
             owner(self.identity).clone_into(user);
@@ -67,6 +81,29 @@ impl Checked<'_> {
         self.identity.require(&Permission::RunAs(spec.run_as.get_or_insert_with(own).clone()))?;
         self.require_priority(0, spec.priority)?;
         self.require_dependencies(&spec.dependency)
+    }
+
+    /// A job submits jobs for its own owner and Unix user.
+    fn authorise_child(self, parent: &Job, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
+        if user == ANONYMOUS {
+            user.clone_from(&parent.user);
+        }
+        spec.run_as = spec.run_as.take().or_else(|| parent.spec.run_as.clone());
+        if !has_no_more_rights(user, spec, parent) {
+            let container = if parent.spec.docker.is_some() { ", and in a container" } else { "" };
+            let Job { id, user: owner, .. } = parent;
+            return Err(Refused::Forbidden(format!(
+                "job {id} can only submit jobs for {owner}, as its own Unix user{container}"
+            )));
+        }
+        self.require_priority(0, spec.priority)?;
+        self.require_dependencies(&spec.dependency)
+    }
+
+    /// Whether the caller is a task of this job, or of one that could have submitted it.
+    fn acts_for(self, job: &Job) -> bool {
+        self.own_job() == Some(job.id)
+            || self.parent().is_some_and(|parent| has_no_more_rights(&job.user, &job.spec, parent))
     }
 
     /// Checks a command that changes this job.

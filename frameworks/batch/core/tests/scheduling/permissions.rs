@@ -62,7 +62,7 @@ fn a_job_gets_its_submitters_names_and_no_token() {
 #[test]
 fn a_submission_needs_the_permissions_for_all_that_it_asks() {
     let (mut world, ann) = (with_two_jobs(), user("ann", "jobs"));
-    for caller in [user("ann", "view"), task("f", "1.1.0")] {
+    for caller in [user("ann", "view"), task("other", "1.1.0")] {
         assert_lacks(&mut world, &caller, submit("anonymous", SCRIPT), "jobs");
     }
     assert_lacks(&mut world, &ann, submit("bob", SCRIPT), "jobs:all");
@@ -123,4 +123,21 @@ fn each_caller_sees_its_part() {
     assert_eq!(seen(user("bob", "developer")), (2, Some([false; 4])));
     assert_eq!(seen(user("op", "operator")), (2, Some([true, true, true, false])));
     assert_eq!(seen(user("admin", "administrator")), (2, Some([true; 4])));
+}
+
+#[test]
+fn a_job_submits_and_cancels_jobs_of_its_own_owner_and_unix_user() {
+    let (mut world, parent) = (with_two_jobs(), task("f", "1.1.0"));
+    ask(&mut world, &parent, submit("anonymous", r#"{"docker": "image"}"#)).unwrap();
+    let child = world.job(JobId(3));
+    assert_eq!((child.user.as_str(), child.spec.run_as.as_deref()), ("ann", Some("unix-ann")));
+    let (container, as_root) = (task("f", "3.1.0"), r#"{"command": ["a"], "run_as": "root"}"#);
+    for (caller, owner, spec) in [(&parent, "bob", SCRIPT), (&parent, "ann", as_root), (&container, "ann", SCRIPT)] {
+        let refusal = ask(&mut world, caller, submit(owner, spec)).unwrap_err().to_string();
+        assert!(refusal.contains("can only submit jobs for ann"), "{refusal}");
+    }
+    let cancel = |job| Command::Cancel { job: JobId(job), elements: None };
+    assert_lacks(&mut world, &parent, cancel(2), "jobs:all");
+    assert_lacks(&mut world, &container, cancel(1), "jobs:all");
+    ask(&mut world, &parent, cancel(3)).unwrap();
 }
