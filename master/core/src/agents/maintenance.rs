@@ -5,8 +5,13 @@ use crate::{LogIndex, Master};
 use proto_types::{
     AgentId, Principal,
     agent::{AdminState, Drain, Unavailability},
+    attributes::AttributeValue,
     registry::Fact,
+    time::Wall,
 };
+
+/// The attribute with the end of a pilot's allocation, in seconds since 1970.
+const PILOT_ENDS: &str = "pilot_ends";
 
 impl Master {
     /// Plans the agent's maintenance, in the stead of what was planned before.
@@ -31,6 +36,15 @@ impl Master {
         self.rescind_agent_offers(id, written);
         self.keep_maintenance();
         self.agents.get(id)?.written
+    }
+
+    /// Plans the end of a pilot's allocation when its agent registers, so that every offer announces it.
+    pub(crate) fn schedule_end_of_pilot(&mut self, id: &AgentId, principal: &Principal) {
+        let Some(agent) = self.agents.get(id).filter(|agent| agent.unavailability.is_none()) else { return };
+        let end = agent.info.attributes.named(PILOT_ENDS).next().cloned();
+        if let Some(AttributeValue::Scalar(seconds)) = end {
+            self.schedule_maintenance(id, principal, Unavailability { start: Wall(seconds.milli()), end: None });
+        }
     }
 
     pub(crate) fn cancel_maintenance(&mut self, id: &AgentId, principal: &Principal) -> Option<LogIndex> {

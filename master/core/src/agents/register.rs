@@ -77,6 +77,7 @@ impl Master {
         self.resend_kills(&id, link);
         self.drain_again(&id);
         self.wipe_volumes(&id);
+        self.schedule_end_of_pilot(&id, &principal);
         self.agents.account(&id);
     }
 
