@@ -100,6 +100,18 @@ pub struct Options {
     /// Directory with seccomp profiles in Docker's format. Containers choose one by file name. Default: none.
     #[arg(long, value_name = "DIR", env = "PROFFER_SECCOMP_CONFIG_DIR")]
     pub seccomp_config_dir: Option<PathBuf>,
+    /// Absolute path of a program that runs as the agent's user before each task of a batch job. If it fails, the job is
+    /// requeued and this agent takes no more jobs. Default: none.
+    #[arg(long, value_name = "PATH", env = "PROFFER_AGENT_PROLOG")]
+    pub prolog: Option<PathBuf>,
+    /// Absolute path of a program that runs as the agent's user after each task of a batch job. If it fails, this agent
+    /// takes no more jobs. Default: none.
+    #[arg(long, value_name = "PATH", env = "PROFFER_AGENT_EPILOG")]
+    pub epilog: Option<PathBuf>,
+    /// Time after which a prolog or an epilog is killed and has failed.
+    #[arg(long, value_name = "DURATION", env = "PROFFER_AGENT_PROLOG_TIMEOUT", default_value = "5min")]
+    #[arg(value_parser = humantime::parse_duration)]
+    pub prolog_timeout: Duration,
     /// Time between SIGTERM and SIGKILL for tasks without their own grace period.
     #[arg(long, value_name = "DURATION", default_value = "5s", value_parser = humantime::parse_duration)]
     pub kill_grace: Duration,

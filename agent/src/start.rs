@@ -35,6 +35,7 @@ use agent_executor::{
     host::procfs,
     isolation::{self, Isolation},
     layout::Layout,
+    scripts::{self, Scripts},
 };
 use membership::Member;
 use proffer_server::{origin_check::OriginCheck, shutdown::CancellationToken};
@@ -154,6 +155,11 @@ pub async fn start(options: Options) -> Result<Running, AgentError> {
 async fn prepare(options: &Options) -> Result<(WorkDirectory, Joining), AgentError> {
     check(options)?;
     let directory = WorkDirectory::take(&options.dir)?;
+    let scripts =
+        Scripts { prolog: options.prolog.clone(), epilog: options.epilog.clone(), timeout: options.prolog_timeout };
+    let unwritten =
+        |error| AgentError::Option { option: "--dir", problem: format!("cannot store the prolog's settings: {error}") };
+    scripts.write(directory.layout()).map_err(unwritten)?;
     let joining = Joining::begin(options, directory.layout()).await?;
     Ok((directory, joining))
 }
@@ -323,9 +329,17 @@ fn check(options: &Options) -> Result<(), AgentError> {
         let problem = format!("must be at least 0 and below 1, not {}", options.gc_disk_headroom);
         return Err(AgentError::Option { option: "--gc-disk-headroom", problem });
     }
-    if options.disk_watch_interval.is_zero() {
-        let problem = "must not be 0".to_owned();
-        return Err(AgentError::Option { option: "--disk-watch-interval", problem });
+    for (option, time) in
+        [("--disk-watch-interval", options.disk_watch_interval), ("--prolog-timeout", options.prolog_timeout)]
+    {
+        if time.is_zero() {
+            return Err(AgentError::Option { option, problem: "must not be 0".to_owned() });
+        }
+    }
+    for (option, path) in [("--prolog", &options.prolog), ("--epilog", &options.epilog)] {
+        path.as_deref()
+            .map_or(Ok(()), scripts::check)
+            .map_err(|error| AgentError::Option { option, problem: error.to_string() })?;
     }
     if !USAGE_INTERVALS.contains(&options.usage_interval) {
         let problem = "must be between 1s and 3min".to_owned();

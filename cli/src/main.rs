@@ -18,6 +18,7 @@ mod job;
 mod lookup;
 mod master_option;
 mod output;
+mod pilot;
 mod security;
 mod services;
 mod task;
@@ -119,6 +120,8 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Map(Lazy(options)) => task::map::run(options).await,
         Command::Job(Lazy(options)) => job::run(*options).await,
         Command::Slurm(Lazy(action)) => job::slurm::run(action),
+        Command::Pilot(Lazy(options)) => pilot::run(options).await,
+        Command::PilotAgent(Lazy(options)) => pilot::agent::run(options).await,
         Command::JobSupervisor => job::code(batch_steps::supervise().await),
         Command::JobScript => job::code(batch_steps::print_script().await.map(|()| 0)),
         Command::StepPlaceholder { step, nodes } => job::code(batch_steps::mpi::run_placeholder(step, &nodes).await),

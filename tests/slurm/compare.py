@@ -36,7 +36,7 @@ class Cluster:
     directory: Path
     variables: dict[str, str]
 
-    def run(self, line: str) -> subprocess.CompletedProcess[str]:
+    def run(self, line: str, timeout: int = 150) -> subprocess.CompletedProcess[str]:
         """Runs a line of bash."""
         command = ["bash", "-c", f'source "$0"\n{line}', HERE / "functions.sh"]
         result = subprocess.run(
@@ -47,7 +47,7 @@ class Cluster:
             input="",
             capture_output=True,
             text=True,
-            timeout=150,
+            timeout=timeout,
         )
         if result.returncode == TIMED_OUT:
             sys.exit(f"this line timed out in {self.directory}: {line}\n{result.stderr}")
@@ -78,6 +78,16 @@ def server(log: Path, *command: str | Path) -> Iterator[None]:
             raise
         finally:
             process.terminate()
+
+
+@contextmanager
+def empty_home() -> Iterator[Path]:
+    """Makes a temporary directory the home, so that the servers do not find the user's logins or settings."""
+    with tempfile.TemporaryDirectory() as directory:
+        variables = {"PATH": os.environ["PATH"], "HOME": directory}
+        os.environ.clear()
+        os.environ.update(variables)
+        yield Path(directory)
 
 
 def new_cluster(home: Path, **variables: str) -> Cluster:
@@ -175,15 +185,11 @@ def compare(lines: list[str], clusters: list[Cluster]) -> int:
 def main(proffer: str, starter: str) -> int:
     """Starts both clusters, compares them, and returns the exit code."""
     lines = [line for line in (HERE / "commands.txt").read_text().splitlines() if line and not line.startswith("#")]
-    with tempfile.TemporaryDirectory() as directory, ExitStack() as servers:
-        # The servers must not find the user's logins or settings.
-        variables = {"PATH": os.environ["PATH"], "HOME": directory}
-        os.environ.clear()
-        os.environ.update(variables)
-        slurm = start_slurm(servers, Path(directory, "slurm"), starter)
+    with empty_home() as home, ExitStack() as servers:
+        slurm = start_slurm(servers, home / "slurm", starter)
         has_gpus = "gpu" in slurm.run("sinfo -h -o %G").stdout
         chosen = [line for line in lines if has_gpus or "gpu" not in line]
-        wrong = compare(chosen, [slurm, start_proffer(servers, Path(directory, "proffer"), proffer, has_gpus)])
+        wrong = compare(chosen, [slurm, start_proffer(servers, home / "proffer", proffer, has_gpus)])
     print(f"Compared {len(chosen)} lines, and skipped {len(lines) - len(chosen)} that need a Slurm with GPUs.")
     print(f"{wrong} differences do not agree with docs/from-slurm.md.")
     return 1 if wrong else 0

@@ -1,10 +1,12 @@
 #!/usr/bin/env bash
-# Runs commands.txt on Proffer and on a real Slurm, and prints the differences. Fails if docs/from-slurm.md lacks one.
+# Runs commands.txt and policy/scenarios on Proffer and on a real Slurm, and prints the differences. Fails if
+# docs/from-slurm.md lacks one. Then it tests pilots on that Slurm.
 #
 #   tests/slurm/run.sh PATH-TO-PROFFER [STARTER]
 #
-# STARTER is a program that works like start-slurm.sh, which is the default. This needs root and Debian 12, whose Slurm
-# is version 22.05. Nothing is installed: Slurm's packages are unpacked, and only this test sees them.
+# STARTER is a program that works like start-slurm.sh, which is the default. It is only used for commands.txt.
+# SCENARIOS="licences priorities" runs only these scenarios. This needs root and Debian 12, whose Slurm is version 22.05.
+# Nothing is installed: the packages of Slurm and MariaDB are unpacked, and only this test sees them.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 proffer=$(realpath "${1:?usage: tests/slurm/run.sh PATH-TO-PROFFER [STARTER]}")
@@ -17,17 +19,26 @@ chmod 755 "$packages"
 cd "$packages"
 mkdir -p root/usr/sbin
 apt-cache show slurmctld >/dev/null 2>&1 || apt-get update -qq
-apt-get install --simulate --no-install-recommends slurmctld slurmd slurm-client python3 iproute2 |
+apt-get install --simulate --no-install-recommends slurmctld slurmd slurm-client slurmdbd mariadb-server python3 iproute2 |
     awk '$1 == "Inst" { print $2 }' | xargs --no-run-if-empty apt-get download -qq -o APT::Sandbox::User=root
 find . -maxdepth 1 -name '*.deb' -exec dpkg --extract {} root \;
 for program in slurmctld slurmd slurmstepd; do ln -s "$program-wlm" "root/usr/sbin/$program"; done
 
-# Slurm needs an address besides 127.0.0.1. When the comparison ends, so do all processes in its namespace.
+# Slurm needs an address besides 127.0.0.1. When a comparison ends, so do all processes in its namespace.
 # Bash stays their first process, because it reaps orphans.
-unshare --net --mount --pid --fork --kill-child --mount-proc bash -ec '
-    mount -t overlay overlay -o lowerdir=root/usr:/usr /usr
-    PATH=$PATH:/usr/sbin:$PWD/root/bin
-    ip link set lo up
-    ip address add 10.99.0.1/32 dev lo
-    python3 "$@"
-    exit' bash "$here/compare.py" "$proffer" "$starter"
+isolated() {
+    unshare --net --mount --pid --fork --kill-child --mount-proc bash -ec '
+        mount -t overlay overlay -o lowerdir=root/usr:/usr /usr
+        PATH=$PATH:/usr/sbin:$PWD/root/bin
+        ip link set lo up
+        ip address add 10.99.0.1/32 dev lo
+        python3 -B "$@"
+        exit' bash "$@"
+}
+
+read -ra scenarios <<<"${SCENARIOS:-}"
+status=0
+[ ${#scenarios[@]} != 0 ] || isolated "$here/compare.py" "$proffer" "$starter" || status=$?
+isolated "$here/scenarios.py" "$proffer" "${scenarios[@]}" || status=$?
+[ ${#scenarios[@]} != 0 ] || isolated "$here/pilots.py" "$proffer" || status=$?
+exit $status

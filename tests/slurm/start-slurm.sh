@@ -1,8 +1,8 @@
 #!/usr/bin/env bash
-# Runs a Slurm without accounting until it gets SIGTERM: start-slurm.sh DIRECTORY NODES
+# Runs a Slurm without accounting until it gets SIGTERM: start-slurm.sh DIRECTORY NODES [FILE]
 #
 # Its configuration is DIRECTORY/slurm.conf. The nodes n1, n2 and so on have 8 CPUs and 16000 MiB each, in the partition
-# "main". The last one also has two imitated GPUs.
+# "main". The last one also has two imitated GPUs. FILE has further settings, and partitions that replace "main".
 set -euo pipefail
 mkdir -p "$1/state"
 cd "$1"
@@ -23,7 +23,6 @@ StateSaveLocation=$PWD/state
 SlurmdSpoolDir=$PWD/%n
 SlurmctldPidFile=$PWD/slurmctld.pid
 SlurmdPidFile=$PWD/%n.pid
-PartitionName=main Nodes=ALL Default=YES
 NodeName=DEFAULT CPUs=8 RealMemory=16000
 END
 for node in $(seq "$nodes"); do
@@ -31,6 +30,7 @@ for node in $(seq "$nodes"); do
     echo "NodeName=n$node NodeHostname=$(hostname -s) NodeAddr=127.0.0.$node Port=$((17000 + node)) $gpus" >>slurm.conf
     mkdir "n$node"
 done
+if [ $# = 3 ]; then cat "$3"; else echo "PartitionName=main Nodes=ALL Default=YES"; fi >>slurm.conf
 touch gpu0 gpu1
 echo "NodeName=n$nodes Name=gpu Type=a100 File=$PWD/gpu[0-1]" >gres.conf
 

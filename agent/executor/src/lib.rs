@@ -22,6 +22,7 @@ mod options;
 pub mod output;
 mod process;
 pub mod sandbox;
+pub mod scripts;
 
 pub use driver::run;
 pub use executor_core::oom_cause;

@@ -10,7 +10,7 @@ use crate::{
     generate::{self, completions},
     inspect::{history, lists, status, top, why},
     job::{self, slurm},
-    security, services,
+    pilot, security, services,
     task::{cp, exec, files, kill, logs, map, run},
     up,
 };
@@ -40,6 +40,8 @@ pub(crate) enum Command {
     /// Set up Slurm's commands: sbatch, srun, squeue and others.
     #[command(subcommand)]
     Slurm(Lazy<slurm::Action>),
+    /// Run agents as jobs of a real Slurm while jobs wait.
+    Pilot(Lazy<Box<pilot::Options>>),
     /// Make running services match the files.
     Apply(Lazy<services::apply::Options>),
     /// Deploy and manage services.
@@ -131,6 +133,9 @@ pub(crate) enum Command {
     /// Run a job of sbatch, srun or salloc on one agent; agents start this.
     #[command(hide = true)]
     JobSupervisor,
+    /// Run an agent inside a job of a real Slurm; pilots start this.
+    #[command(hide = true)]
+    PilotAgent(Lazy<pilot::agent::Options>),
     /// Print the long script of the current job; jobs start this.
     #[command(hide = true)]
     JobScript,

@@ -7,7 +7,7 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 35] = [
+const EXAMPLES: [(&str, &str); 38] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("allowed-hosts", "*.example.com"),
     ("attributes", "rack:r1;zone:a"),
@@ -21,6 +21,7 @@ const EXAMPLES: [(&str, &str); 35] = [
     ("docker-config", "/etc/proffer/docker.json"),
     ("drain", "30s"),
     ("env-vars-prefix", "APP_"),
+    ("epilog", "/etc/proffer/epilog"),
     ("events-keep", "30days"),
     ("events-size", "512MiB"),
     ("gpu-devices", "0,1"),
@@ -28,11 +29,13 @@ const EXAMPLES: [(&str, &str); 35] = [
     ("history", "postgres://proffer@db.example.com/proffer"),
     ("hostname", "node1.example.com"),
     ("key", "/etc/proffer/key.pem"),
+    ("mail-program", "/usr/bin/mail"),
     ("marathon", "marathon1.example.com:8080"),
     ("master", "master1.example.com:5050"),
     ("master-socket", "/run/haproxy.sock"),
     ("maxconn", "10000"),
     ("own-certificate", "/etc/proffer/own-certificate.pem"),
+    ("prolog", "/etc/proffer/prolog"),
     ("region", "europe"),
     ("resources", "cpus:4;mem:8192"),
     ("seccomp-config-dir", "/etc/proffer/seccomp"),

@@ -4,6 +4,7 @@ mod change;
 mod list;
 mod logs;
 mod output_file;
+mod policy;
 mod show;
 pub(crate) mod slurm;
 mod submit;
@@ -48,6 +49,8 @@ enum Action {
     Requeue(Lazy<change::Targets>),
     /// Change a job's priority.
     Priority(Lazy<change::Priority>),
+    /// Apply or show the policy: partitions, accounts, limits, preemption and reservations.
+    Policy(Lazy<policy::Options>),
     /// Inside a job: run a command once per task.
     Step(Lazy<StepOptions>),
 }
@@ -73,6 +76,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         Action::Release(Lazy(targets)) => change::release(targets).await,
         Action::Requeue(Lazy(targets)) => change::requeue(targets).await,
         Action::Priority(Lazy(options)) => change::prioritise(options).await,
+        Action::Policy(Lazy(options)) => policy::run(options).await,
         Action::Step(Lazy(options)) => code(batch_steps::run_all(&options.command.join(" ")).await),
     }
 }

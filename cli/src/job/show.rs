@@ -67,6 +67,15 @@ fn describe(detail: &JobDetail) -> String {
     }
     let tasks = if spec.tasks() > 1 { format!(", {} tasks that start together", spec.tasks()) } else { String::new() };
     line("needs", format!("{}{tasks}", spec.resources()));
+    let names = [
+        ("partition", spec.partition()),
+        ("account", spec.account()),
+        ("qos", spec.qos()),
+        ("reserved", spec.reservation()),
+    ];
+    for (kind, name) in names {
+        name.into_iter().for_each(|name| line(kind, name.escape_debug().to_string()));
+    }
     line("submitted", format!("{} ago, with priority {}", ago(job.submitted_ms), job.priority));
     if let Some(array) = &spec.array {
         let tally = job.elements;

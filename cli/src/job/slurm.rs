@@ -2,6 +2,7 @@
 
 use crate::output;
 use anyhow::{Context, Result};
+use batch_commands::Import;
 use clap::Subcommand;
 use std::{
     path::{Path, PathBuf},
@@ -18,11 +19,28 @@ pub(crate) enum Action {
         #[arg(value_name = "DIR")]
         directory: PathBuf,
     },
+    /// Convert a slurm.conf and print it as a policy file. Standard error lists the settings that are left out.
+    Import {
+        /// The slurm.conf. The files that it includes are read too.
+        #[arg(value_name = "FILE")]
+        file: PathBuf,
+    },
 }
 
-pub(crate) fn run(Action::Link { directory }: Action) -> Result<ExitCode> {
-    output::text(&link(&directory)?)?;
+pub(crate) fn run(action: Action) -> Result<ExitCode> {
+    match action {
+        Action::Link { directory } => output::text(&link(&directory)?)?,
+        Action::Import { file } => import(&file)?,
+    }
     Ok(ExitCode::SUCCESS)
+}
+
+fn import(file: &Path) -> Result<()> {
+    let Import { policy, left_out } = batch_commands::import(file)?;
+    for line in left_out {
+        eprintln!("left out: {}", line.replace(char::is_control, " "));
+    }
+    Ok(output::raw(toml::to_string(&policy)?.trim_end())?)
 }
 
 /// Creates the links, and returns the shell's command that puts them into `PATH`.

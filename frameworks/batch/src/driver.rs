@@ -1,6 +1,6 @@
 //! The batch framework's part of the driver: inputs for the core, and what its effects mean.
 
-use crate::term::Term;
+use crate::{mail::Mailer, term::Term};
 use batch_core::{
     Answer, Batch, Body, Command, Event, Input, Refused, RequestId,
     slurm::{SCRIPT_JOB, SUPERVISOR_CONFIG},
@@ -25,11 +25,12 @@ pub(crate) enum Message {
 pub(crate) struct BatchShell {
     name: String,
     requests: Requests<oneshot::Sender<Result<Answer, Refused>>>,
+    mailer: Mailer,
 }
 
 impl BatchShell {
-    pub(crate) fn new(name: String) -> Self {
-        Self { name, requests: Requests::default() }
+    pub(crate) fn new(name: String, mailer: Mailer) -> Self {
+        Self { name, requests: Requests::default(), mailer }
     }
 
     /// Tells jobs where the masters are, so that their commands find the next leader if this instance dies.
@@ -78,10 +79,14 @@ impl Shell for BatchShell {
             }
             Body::Decline(offers, refuse) => context.decline_for(offers, refuse),
             Body::Kill(tasks, policy) => context.kill_all(tasks, policy),
+            Body::Control(agent, control) => {
+                context.send_message(agent, proto_types::ExecutorId::built_in(), control.to_string().into_bytes());
+            }
             Body::Acknowledge(status) => context.acknowledge(&status),
             Body::Suppress => context.suppress(),
             Body::Revive => context.revive(),
             Body::Reconcile(queries) => context.reconcile(queries),
+            Body::Mail(message) => self.mailer.send(*message),
             Body::Record(event) => member.record_event(history_event(*event)),
             Body::Reply(request, answer) => {
                 if let Some(waiting) = self.requests.take(request.0) {

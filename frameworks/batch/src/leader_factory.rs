@@ -1,6 +1,6 @@
 //! Starts the driver and its background tasks when this instance becomes the leader.
 
-use crate::{Options, agents::Agents, driver::BatchShell, metrics::Metrics, term::Term};
+use crate::{Options, accounting::Accounting, agents::Agents, driver::BatchShell, metrics::Metrics, term::Term};
 use batch_core::{Batch, Input, RestoreCheck};
 use coordination::Objects;
 use framework_durable::{DurableCore, Error, Instance, LeaderFactory, NewTerm};
@@ -15,6 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct BatchLeaderFactory {
     pub(crate) options: Options,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) accounting: Option<Arc<Accounting>>,
 }
 
 impl LeaderFactory for BatchLeaderFactory {
@@ -42,9 +43,14 @@ impl LeaderFactory for BatchLeaderFactory {
         let (common, messages) = framework_durable::Term::new(view, framework.handle(), TIMEOUT);
         let operator = Operator::of(masters);
         let role = Role::new(&options.role).map_err(|error| Error::Framework(proffer_framework::Error::Role(error)))?;
-        let term = Arc::new(Term { common, agents: Agents::new(operator.clone()), operator, role, derive_key });
-        let shell = BatchShell::new(options.instance.framework_name.clone());
+        let accounting = self.accounting.clone();
+        let term =
+            Arc::new(Term { common, accounting, agents: Agents::new(operator.clone()), operator, role, derive_key });
+        let shell = BatchShell::new(options.instance.framework_name.clone(), crate::mail::Mailer::start(&options.mail));
         crate::restore::check(&term);
+        if let Some(accounting) = &self.accounting {
+            accounting.write_during(&term);
+        }
         Ok((NewTerm { shell, durable, term, messages }, framework))
     }
 }

@@ -6,11 +6,13 @@
 //!                       └── durable core: stores before anything is shown or done
 //! ```
 
+mod accounting;
 mod agents;
 mod api;
 mod driver;
 mod keys;
 mod leader_factory;
+mod mail;
 mod metrics;
 mod options;
 mod problem_detector;
@@ -22,6 +24,7 @@ pub use batch_steps as step;
 pub use framework_durable::Error;
 pub use options::Options;
 
+use accounting::Accounting;
 use api::{Api, Console};
 use framework_durable::{Instance, Service};
 use leader_factory::BatchLeaderFactory;
@@ -32,10 +35,16 @@ use std::{net::SocketAddr, sync::Arc};
 
 /// Runs the framework until it is asked to stop. `ready` receives the address once it leads, or at once if others may lead.
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
-    let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
+    let Some((instance, listener)) = Instance::start(&options.instance, stop.clone()).await? else { return Ok(()) };
     let socket = proffer_server::listen::beside(instance.bound).inspect_err(|error| {
         tracing::warn!(%error, "cannot listen on the Unix socket, so local users cannot be identified");
     });
+    let accounting = options.accounting.then(|| Accounting::new(&options).map(Arc::new)).transpose();
+    let accounting = accounting.map_err(membership::Error::from)?;
+    if let Some(accounting) = accounting.clone() {
+        let copying = accounting.copy(Arc::clone(&instance.leadership), instance.member.clone());
+        tokio::spawn(stop.run_until_cancelled_owned(Box::pin(copying)));
+    }
     let (metrics, registry) = Metrics::new(&instance.leadership);
     let mut detector = ProblemDetector::new(Arc::clone(&instance.leadership));
     let console = Console {
@@ -49,5 +58,5 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         guard: instance.guard(&options.instance, routes()).with_error_pages(web_console::error_pages),
         router: api::router(api).merge(instance.backup_router(&options.instance)),
     };
-    instance.run(&BatchLeaderFactory { options, metrics }, service, ready).await
+    instance.run(&BatchLeaderFactory { options, metrics, accounting }, service, ready).await
 }

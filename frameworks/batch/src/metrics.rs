@@ -70,6 +70,7 @@ impl Collector for Jobs {
         gauge("commands_waiting", "Commands in the driver's queue", term.waiting())?;
         let view = term.view();
         gauge("jobs", "Stored jobs", view.jobs.len())?;
+        gauge("records_waiting", "Records that the accounting database lacks", view.unconfirmed_count())?;
         let mut elements: BTreeMap<&'static str, u32> = BTreeMap::new();
         for (state, count) in view.jobs.values().flat_map(|job| by_state(job)) {
             *elements.entry(state).or_default() += count;

@@ -19,9 +19,15 @@ pub struct Options {
     /// Time after which jobs on an unreachable agent run again elsewhere.
     #[arg(long, env = "PROFFER_BATCH_LOST_AFTER", default_value = "5min", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub lost_after: Duration,
-    /// How long to keep ended jobs.
+    /// How long to keep ended jobs. Their accounting records stay.
     #[arg(long, env = "PROFFER_BATCH_KEEP", default_value = "7days", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub keep: Duration,
+    /// Whether to keep a permanent record of every job: in the database of --history, or else in a SQLite file in --dir.
+    #[arg(long, env = "PROFFER_BATCH_ACCOUNTING", default_value_t = true, value_name = "BOOL", action = clap::ArgAction::Set)]
+    pub accounting: bool,
+    /// How mail about jobs is sent.
+    #[command(flatten)]
+    pub mail: crate::mail::MailOptions,
 }
 
 #[derive(Debug, Clone)]
@@ -41,6 +47,8 @@ impl Options {
         Config {
             lost_after: self.lost_after,
             keep: self.keep,
+            sends_mail: self.mail.mail_program.is_some(),
+            accounting: self.accounting,
             key: Arc::new(move || keys::draw(&drawer)),
             derive_key: keys::deriver(member.clone()),
             address: address.to_owned(),

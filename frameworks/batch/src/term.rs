@@ -1,10 +1,10 @@
 //! What the batch framework adds to a term of leadership.
 
-use crate::{agents::Agents, api::Failure, driver::Message};
+use crate::{accounting::Accounting, agents::Agents, api::Failure, driver::Message};
 use batch_core::{Answer, Command, DeriveKey, View};
 use proffer_framework::operator::Operator;
 use proto_types::Role;
-use std::{ops::Deref, time::Duration};
+use std::{ops::Deref, sync::Arc, time::Duration};
 use tokio::time::timeout_at;
 
 /// For this long after the start of a term, submissions wait for the check for a restore.
@@ -21,6 +21,8 @@ pub(crate) struct Term {
     /// The role of all jobs.
     pub(crate) role: Role,
     pub(crate) agents: Agents,
+    /// None: it is turned off.
+    pub(crate) accounting: Option<Arc<Accounting>>,
     /// Makes the keys that clients get for steps.
     pub(crate) derive_key: DeriveKey,
 }

@@ -8,7 +8,7 @@ use axum::{
 };
 use proffer_client::{credentials::Credential, discovery::Description, requests::Sender};
 use proffer_server::{gate::Caller, serve::Peer};
-use reqwest::{Client, Url};
+use reqwest::{Client, Method, Url};
 use std::{sync::Arc, time::Duration};
 
 /// How often it is looked whether somebody leads, before that is given up.
@@ -114,6 +114,22 @@ pub async fn find_leader<T>(leadership: &Leadership<T>) -> Result<Leader<T>, Req
 }
 
 impl Proxy {
+    /// Reads something from the leader as this instance. The error is a text for the log.
+    pub async fn get(
+        &self,
+        leader: &str,
+        has_tls: bool,
+        path: &str,
+        query: &[(&str, String)],
+    ) -> Result<Vec<u8>, String> {
+        let url =
+            Url::parse_with_params(&format!("http://{leader}{path}"), query).map_err(|error| error.to_string())?;
+        let request = self.sender.request(has_tls.then_some(&self.credential), &Method::GET, &url);
+        let request = request.map_err(|error| error.to_string())?;
+        let answer = async { request.send().await?.error_for_status()?.bytes().await };
+        answer.await.map(Vec::from).map_err(|error| proffer_client::exit::chain(&error))
+    }
+
     /// Passes a request on to the leader. Who wants a stream is sent there instead, for it would be a burden here.
     pub async fn pass_on<T>(
         &self,

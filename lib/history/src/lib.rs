@@ -3,11 +3,14 @@
 //! Every process writes its entries to a local SQLite file. Processes copy entries between their files with
 //! [`Log::push`] and [`Log::pull`]. If PostgreSQL is configured, a background task copies the file there too.
 //! Copying is safe to repeat, because every entry has a unique id and a database ignores ids that it already has.
+//!
+//! The [`JobStore`] keeps the batch framework's records in the same databases, without any limit of age or size.
 
 mod audit;
 mod error;
 mod event;
 mod exchange;
+mod jobs;
 mod log;
 mod outage;
 mod postgres;
@@ -23,5 +26,6 @@ pub use audit::{Entry, Filter, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_M
 pub use error::{Error, InvalidUrl};
 pub use event::{Audience, Event, EventFilter, Subject};
 pub use exchange::{Batch, Peer};
+pub use jobs::{JobBatch, JobFilter, JobNumber, JobRecord, JobStore, JobUsage};
 pub use log::{AuditLog, EventLog, Log};
 pub use settings::Settings;

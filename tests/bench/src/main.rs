@@ -18,6 +18,7 @@ mod registry;
 mod restart;
 mod services;
 mod start_up;
+mod trace;
 mod traffic;
 
 use anyhow::{Result, ensure};
@@ -55,6 +56,10 @@ enum Name {
     Registry,
     /// Elements of a job per second, against xargs, and jobs submitted per second.
     Jobs,
+    /// What accounting costs of the rate of `jobs`, and the time of sacct with ten million records. Needs 12 GB of disk.
+    Accounting,
+    /// Utilisation and waiting times of a synthetic week or of --swf, with and without backfill and preemption.
+    Trace,
     /// Time of one call of sbatch, srun and squeue, against that of `true`.
     Slurm,
     /// Apps made, listed, scaled and replaced through marathon-lite's API.
@@ -90,6 +95,9 @@ struct Options {
     /// An operation that `growth` measures, or a part of its name. Default: all.
     #[arg(long, value_name = "NAME")]
     operation: Vec<String>,
+    /// A log in the Standard Workload Format, which `trace` replays. Default: a synthetic week.
+    #[arg(long, value_name = "FILE")]
+    swf: Option<PathBuf>,
     /// One JSON object a line instead of a table.
     #[arg(long, global = true)]
     json: bool,
@@ -131,7 +139,9 @@ async fn run() -> Result<()> {
     let options = Options::parse();
     let _directory = environment::set_directory(options.directory.as_deref())?;
     if let Some(Command::Compare { binary, names }) = &options.command {
-        ensure!(!names.contains(&Name::Growth), "growth does not use the binary, so there is nothing to compare");
+        for name in [Name::Growth, Name::Trace] {
+            ensure!(!names.contains(&name), "{} does not use the binary, so there is nothing to compare", name.text());
+        }
         let names: Vec<String> = names.iter().map(|name| name.text()).collect();
         return compare::run(binary, &names, options.runs.get(), options.zk, options.json);
     }
@@ -170,6 +180,8 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
         Name::Registry => registry::run(&figures("registry")).await,
         Name::Slurm => batch::slurm::run(&figures("slurm")).await,
         Name::Jobs => batch::jobs::run(&figures("jobs"), runs).await,
+        Name::Accounting => batch::accounting::run(&figures("accounting"), runs).await,
+        Name::Trace => trace::run(&figures("trace"), options.swf.as_deref()),
         Name::Services => services::run(&figures("services"), runs).await,
         Name::Traffic => traffic::run(&figures("traffic")).await,
         Name::Console => Box::pin(console::run(&figures("console"))).await,

@@ -237,11 +237,12 @@ fn sabotage(seeds: u64, only: Option<Switch>) -> ExitCode {
 }
 
 /// The worlds that a soak takes in turn. With fewer frameworks and faults, more deployments and jobs run to their end.
-const SOAK_WORLDS: [(Frameworks, &str); 4] = [
+const SOAK_WORLDS: [(Frameworks, &str); 5] = [
     (Frameworks::Marathon, "drain,failover,balancer"),
     (Frameworks::All, "all"),
     (Frameworks::Durable, "all"),
     (Frameworks::Durable, "gentle"),
+    (Frameworks::Batch, "failover"),
 ];
 
 fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {
@@ -251,7 +252,9 @@ fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {
     while begun.elapsed() < length {
         let (frameworks, names) = SOAK_WORLDS[(seed % SOAK_WORLDS.len() as u64) as usize];
         let kinds = parse_kinds(names).unwrap_or_default();
-        let header = Header { seed, agents, masters: 3, seconds: 600, frameworks, faults: kinds, sabotage: None };
+        // A job needs more than ten minutes to starve.
+        let seconds = if frameworks == Frameworks::Batch { 1800 } else { 600 };
+        let header = Header { seed, agents, masters: 3, seconds, frameworks, faults: kinds, sabotage: None };
         let mut record = Record::new(None);
         record.put(&header.print());
         let started = Instant::now();
@@ -259,7 +262,7 @@ fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {
         world.run(None);
         if !world.is_sound() {
             report(&world, seed, started.elapsed());
-            let (hours, frameworks) = (600.0 / 3600.0, frameworks.name());
+            let (hours, frameworks) = (seconds as f64 / 3600.0, frameworks.name());
             println!(
                 "again: sim run --agents {agents} --hours {hours} --seed {seed} --frameworks {frameworks} --faults {names}"
             );

@@ -57,6 +57,8 @@ pub struct Settings {
     pub journal_limit: usize,
     /// Whether the operator limits a role and changes weights.
     pub limits: bool,
+    /// Whether the batch framework has a policy, and its jobs have several users.
+    pub job_policy: bool,
     /// How often the operator changes a weight; none: never.
     pub operator_every: Option<Duration>,
 }
@@ -98,6 +100,7 @@ impl Settings {
         ];
         let mut settings = Self::base(seed, agents, length, faults);
         settings.masters = masters;
+        settings.job_policy = seed % 2 == 1;
         settings.frameworks = cast.into_iter().map(|(name, of, behaviour)| framework(name, of, behaviour)).collect();
         if agents > 100 {
             // Faults hit one of many: a large world has more of them in the same time, but not in proportion.
@@ -168,6 +171,7 @@ impl Settings {
             entry_bytes: if agents > 100 { coordination::entry::CONTENT_BYTES_MAX } else { 600 },
             journal_limit: 400,
             limits: true,
+            job_policy: false,
             operator_every: Some(Duration::from_secs(7)),
         }
     }
@@ -183,6 +187,17 @@ impl Settings {
             |kind: &FaultKind| matches!(kind, FaultKind::Drain | FaultKind::Failover | FaultKind::Balancer);
         self.faults.iter().all(is_harmless)
             && self.frameworks.iter().all(|framework| framework.behaviour == Behaviour::Marathon)
+    }
+
+    /// Whether only the batch framework's own decisions keep a job waiting.
+    pub(crate) fn jobs_have_the_agents(&self) -> bool {
+        self.faults.iter().all(|kind| *kind == FaultKind::Failover)
+            && self.frameworks.iter().all(|framework| framework.behaviour == Behaviour::Jobs)
+    }
+
+    /// Gives the batch framework a policy, and more jobs than its limits let run.
+    pub(crate) fn load_with_policy(&mut self) {
+        (self.job_policy, self.request_mean) = (true, Duration::from_millis(700));
     }
 
     /// How long a write takes now.
@@ -239,6 +254,8 @@ pub enum Frameworks {
     Durable,
     /// Only marathon-lite.
     Marathon,
+    /// Only the batch framework, with a policy and a full queue.
+    Batch,
 }
 
 impl Frameworks {
@@ -249,6 +266,7 @@ impl Frameworks {
             Self::All => "all",
             Self::Durable => "durable",
             Self::Marathon => "marathon",
+            Self::Batch => "batch",
         }
     }
 
@@ -257,6 +275,7 @@ impl Frameworks {
             Self::All => true,
             Self::Durable => behaviour.is_durable(),
             Self::Marathon => *behaviour == Behaviour::Marathon,
+            Self::Batch => *behaviour == Behaviour::Jobs,
         }
     }
 }
@@ -299,6 +318,9 @@ impl Header {
         let length = Duration::from_secs(self.seconds);
         let mut settings = Settings::large(self.seed, self.agents, self.masters, length, self.faults.clone());
         settings.frameworks.retain(|framework| self.frameworks.includes(&framework.behaviour));
+        if self.frameworks == Frameworks::Batch {
+            settings.load_with_policy();
+        }
         settings
     }
 

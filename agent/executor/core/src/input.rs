@@ -1,5 +1,6 @@
 //! Everything that an executor reacts to, and everything that it does.
 
+use crate::{Script, ScriptError};
 use proto_types::{
     TaskId,
     executor_messages::{FromExecutor, TaskLaunch, ToExecutor},
@@ -24,6 +25,11 @@ pub enum Input {
         task: TaskId,
         /// What could not be fetched, for people.
         result: Result<(), String>,
+    },
+    /// The task's prolog or epilog has ended.
+    ScriptEnded {
+        task: TaskId,
+        result: Result<(), ScriptError>,
     },
     /// A start takes time: how far it is.
     Progress {
@@ -111,6 +117,7 @@ pub enum Adoption {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Effect {
     ToAgent(FromExecutor),
+    RunScript(Script, Arc<TaskLaunch>),
     /// Fetch what the task needs.
     Prepare(Arc<TaskLaunch>),
     Start(Arc<TaskLaunch>),
@@ -124,6 +131,8 @@ pub enum Effect {
         /// SIGKILL instead of SIGTERM.
         hard: bool,
     },
+    /// Carry out a change that the task's framework has requested.
+    Control(TaskId, crate::ControlAction),
     Probe(Arc<TaskLaunch>, ContainerStatus),
     /// The task is over and its agent knows: nothing of it is needed any more.
     Release(TaskId),

@@ -1,7 +1,7 @@
 //! Handles the agent's messages, and takes tasks from their launch until they run.
 
 use crate::{
-    Adoption, Effect, Executor,
+    Adoption, Effect, Executor, Script,
     health::Health,
     status_updates::{running, status},
     task::{KillReason, Phase, Task},
@@ -28,8 +28,7 @@ impl Executor {
                 }
             }
             ToExecutor::Acknowledged(numbers) => self.on_acknowledged(numbers),
-            // The built-in executor has nobody to talk to.
-            ToExecutor::Message(_) => {}
+            ToExecutor::Message(data) => self.on_message(&data),
             ToExecutor::Shutdown { grace } => {
                 self.unknown = !self.subscribed;
                 self.on_shutdown(grace);
@@ -47,31 +46,36 @@ impl Executor {
                 continue;
             }
             let launch = Arc::new(launch);
-            let Command { uris, directories, .. } = &launch.task.command;
-            // Engines mount directories; processes find them in their sandbox when they begin.
-            // A process with private IPC starts as root, so its sandbox must be given to its user before.
-            let is_plain = directories.is_empty() && launch.task.private_ipc() == Ok(None);
-            let is_ready = uris.is_empty() && (is_plain || launch.task.container.is_some());
-            let phase = if launch.adopt {
+            if launch.adopt {
                 self.effects.push(Effect::Adopt(Arc::clone(&launch)));
-                Phase::Adopting
-            } else if is_ready {
-                self.effects.push(Effect::Start(Arc::clone(&launch)));
-                Phase::Starting
+                self.tasks.insert(id, Task::new(launch, group, Phase::Adopting));
+            } else if self.needs(Script::Prolog, &launch) {
+                self.effects.push(Effect::RunScript(Script::Prolog, Arc::clone(&launch)));
+                self.tasks.insert(id.clone(), Task::new(launch, group, Phase::Prolog));
+                self.on_progress(&id, "running the prolog".to_owned());
             } else {
-                self.effects.push(Effect::Prepare(Arc::clone(&launch)));
-                Phase::Preparing
-            };
-            // Only what takes time is worth a word before it runs.
-            let words = match &phase {
-                Phase::Preparing if uris.iter().any(|uri| !uri.is_secret()) => Some("fetching files"),
-                Phase::Preparing | Phase::Starting if launch.task.container.is_some() => Some("starting the container"),
-                _ => None,
-            };
-            self.tasks.insert(id.clone(), Task::new(launch, group, phase));
-            if let Some(words) = words {
-                self.on_progress(&id, words.to_owned());
+                self.tasks.insert(id.clone(), Task::new(launch, group, Phase::Starting));
+                self.begin(&id);
             }
+        }
+    }
+
+    /// Starts a task, or first fills its sandbox.
+    pub(crate) fn begin(&mut self, id: &TaskId) {
+        let Some(task) = self.tasks.get_mut(id) else { return };
+        let launch = Arc::clone(&task.launch);
+        let (Command { uris, directories, .. }, is_contained) = (&launch.task.command, launch.task.container.is_some());
+        // Engines mount directories; processes find them in their sandbox when they begin.
+        // A process with private IPC starts as root, so its sandbox must be given to its user before.
+        let is_plain = directories.is_empty() && launch.task.private_ipc() == Ok(None);
+        let is_ready = uris.is_empty() && (is_plain || is_contained);
+        // Only what takes time is worth a word before it runs.
+        let fetches = uris.iter().any(|uri| !uri.is_secret()).then_some("fetching files");
+        let words = fetches.or(is_contained.then_some("starting the container"));
+        task.phase = if is_ready { Phase::Starting } else { Phase::Preparing };
+        self.effects.push(if is_ready { Effect::Start(launch) } else { Effect::Prepare(launch) });
+        if let Some(words) = words {
+            self.on_progress(id, words.to_owned());
         }
     }
 
@@ -89,7 +93,9 @@ impl Executor {
 
     pub(crate) fn on_progress(&mut self, id: &TaskId, message: String) {
         let Some(task) = self.tasks.get_mut(id) else { return };
-        if !matches!(task.phase, Phase::Preparing | Phase::Starting) || task.kill.is_some() || task.progress == message
+        if !matches!(task.phase, Phase::Prolog | Phase::Preparing | Phase::Starting)
+            || task.kill.is_some()
+            || task.progress == message
         {
             return;
         }
@@ -125,10 +131,10 @@ impl Executor {
         let now = self.now.monotonic;
         let health = task.launch.task.health_check.as_ref().map(|check| Health::new(check, now));
         task.phase = Phase::Running { container, health };
-        task.deadline = task.launch.task.max_completion_time.map(|time| now + time.saturating_sub(ran));
         let status = running(task, self.now.wall);
         let killed = task.kill.as_ref().map(|kill| kill.stage);
         self.report(id, status);
+        self.start_clock(id, ran);
         let Some(stage) = killed else { return self.probe_if_due(id) };
         // The kill came while it was being started or found.
         self.report_killing(id);

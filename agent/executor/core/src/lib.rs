@@ -12,17 +12,21 @@
 //! **Architecture invariant:** no clock, no process, no socket. It stores nothing: what must outlive it is written by the
 //! launcher and the engine, and comes back as an adoption.
 
+mod control;
 mod health;
 mod input;
 mod launch;
 mod memory;
+mod scripts;
 mod status_updates;
 mod task;
 mod tasks;
 mod termination;
 
+pub use control::{ControlAction, InvalidControl, PreemptionSignal, TaskControl};
 pub use input::{Adoption, Effect, Exit, Input};
 pub use memory::oom_cause;
+pub use scripts::{Script, ScriptError, script_labels};
 
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, Now, TaskId, TaskInfo, executor_messages::TaskLaunch, time::Monotonic,
@@ -64,6 +68,8 @@ pub struct Executor {
     /// Whether the agent does not know it: nobody will acknowledge its updates.
     unknown: bool,
     kill_grace: Duration,
+    /// The scripts that the agent has.
+    scripts: Vec<Script>,
     tasks: Tasks,
     ended: BTreeSet<TaskId>,
     ended_order: VecDeque<TaskId>,
@@ -85,6 +91,7 @@ impl Executor {
             subscribed: false,
             unknown: false,
             kill_grace: KILL_GRACE,
+            scripts: Vec::new(),
             tasks: Tasks::default(),
             ended: BTreeSet::new(),
             ended_order: VecDeque::new(),
@@ -117,6 +124,7 @@ impl Executor {
             Input::Tick => self.on_tick(),
             Input::Unreadable { task, message } => self.on_unreadable(task, message),
             Input::Prepared { task, result } => self.on_prepared(&task, result),
+            Input::ScriptEnded { task, result } => self.on_script_ended(&task, result),
             Input::Progress { task, message } => self.on_progress(&task, message),
             Input::Warned { task, message } => self.on_warned(&task, message),
             Input::Started { task, container } => self.on_running(&task, container, Duration::ZERO),

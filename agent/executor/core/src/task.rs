@@ -2,7 +2,7 @@
 
 use crate::health::Health;
 use proto_types::{
-    KillPolicy,
+    KillPolicy, TaskStatus,
     executor_messages::{NumberedStatus, TaskLaunch},
     metering::Usage,
     status::ContainerStatus,
@@ -21,6 +21,7 @@ pub(crate) struct Task {
     pub(crate) kill: Option<Kill>,
     /// When it has run long enough.
     pub(crate) deadline: Option<Monotonic>,
+    pub(crate) control: crate::control::Controlled,
     pub(crate) progress: String,
     /// The message of its reports while it runs.
     pub(crate) warning: String,
@@ -32,6 +33,8 @@ pub(crate) struct Task {
 
 #[derive(Debug)]
 pub(crate) enum Phase {
+    /// The operator's prolog runs.
+    Prolog,
     /// Its sandbox is being filled.
     Preparing,
     /// Its first process is being started.
@@ -42,6 +45,8 @@ pub(crate) enum Phase {
         container: ContainerStatus,
         health: Option<Health>,
     },
+    /// The operator's epilog runs. This update follows it.
+    Epilog(Box<TaskStatus>),
     /// It is over; its last update may still have to be acknowledged.
     Ended,
 }
@@ -80,6 +85,7 @@ impl Task {
             phase,
             kill: None,
             deadline: None,
+            control: crate::control::Controlled::default(),
             progress: String::new(),
             warning: String::new(),
             updates: VecDeque::new(),
@@ -92,8 +98,13 @@ impl Task {
         matches!(self.phase, Phase::Ended)
     }
 
+    /// Whether it is over, or only waits for its epilog.
+    pub(crate) fn has_exited(&self) -> bool {
+        matches!(self.phase, Phase::Epilog(_) | Phase::Ended)
+    }
+
     pub(crate) fn next_deadline(&self) -> Option<Monotonic> {
-        if self.is_over() {
+        if self.has_exited() || matches!(self.phase, Phase::Prolog) {
             return None;
         }
         let stage = self.kill.as_ref().map(|kill| kill.stage.until());
@@ -110,7 +121,7 @@ impl Task {
         match &self.phase {
             Phase::Adopting => true,
             Phase::Running { health, .. } => health.as_ref().and_then(Health::healthy) != Some(false),
-            Phase::Preparing | Phase::Starting | Phase::Ended => false,
+            Phase::Prolog | Phase::Preparing | Phase::Starting | Phase::Epilog(_) | Phase::Ended => false,
         }
     }
 }

@@ -27,8 +27,9 @@ impl Executor {
     /// Ends a task: it is drained if it may be in use, then asked to end, then ended hard. A second kill can only leave it
     /// less time.
     pub(crate) fn kill_task(&mut self, id: &TaskId, why: KillReason, policy: KillPolicy) {
+        self.resume(id);
         let now = self.now.monotonic;
-        let Some(task) = self.tasks.get_mut(id).filter(|task| !task.is_over()) else { return };
+        let Some(task) = self.tasks.get_mut(id).filter(|task| !task.has_exited()) else { return };
         if let Some(kill) = &mut task.kill {
             kill.stage = kill.stage.shortened(policy, now);
             return self.continue_kill(id);
@@ -44,14 +45,14 @@ impl Executor {
             }
             Phase::Starting => self.effects.push(Effect::Abandon(id.clone())),
             Phase::Running { .. } => self.report_killing(id),
-            Phase::Adopting | Phase::Ended => {}
+            Phase::Prolog | Phase::Adopting | Phase::Epilog(_) | Phase::Ended => {}
         }
         self.continue_kill(id);
     }
 
     /// Takes a kill as far as its time has come.
     fn continue_kill(&mut self, id: &TaskId) {
-        let Some(task) = self.tasks.get_mut(id) else { return };
+        let Some(task) = self.tasks.get_mut(id).filter(|task| !matches!(task.phase, Phase::Prolog)) else { return };
         let Some(kill) = &mut task.kill else { return };
         let before = kill.stage;
         kill.stage = before.at(self.now.monotonic);
@@ -84,7 +85,7 @@ impl Executor {
     }
 
     pub(crate) fn on_exited(&mut self, id: &TaskId, exit: Exit) {
-        let Some(task) = self.tasks.get(id).filter(|task| !task.is_over()) else { return };
+        let Some(task) = self.tasks.get(id).filter(|task| !task.has_exited()) else { return };
         if task.kill.is_some() {
             self.end_killed(id, Some(exit));
             return;
@@ -137,7 +138,7 @@ impl Executor {
                 status = status.because(Reason::TaskGroupInvalid, "killed because another task of its group ended");
             }
             (KillReason::TooLong, _) => {
-                let time = task.launch.task.max_completion_time.unwrap_or_default();
+                let time = task.time_limit().unwrap_or_default();
                 let message = format!("killed because it ran longer than {} s", time.as_secs_f64());
                 status.state = TaskState::Failed;
                 status = status.because(Reason::MaxCompletionTimeReached, message);
@@ -160,7 +161,13 @@ impl Executor {
         self.end(id, status);
     }
 
-    pub(crate) fn end(&mut self, id: &TaskId, mut status: TaskStatus) {
+    pub(crate) fn end(&mut self, id: &TaskId, status: TaskStatus) {
+        if let Some(status) = self.start_epilog(id, status) {
+            self.report_end(id, status);
+        }
+    }
+
+    pub(crate) fn report_end(&mut self, id: &TaskId, mut status: TaskStatus) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         task.phase = Phase::Ended;
         if let Some(usage) = task.usage {

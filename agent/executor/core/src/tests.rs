@@ -9,6 +9,9 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
+mod control;
+mod scripts;
+
 struct World {
     executor: Executor,
     now: Now,

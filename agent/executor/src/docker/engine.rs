@@ -118,6 +118,20 @@ impl Engine {
         })
     }
 
+    /// Pauses all processes of a container, or lets them continue. It may be in that state already.
+    pub(crate) async fn set_paused(&self, id: &str, is_paused: bool) -> Result<(), Error> {
+        let docker = self.ready().await?;
+        let answer = if is_paused {
+            call(SHORT_TIMEOUT, docker.pause_container(id)).await?
+        } else {
+            call(SHORT_TIMEOUT, docker.unpause_container(id)).await?
+        };
+        answer.or_else(|error| match status(&error) {
+            Some(409) => Ok(()),
+            _ => Err(Error::of("pause or continue the container", &error)),
+        })
+    }
+
     pub(crate) async fn ready(&self) -> Result<Docker, Error> {
         Ok(self.connect().await?.0)
     }

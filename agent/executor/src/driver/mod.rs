@@ -1,6 +1,7 @@
 //! The executor's event loop: passes events to the core, and carries out its effects.
 
 mod agent_messages;
+mod controls;
 mod link;
 mod oom_watch;
 mod reported_output;
@@ -114,6 +115,7 @@ impl Driver {
             Event::Agent(message) => {
                 if let ToExecutor::Subscribed { agent, hostname, .. } = &message {
                     self.runtimes.on_subscribed(agent.clone(), hostname.clone());
+                    self.core.set_scripts(self.runtimes.read_scripts());
                 }
                 Some(Input::FromAgent(message))
             }
@@ -135,11 +137,15 @@ impl Driver {
                 reported_output::add(&self.core, &mut message);
                 message.split().into_iter().for_each(|part| self.send_to_agent(part));
             }
+            Effect::RunScript(script, launch) => self.runtimes.run_script(script, launch),
             Effect::Prepare(launch) => self.runtimes.prepare(self.core.sharing_with(&launch.task), launch),
             Effect::Start(launch) => self.runtimes.start(self.core.sharing_with(&launch.task), launch),
             Effect::Adopt(launch) => self.runtimes.adopt(launch),
             Effect::Abandon(task) => self.runtimes.abandon(&task),
             Effect::Signal { task, hard } => self.runtimes.signal(&task, hard),
+            Effect::Control(task, action) => {
+                self.core.launch_of(&task).into_iter().for_each(|launch| self.runtimes.control(launch, &action));
+            }
             Effect::Probe(launch, container) => self.runtimes.probe(launch, container),
             Effect::Release(task) => self.runtimes.release(&task),
             Effect::Exit => {}

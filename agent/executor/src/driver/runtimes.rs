@@ -1,5 +1,6 @@
 //! Carries out the core's effects with the process launcher or the Docker engine.
 
+use super::controls::{self, Controls};
 use crate::{
     docker::{self, Engine, tasks::Containers},
     environment::{ExecutorContext, environment, with_machine},
@@ -9,8 +10,9 @@ use crate::{
     output::rotation::Rotations,
     process::{self, Client, ipc::Namespaces},
     sandbox::prepare,
+    scripts::Scripts,
 };
-use executor_core::Input;
+use executor_core::{Input, Script};
 use nix::sys::signal::Signal;
 use proffer_client::exit::chain;
 use proto_types::{AgentId, TaskId, executor_messages::TaskLaunch, status::ContainerStatus};
@@ -27,8 +29,10 @@ pub(crate) struct Runtimes {
     options: Options,
     events: mpsc::Sender<Event>,
     processes: Option<Client>,
+    controls: Controls,
     rotations: Rotations,
     namespaces: Namespaces,
+    scripts: Scripts,
     containers: Containers,
     /// Tasks in containers.
     contained: BTreeMap<TaskId, Arc<TaskLaunch>>,
@@ -52,8 +56,10 @@ impl Runtimes {
             options: options.clone(),
             events,
             processes: None,
+            controls: Controls::new(&options.directory),
             rotations: Rotations::start(),
             namespaces: Namespaces::default(),
+            scripts: Scripts::default(),
             contained: BTreeMap::new(),
             fetches: BTreeMap::new(),
         }
@@ -62,6 +68,24 @@ impl Runtimes {
     pub(crate) fn on_subscribed(&mut self, agent: AgentId, hostname: String) {
         (self.context.agent, self.context.hostname) = (Some(agent), hostname);
         self.containers.on_subscribed();
+    }
+
+    /// Follows the agent's settings, which may have changed with its restart. Returns the scripts that it has.
+    pub(crate) fn read_scripts(&mut self) -> Vec<Script> {
+        match Scripts::read(&self.options.layout()) {
+            Ok(scripts) => self.scripts = scripts,
+            Err(error) => tracing::warn!(%error, "cannot read the agent's settings for the prolog and the epilog"),
+        }
+        self.scripts.present()
+    }
+
+    pub(crate) fn run_script(&self, script: Script, launch: Arc<TaskLaunch>) {
+        let (scripts, host, events) = (self.scripts.clone(), self.context.hostname.clone(), self.events.clone());
+        tokio::spawn(async move {
+            let task = launch.task.id.clone();
+            let result = scripts.run(script, launch, host).await;
+            let _ = events.send(Event::Input(Input::ScriptEnded { task, result })).await;
+        });
     }
 
     pub(crate) fn on_disconnected(&mut self) {
@@ -122,6 +146,10 @@ impl Runtimes {
     }
 
     pub(crate) fn adopt(&mut self, launch: Arc<TaskLaunch>) {
+        // It must arrive before the task is found, whose first time limit may have passed.
+        if let Some(message) = self.controls.read(&launch.task.id) {
+            let _ = self.events.try_send(Event::Agent(proto_types::executor_messages::ToExecutor::Message(message)));
+        }
         if launch.task.container.is_some() {
             self.contained.insert(launch.task.id.clone(), Arc::clone(&launch));
             self.containers.adopt(&self.context, launch);
@@ -148,6 +176,17 @@ impl Runtimes {
         let signal = if hard { Signal::SIGKILL } else { Signal::SIGTERM };
         let (client, task) = (self.processes().clone(), task.clone());
         tokio::spawn(async move { client.signal(&task, signal as i32).await });
+    }
+
+    pub(crate) fn control(&mut self, launch: &TaskLaunch, action: &executor_core::ControlAction) {
+        let task = launch.task.id.clone();
+        if let executor_core::ControlAction::Store(control) = action {
+            self.controls.store(control, &launch.sandbox);
+        } else if launch.task.container.is_some() {
+            controls::signal_container(&self.containers, task, action.clone());
+        } else {
+            controls::signal_process(self.processes().clone(), task, action);
+        }
     }
 
     pub(crate) fn probe(&self, launch: Arc<TaskLaunch>, container: ContainerStatus) {
@@ -187,6 +226,7 @@ impl Runtimes {
     /// The task's agent knows its end: nothing of it is needed any more.
     pub(crate) fn release(&mut self, task: &TaskId) {
         self.fetches.remove(task);
+        self.controls.remove(task);
         self.namespaces.release(task);
         if self.contained.remove(task).is_some() {
             self.containers.release(task);

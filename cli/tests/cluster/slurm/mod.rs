@@ -1,6 +1,10 @@
 //! Slurm's commands on a cluster of three agents.
 
+mod administration;
+mod nodes;
+mod policy;
 mod reports;
+mod running;
 mod scripts;
 
 use assert_cmd::{Command, assert::Assert};
@@ -45,12 +49,18 @@ impl Site {
     }
 
     fn with(security: Security) -> Self {
+        Self::with_flags(security, [&[]; 3])
+    }
+
+    /// One with further flags for each agent.
+    fn with_flags(security: Security, further: [&[&str]; 3]) -> Self {
         let ports = Ports::claim().unwrap();
         let resources = format!("cpus:8;mem:16000;ports:[{}]", ports.range());
         let mut plan = Plan { security, ..Plan::agents(3, &resources) };
         // That of the harness is in a place that other Unix users can reach.
         plan.binary = matches!(security, Security::Open).then(|| env!("CARGO_BIN_EXE_proffer").into());
-        for (number, flags) in (1..).zip(&mut plan.agents) {
+        for (number, flags) in (1_usize..).zip(&mut plan.agents) {
+            flags.extend(further[number - 1].iter().map(|flag| (*flag).to_owned()));
             flags.push(format!("--hostname=127.0.0.{number}"));
             flags.push(format!("--gpu-devices={}", if number == 3 { "GPU-a,GPU-b" } else { "none" }));
         }

@@ -3,7 +3,7 @@
 use super::Site;
 
 /// Runs a script after defining `await TEXT COMMAND…`, which waits until the command prints the text.
-fn check(script: &str, wanted: &str) {
+pub(super) fn check(script: &str, wanted: &str) {
     let prelude = r#"await() { until [[ $("${@:2}" 2>&1) == "$1" ]]; do ((SECONDS < 90)) || { echo "no $*"; exit 1; }; sleep 0.05; done; }"#;
     let output = Site::start().output(&format!("{prelude}\n{script}"));
     let lines = |text: &str| text.trim().lines().map(|line| line.trim().to_owned()).collect::<Vec<_>>();
@@ -103,7 +103,7 @@ fn scontrol_updates_the_settings_of_jobs() {
         scontrol update JobId=5 Dependency=afterany:1 2>&1
         scontrol update JobId=1 ArrayTaskThrottle=2 Dependency=
         await 2 eval 'squeue -h -t R | wc -l'
-        scontrol update JobId=1 TimeLimit=5 2>&1 | cut -d, -f1",
+        scontrol update JobId=1 NumTasks=2 2>&1 | cut -d' ' -f1-6",
         "first 2:00 why afterok:5(unfulfilled)
         dependency: Circular job dependency for job 5
         Job is no longer pending execution",
@@ -232,8 +232,8 @@ fn mistakes_have_slurms_exit_codes_and_change_nothing() {
         try scancel
         try scancel --me ''
         try scancel --name ''
-        try scontrol update JobId=1 Priority=5 NumNodes=10
-        try scontrol suspend 1
+        try scontrol update JobId=1 Priority=5 Switches=10
+        try scontrol reboot 1
         try sacct -o nonsense
         try seff 9
         squeue -h -o %r"#,
@@ -242,8 +242,8 @@ fn mistakes_have_slurms_exit_codes_and_change_nothing() {
         1 scancel: error: No job identification provided
         1 scancel: error: No job identification provided
         0
-        1 scontrol: error: Update of NumNodes is not supported
-        1 invalid keyword: suspend
+        1 scontrol: error: Update of Switches is not supported
+        1 invalid keyword: reboot
         1 sacct: error: Invalid field requested: "nonsense"
         2 Job not found.
         JobHeldUser"#,

@@ -134,6 +134,15 @@ fn snakemake_runs_a_workflow() {
 }
 
 #[test]
+fn snakemake_uses_an_account_and_a_partition() {
+    let line = "scontrol create PartitionName=last Nodes=127.0.0.3 && sacctmgr -iQ add account first,lab \
+        && sacctmgr -iQ add user $(id -un) Account=first,lab && snakemake a.txt --executor slurm --jobs 1 \
+        --slurm-init-seconds-before-status-checks 1 --seconds-between-status-checks 1 \
+        --default-resources slurm_account=lab slurm_partition=last >&2 && squeue -h -t all -o '%a %P %N' && cat a.txt";
+    assert_eq!(with_tools(line), "lab last 127.0.0.3\na has 2 cpus\n");
+}
+
+#[test]
 fn submitit_runs_a_job_and_an_array() {
     assert_eq!(with_tools("python use_submitit.py"), "[(0, 2), (1, 2)] [1, 4, 9] COMPLETED\n");
 }

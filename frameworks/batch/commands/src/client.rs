@@ -224,7 +224,8 @@ impl BatchClient {
         self.ask_below("nodes", Method::GET, &[], &[], None).await
     }
 
-    async fn ask_below<T: DeserializeOwned>(
+    /// Asks for something below `/v1/COLLECTION`.
+    pub(crate) async fn ask_below<T: DeserializeOwned>(
         &self,
         collection: &str,
         method: Method,

@@ -3,19 +3,23 @@
 //! - `options` reads the options of `sbatch`, `srun`, `salloc`, `#SBATCH` lines and `proffer job submit` from one table.
 //! - `submission` turns them into a job.
 //! - `launch` has `sbatch`, `srun`, `salloc` and `sbcast`.
-//! - `report` has the commands that list jobs and agents, and `control` has `scancel` and `scontrol`.
+//! - `report` has the commands that list jobs and agents, and `control` has `scancel`, `scontrol` and `sacctmgr`.
+//! - `policy` reads Slurm's settings into the policy, and `import` converts a whole `slurm.conf`.
 
 mod client;
 mod control;
 mod failure;
+mod import;
 mod launch;
 mod options;
 mod pending_reasons;
+mod policy;
 mod report;
 mod submission;
 
 pub use client::{BatchClient, BatchOption, Refusal};
 pub use failure::Failure;
+pub use import::{Import, import};
 pub use options::JobOptions;
 pub use pending_reasons::with_reasons;
 pub use submission::Submission;
@@ -58,6 +62,10 @@ async fn dispatch(name: &str, arguments: &[String]) -> Result<i32, Failure> {
         "sinfo" => report::sinfo(arguments).await,
         "sstat" => report::sstat(arguments).await,
         "seff" => report::seff(arguments).await,
+        "sreport" => report::sreport::sreport(arguments).await,
+        "sshare" => report::sshare(arguments).await,
+        "sprio" => report::sprio(arguments).await,
+        "sacctmgr" => control::sacctmgr(arguments).await,
         "scancel" => control::scancel(arguments).await,
         "scontrol" => control::scontrol(arguments).await,
         _ => Ok(batch_steps::shell(arguments).await?),

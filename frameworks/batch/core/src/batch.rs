@@ -3,6 +3,7 @@
 use crate::{
     Body, ElementId, Input, Job, JobId,
     dependencies::DependencyTracker,
+    policy::{AgentPartitions, Policy},
     scheduler::{end_times::EndTimes, fair_share::Shares, maintenance::Maintenance, nodes::Nodes, queue::Queue},
     store::restore::{Check, Restore},
     tasks::{attempts::Attempt, successors::ChainProgress},
@@ -42,6 +43,12 @@ pub struct Config {
     pub derive_key: DeriveKey,
     /// The address at which jobs reach the framework.
     pub address: String,
+    /// Whether jobs may start before one that has no place. Only benchmarks turn it off.
+    pub backfill: bool,
+    /// Whether ended attempts wait for [`Input::Accounted`] before they are forgotten.
+    pub accounting: bool,
+    /// Whether the framework has a mail program.
+    pub sends_mail: bool,
 }
 
 /// When offers that are held are looked at again. New ones are at once; reports on tasks come by the thousand, and wait
@@ -58,19 +65,31 @@ struct OfferPacing {
 #[derive(Debug, Clone, Default)]
 pub struct View {
     pub jobs: OrdMap<JobId, Arc<Job>>,
-    /// The job that has the reservation, and its latest start by the time limits of others, in milliseconds since 1970.
-    pub expected: Option<(JobId, u64)>,
-    /// The job that has the reservation, also if its start is not known.
-    pub(crate) reserved_for: Option<JobId>,
+    /// By partition, the job for which room is reserved, and its latest start by the time limits of others, in
+    /// milliseconds since 1970.
+    pub(crate) reserved: OrdMap<String, (JobId, Option<u64>)>,
+    /// By partition, the first job that only waits for room. Empty without a policy and without partitions.
+    pub(crate) first_waiting: OrdMap<String, JobId>,
+    pub(crate) counts: crate::scheduler::counts::Counts,
     pub framework: Option<FrameworkId>,
     pub subscribed: bool,
     /// Whether a restore keeps jobs from starting.
     pub restore: Restore,
+    pub policy: Arc<Policy>,
+    /// How often a policy has been applied.
+    pub policy_version: u64,
+    /// The partitions that agents name with their attribute.
+    pub agent_partitions: Arc<AgentPartitions>,
     /// The jobs that have not ended.
     pub(crate) unended: OrdSet<JobId>,
     /// What each user has used.
     pub(crate) shares: Shares,
+    pub(crate) sends_mail: bool,
     pub(crate) maintenance: Maintenance,
+    /// The agents that are out of service, by hostname.
+    pub(crate) outages: OrdMap<String, crate::node_states::Outage>,
+    /// The records that the accounting database has not confirmed.
+    pub(crate) backlog: crate::accounting::Backlog,
     /// The jobs with tasks whose state has been unknown for too long.
     pub(crate) unknown_tasks: OrdMap<JobId, crate::status::problems::UnknownTasks>,
 }
@@ -86,6 +105,7 @@ pub struct Batch {
     /// The jobs by the ids of their submissions.
     pub(crate) submissions: BTreeMap<String, JobId>,
     pub(crate) queue: Queue,
+    pub(crate) charges: crate::scheduler::charges::Charges,
     pub(crate) dependencies: DependencyTracker,
     /// What is launched or runs.
     pub(crate) attempts: BTreeMap<ElementId, Attempt>,
@@ -97,8 +117,10 @@ pub struct Batch {
     /// The hostnames that the master has sent since the last tick, by the agent's id.
     pub(crate) hostnames: BTreeMap<String, String>,
     pub(crate) end_times: EndTimes,
+    pub(crate) preemptions: crate::scheduler::preemption::Preemptions,
     /// When the latest retry in each array was recorded, in milliseconds since 1970.
     pub(crate) retries_recorded: BTreeMap<JobId, u64>,
+    pub(crate) time_warnings: crate::mail::TimeWarnings,
     pub(crate) check: Check,
     pub(crate) outbox: Outbox<Body>,
     /// The time of the input that is being handled.
@@ -125,6 +147,9 @@ impl Default for Config {
             key: Arc::new(String::new),
             derive_key: Arc::new(str::to_owned),
             address: String::new(),
+            sends_mail: false,
+            backfill: true,
+            accounting: false,
         }
     }
 }
@@ -159,7 +184,7 @@ impl OfferPacing {
                 *self = Self { commands: 0, ticked: now };
                 true
             }
-            Input::Tick | Input::RestoreCheck(_) => false,
+            Input::Tick | Input::AgentPartitions(_) | Input::RestoreCheck(_) | Input::Accounted(_) => false,
         }
     }
 }
@@ -189,6 +214,8 @@ impl Machine for Batch {
             }
             Input::Scheduler(event) => self.on_scheduler_event(event),
             Input::RestoreCheck(check) => self.on_restore_check(check),
+            Input::Accounted(keys) => self.on_accounted(&keys),
+            Input::AgentPartitions(partitions) => self.set_agent_partitions(partitions),
             Input::Tick => self.on_tick(),
         }
         self.propagate_changes();
@@ -218,7 +245,10 @@ impl Batch {
                     self.outbox.push(Body::Decline(others, Duration::ZERO));
                 }
             }
-            SchedulerEvent::Update(status) => self.on_update(status),
+            SchedulerEvent::Update(status) => {
+                self.note_node_failure(&status);
+                self.on_update(status);
+            }
             SchedulerEvent::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
             SchedulerEvent::AgentNotices(notices) => {
                 self.note_hostnames(&notices);
@@ -235,10 +265,11 @@ impl Batch {
     #[must_use]
     pub fn new(config: Config, now: Now) -> Self {
         Self {
+            view: View { sends_mail: config.sends_mail, ..View::default() },
             config,
-            view: View::default(),
             last: JobId(0),
             queue: Queue::default(),
+            charges: Default::default(),
             dependencies: DependencyTracker::default(),
             attempts: BTreeMap::new(),
             chains: BTreeMap::new(),
@@ -246,7 +277,9 @@ impl Batch {
             known: BTreeMap::new(),
             hostnames: BTreeMap::new(),
             end_times: EndTimes::default(),
+            preemptions: crate::scheduler::preemption::Preemptions::default(),
             retries_recorded: BTreeMap::new(),
+            time_warnings: crate::mail::TimeWarnings::default(),
             check: Check::default(),
             submissions: BTreeMap::new(),
             outbox: Outbox::default(),
@@ -263,8 +296,12 @@ impl Batch {
 
     fn on_offers(&mut self, offers: &[Offer]) {
         for offer in offers {
+            if self.decline_out_of_service(offer) {
+                continue;
+            }
             // Together with a new agent there may be room for what did not fit on the others.
             self.has_changes |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
+            self.note_partitions(&offer.agent_info);
             self.end_times.offered(&offer.agent);
             self.view.maintenance.offered(offer);
             self.nodes.add(offer, self.now.monotonic);
@@ -281,8 +318,12 @@ impl Batch {
         }
         self.follow_hostnames();
         self.give_up_lost();
+        self.follow_outages();
+        self.notify_time_limits();
         self.find_unknown_tasks();
         self.kill_again();
+        self.note_first_waiting();
+        self.preempt_on_tick();
         if self.now.monotonic >= self.forgot + FORGET_EVERY {
             self.forgot = self.now.monotonic;
             self.forget_old();

@@ -15,6 +15,8 @@ pub enum Body {
     /// Refuse offers for so long.
     Decline(Vec<OfferId>, Duration),
     Kill(Vec<TaskId>, KillPolicy),
+    /// Send this to the built-in executor of an agent.
+    Control(proto_types::AgentId, crate::TaskControl),
     Acknowledge(TaskStatus),
     Suppress,
     /// Offers are wanted, also of what was refused.
@@ -22,6 +24,7 @@ pub enum Body {
     /// Ask what became of tasks; of none: of all.
     Reconcile(Vec<Query>),
     Record(Box<Event>),
+    Mail(Box<crate::MailMessage>),
     Reply(RequestId, Result<Answer, Refused>),
 }
 
@@ -56,9 +59,11 @@ impl Action for Body {
         match self {
             Self::Accept { .. }
             | Self::Kill(..)
+            | Self::Control(..)
             | Self::Acknowledge(_)
             | Self::Reconcile(_)
             | Self::Record(_)
+            | Self::Mail(_)
             | Self::Reply(..) => true,
             Self::Decline(..) | Self::Suppress | Self::Revive => false,
         }

@@ -1,6 +1,11 @@
 //! What the framework reacts to.
 
-use crate::{Caller, JobId, RestoreCheck, Spec, Update, slurm::StepReport, spec::Array};
+use crate::{
+    Caller, JobId, RestoreCheck, Spec, Update,
+    policy::{AgentPartitions, PolicyChange},
+    slurm::StepReport,
+    spec::Array,
+};
 use proto_types::SchedulerEvent;
 
 /// Names a request until it is answered.
@@ -17,6 +22,10 @@ pub enum Input {
     Scheduler(SchedulerEvent),
     /// A step in finding out whether the store was restored from a backup.
     RestoreCheck(RestoreCheck),
+    /// The accounting database has these records.
+    Accounted(Vec<crate::accounting::RecordKey>),
+    /// The partitions that the cluster's agents define, by the master's list.
+    AgentPartitions(AgentPartitions),
     /// Time passes; several times a second.
     Tick,
 }
@@ -50,6 +59,9 @@ pub enum Command {
     Hold(JobId),
     Release(JobId),
     ReleaseQueue,
+    ApplyPolicy(Box<PolicyChange>),
+    /// Take agents out of service, or return them.
+    UpdateNodes(Box<crate::NodeChange>),
     Requeue {
         job: JobId,
         /// Of its array only these; none: all that were begun.

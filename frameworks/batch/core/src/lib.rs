@@ -14,6 +14,26 @@
 //! **Architecture invariant:** persist before act. A launch, a kill, an acknowledgement and an answer name the commit that
 //! they rest on; the terminal update of a task is acknowledged only once what it means for the job is stored.
 
+/// The conversions with which serde stores a type as the text of its `FromStr` and `Display`.
+macro_rules! string_conversions {
+    ($name:ty) => {
+        impl TryFrom<String> for $name {
+            type Error = <Self as std::str::FromStr>::Err;
+
+            fn try_from(text: String) -> Result<Self, Self::Error> {
+                text.parse()
+            }
+        }
+
+        impl From<$name> for String {
+            fn from(value: $name) -> Self {
+                value.to_string()
+            }
+        }
+    };
+}
+
+pub mod accounting;
 mod auth;
 mod batch;
 mod commands;
@@ -22,6 +42,9 @@ mod effect;
 mod input;
 mod job;
 pub mod listing;
+mod mail;
+mod node_states;
+pub mod policy;
 mod scheduler;
 pub mod slurm;
 pub mod spec;
@@ -33,14 +56,21 @@ pub use auth::caller::{ANONYMOUS, Caller, UnixUser};
 pub use auth::identity::CallerIdentity;
 pub use auth::permissions::owner;
 pub use batch::{Batch, Config, DeriveKey, View};
+pub use commands::resize::Resize;
 pub use commands::update::Update;
 pub use effect::{Answer, Body, Refused};
+pub use executor_core::TaskControl;
 pub use input::{Command, Input, RequestId};
+pub use job::control::{Control, Preempted};
 pub use job::element::{Element, End, Ending, Outcome, Phase, Rank};
+pub use job::growth::Grown;
 pub use job::ids::{ElementId, JobId, RankId};
 pub use job::usage::ResourceUsage;
 pub use job::{Cancelled, ElementCounts, Job, Requested};
+pub use mail::MailMessage;
+pub use node_states::{NodeChange, NodeUpdate, WantedState};
 pub use scheduler::fair_share::Share;
+pub use scheduler::pilots;
 pub use scheduler::start_estimate::{FreeAgent, StartEstimate};
 pub use spec::{Spec, Starts};
 pub use status::events::Event;

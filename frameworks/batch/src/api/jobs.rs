@@ -205,7 +205,8 @@ struct MasterExplanation {
 
 /// What the master says of agents, if a job waits for room on one.
 async fn explain(term: &Term, view: &View, id: JobId) -> Option<MasterExplanation> {
-    let job = view.jobs.get(&id).filter(|job| view.subscribed && job.may_start(now().wall.0))?;
+    let lacks_room = |job: &Job| job.may_start(now().wall.0) && view.held_by_policy(job, now().wall.0).is_none();
+    let job = view.jobs.get(&id).filter(|job| view.subscribed && lacks_room(job))?;
     let subject = Subject::Shape { resources: job.spec.least_resources(), role: None };
     let explanation = term.framework().explain(subject).await.ok()?;
     // The weightiest one; that the framework itself refused what does not do is none.
@@ -244,6 +245,7 @@ pub(crate) async fn submit(
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
     let spec = read_spec(body)?;
     term.await_restore_check().await;
+    super::policy::learn_partitions(&term, &spec).await;
     // Each user has ids of their own.
     let request_id = request_id.filter(|id| !id.is_empty());
     let id = request_id.map(|id| proffer_client::secrets::hash(format!("{}\0{user}\0{id}", audited.principal)));

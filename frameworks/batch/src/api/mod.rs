@@ -3,6 +3,7 @@
 //! Reads are answered from the view that the driver published last. Everything else is put to the driver and answered once
 //! it is stored. A standby passes requests on to the leader.
 
+mod accounting;
 mod audit;
 mod caller;
 mod console;
@@ -10,9 +11,13 @@ mod dry_run;
 mod failure;
 mod jobs;
 mod listing;
+mod nodes;
 mod openapi;
+mod pilots;
+mod policy;
 mod progress;
 mod routes;
+mod shares;
 mod start_estimate;
 mod steps;
 
@@ -51,6 +56,7 @@ pub(crate) fn router(api: Api) -> Router {
     let leader_routes = Router::new()
         .route("/v1/jobs", get(jobs::list).post(jobs::submit).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
         .route("/v1/jobs/listing", post(listing::jobs))
+        .route("/v1/jobs/pilots", post(pilots::plan))
         .route("/v1/jobs/test", post(start_estimate::answer).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
         .route("/v1/jobs/{id}/progress", get(progress::wait))
@@ -60,9 +66,14 @@ pub(crate) fn router(api: Api) -> Router {
         .route("/v1/jobs/{id}/priority", post(jobs::prioritise))
         .route("/v1/jobs/{id}/steps", post(steps::record))
         .route("/v1/jobs/{id}/update", post(jobs::update))
-        .route("/v1/nodes", get(listing::nodes))
+        .route("/v1/nodes", get(nodes::list))
+        .route("/v1/nodes/update", post(nodes::update))
+        .route("/v1/policy", get(policy::show).put(policy::apply))
+        .route("/v1/shares", get(shares::shares))
+        .route("/v1/priorities", get(shares::priorities))
         .route(framework_durable::dry_run::PATH, post(dry_run::answer))
         .route(framework_durable::dry_run::OLD_PATH, post(dry_run::answer))
+        .merge(accounting::router())
         .merge(console::router())
         .route_layer(middleware::from_fn_with_state(api.clone(), forward_to_leader))
         .route_layer(middleware::from_fn(caller::identify))

@@ -7,6 +7,7 @@ use super::{
 use batch_core::{
     CallerIdentity, JobDetail, JobSummary, Progress, Spec, StartEstimate, Submitted, Update,
     listing::{Listing, Node, Selection},
+    pilots::{PilotPlan, PilotRequest},
     slurm::StepReport,
 };
 use proffer_server::openapi::{Description, Operation, list_of, reference};
@@ -29,6 +30,8 @@ pub fn openapi() -> Description {
     route(api, "GET /v1/caller", "Shows how the framework identifies the client.")
         .answer::<CallerIdentity>(200, "The caller.");
     route(api, "GET /v1/nodes", "Lists the agents and their resources.").answer_with(200, "The agents.", nodes);
+    change(api, "POST /v1/nodes/update", "Takes agents out of service, or returns them. `elements` counts the agents.")
+        .body::<batch_core::NodeUpdate>();
     route(api, "GET /v1/jobs", "Lists jobs.").query::<Filter>().answer_with(200, "The jobs that match.", jobs);
     route(api, "POST /v1/jobs", "Submits a job.")
         .query::<Submitter>()
@@ -41,6 +44,9 @@ pub fn openapi() -> Description {
     route(api, "POST /v1/jobs/listing", "Lists jobs and elements as Slurm's commands do. It changes nothing.")
         .body::<Selection>()
         .answer::<Listing>(200, "The rows. A selection of more than 1,000,000 fails with status 400.");
+    route(api, "POST /v1/jobs/pilots", "Tells which pilots the waiting jobs need. It changes nothing.")
+        .body::<PilotRequest>()
+        .answer::<PilotPlan>(200, "The plan.");
     route(api, "GET /v1/jobs/{id}", "Shows a job.").query::<Detail>().answer::<JobDetail>(200, "The job.");
     route(api, "GET /v1/jobs/{id}/progress", "Waits until a job runs or has ended.")
         .query::<ProgressQuery>()
@@ -53,11 +59,17 @@ pub fn openapi() -> Description {
     change(api, "POST /v1/jobs/{id}/update", "Changes all given settings of a job, or none.").body::<Update>();
     change(api, "POST /v1/jobs/{id}/steps", "Records a job's steps. Only its supervisor calls it.")
         .body::<StepReport>();
+    route(api, "GET /v1/shares", "Lists the fair shares of accounts and users.")
+        .answer::<Vec<batch_core::listing::ShareRow>>(200, "The shares.");
+    route(api, "GET /v1/priorities", "Lists what decides the order of waiting jobs.")
+        .answer::<Vec<batch_core::listing::PriorityRow>>(200, "The waiting jobs.");
+    super::policy::describe(api);
+    super::accounting::describe(api);
     framework_durable::openapi::describe(api);
     description
 }
 
-fn route<'a>(api: &'a mut Description, route: &str, summary: &str) -> Operation<'a> {
+pub(super) fn route<'a>(api: &'a mut Description, route: &str, summary: &str) -> Operation<'a> {
     let mut operation = api.route(route, summary);
     // axum answers in plain text if it cannot read the path or the query.
     operation.value()["responses"]["4XX"]["content"]["text/plain"] = json!({});

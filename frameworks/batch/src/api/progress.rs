@@ -77,10 +77,11 @@ pub(crate) async fn wait(
 /// The reply to the submission of a waiting job. Its warning and hosts stay empty while no master answers.
 pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
     let mut submit_reply = Submitted { id: job.id, warning: None, hosts: Vec::new() };
+    let view = term.view();
     for age in AGES {
         let Ok(Ok(agents)) = timeout(MASTER_TIMEOUT, term.agents.list(age)).await else { break };
         let agents = agents.iter().map(|agent| &agent.info);
-        submit_reply.warning = job.unsatisfiable(agents.clone());
+        submit_reply.warning = view.unsatisfiable(job, agents.clone());
         let admitted = agents.filter(|agent| job.spec.constraints.iter().all(|constraint| constraint.admits(agent)));
         let wanted = if job.spec.slurm.is_some() { HOSTS_MAX } else { 0 };
         submit_reply.hosts = admitted.take(wanted).map(|agent| agent.hostname.clone()).collect();
@@ -88,5 +89,6 @@ pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
             break;
         }
     }
-    submit_reply
+    let warnings = view.unused_options(&job.spec).into_iter().chain(submit_reply.warning);
+    Submitted { warning: warnings.reduce(|first, second| format!("{first}; {second}")), ..submit_reply }
 }

@@ -13,6 +13,7 @@ pub fn routes() -> Table {
         Route::new("GET", "/v1/jobs", Need::Caller),
         Route::new("POST", "/v1/jobs", Need::Caller).changes("submit job"),
         Route::new("POST", "/v1/jobs/listing", Need::Caller),
+        Route::new("POST", "/v1/jobs/pilots", Need::Caller),
         Route::new("POST", "/v1/jobs/test", Need::Caller),
         Route::new("GET", "/v1/jobs/{id}", Need::Caller),
         Route::new("DELETE", "/v1/jobs/{id}", Need::Caller).changes("cancel job"),
@@ -25,11 +26,21 @@ pub fn routes() -> Table {
         // A report has the job's key, and a job that started before the cluster was secured has nothing else.
         Route::new("POST", "/v1/jobs/{id}/steps", Need::Nothing),
         Route::new("GET", "/v1/nodes", Need::Caller),
+        Route::new("POST", "/v1/nodes/update", Need::Caller).changes("update node"),
+        Route::new("GET", "/v1/policy", Need::Caller),
+        Route::new("PUT", "/v1/policy", Need::Caller).changes("apply job policy"),
+        Route::new("GET", "/v1/shares", Need::Caller),
+        Route::new("GET", "/v1/priorities", Need::Caller),
         Route::new("POST", dry_run::PATH, Need::View),
         Route::new("POST", dry_run::OLD_PATH, Need::View),
         proffer_server::openapi::ROUTE,
     ];
-    Table { split, ..Table::new(&[&api[..], &backup::ROUTES, &console::ROUTES, &web_console::ROUTES].concat()) }
+    Table {
+        split,
+        ..Table::new(
+            &[&api[..], &super::accounting::ROUTES, &backup::ROUTES, &console::ROUTES, &web_console::ROUTES].concat(),
+        )
+    }
 }
 
 /// The parts of a path. `/ui/` is the same page as `/ui`.

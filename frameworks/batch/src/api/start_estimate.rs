@@ -32,6 +32,8 @@ pub(super) async fn answer(
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<StartEstimate>, Failure> {
     let spec = read_spec(body)?;
+    super::policy::learn_partitions(&term, &spec).await;
+    let owner = caller.0.owner_of_submission(&term.view(), &user);
     let internal = |why: String| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, why);
     let Answer::Submitted(id) = term.ask(caller.command(Command::Test { user, spec: Box::new(spec.clone()) })).await?
     else {
@@ -47,8 +49,9 @@ pub(super) async fn answer(
     let answer = timeout(TIMEOUT, asked).await.map_err(|late| failed(late.to_string()))?;
     let ((cluster, agents), view) = (answer.map_err(|error| failed(error.to_string()))?, term.view());
     let estimate = spawn_blocking(move || {
-        let agents: Vec<FreeAgent<'_>> = agents.iter().filter_map(free).collect();
-        view.estimate_start(id, spec, &cluster, &agents, now().wall)
+        let agents: Vec<FreeAgent<'_>> =
+            agents.iter().filter(|agent| view.is_in_service(&agent.info.hostname)).filter_map(free).collect();
+        view.estimate_start((id, &owner), spec, &cluster, &agents, now().wall)
     });
     estimate.await.map(Json).map_err(|error| internal(error.to_string()))
 }

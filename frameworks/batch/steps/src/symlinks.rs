@@ -6,8 +6,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub const COMMANDS: [&str; 11] =
-    ["sacct", "salloc", "sbatch", "sbcast", "scancel", "scontrol", "seff", "sinfo", "squeue", "srun", "sstat"];
+pub const COMMANDS: [&str; 15] = [
+    "sacct", "sacctmgr", "salloc", "sbatch", "sbcast", "scancel", "scontrol", "seff", "sinfo", "sprio", "squeue",
+    "sreport", "srun", "sshare", "sstat",
+];
 
 /// The command that `mpirun` uses in place of `ssh`.
 pub const REMOTE_SHELL: &str = "proffer-remote-shell";

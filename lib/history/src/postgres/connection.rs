@@ -17,7 +17,7 @@ use super::target::{Server, Target};
 use super::{NAME, no_answer};
 use crate::Error;
 
-pub(super) struct Connection {
+pub(crate) struct Connection {
     pub(super) client: Client,
     /// Reads and writes the socket. Dropping it closes the socket, even if the server hangs.
     task: JoinSet<()>,

@@ -17,10 +17,8 @@ use tokio_postgres::{
     types::{ToSql, Type},
 };
 
-use self::{
-    connection::{Connection, describe},
-    target::Target,
-};
+pub(crate) use self::connection::Connection;
+use self::{connection::describe, target::Target};
 use crate::{
     Error,
     sql::{
@@ -31,7 +29,7 @@ use crate::{
     },
 };
 
-const NAME: &str = "PostgreSQL";
+pub(crate) const NAME: &str = "PostgreSQL";
 /// How long an idle connection may take to show that it still works.
 const BEGIN_TIMEOUT: Duration = Duration::from_secs(5);
 const STATEMENT_TIMEOUT: Duration = Duration::from_secs(30);
@@ -45,14 +43,54 @@ type Answer<T> = Result<T, tokio_postgres::Error>;
 /// Keeps at most one idle connection. A pool would retry silently and hide why connecting fails.
 pub(crate) struct Postgres<R> {
     target: Target,
+    schema: Schema,
     idle: Mutex<Option<Connection>>,
     records: PhantomData<R>,
 }
 
+impl<R: Sync> Postgres<R> {
+    pub(crate) fn with_schema(url: &str, schema: Schema) -> Result<Self, Error> {
+        let parameters = parameters::read(url, |variable| std::env::var(variable).ok()).map_err(Error::Url)?;
+        let target = Target::new(parameters).map_err(Error::Url)?;
+        Ok(Self { target, schema, idle: Mutex::new(None), records: PhantomData })
+    }
+
+    /// Returns a connection in a transaction. A caller that fails or is cancelled drops it, because its state is unknown.
+    pub(crate) fn begin(&self) -> Work<'_, Connection> {
+        Box::pin(async {
+            let idle = self.idle.lock().await.take();
+            if let Some(connection) = idle
+                && limited(BEGIN_TIMEOUT, connection.client.batch_execute(BEGIN)).await.is_ok()
+            {
+                return Ok(connection);
+            }
+            let connection = Box::pin(Connection::open(&self.target)).await?;
+            prepare(&connection.client, self.schema).await?;
+            limited(STATEMENT_TIMEOUT, connection.client.batch_execute(BEGIN)).await?;
+            Ok(connection)
+        })
+    }
+
+    pub(crate) async fn commit(&self, connection: Connection) -> Result<(), Error> {
+        limited(STATEMENT_TIMEOUT, connection.client.batch_execute("COMMIT")).await?;
+        let surplus = self.idle.lock().await.replace(connection);
+        if let Some(surplus) = surplus {
+            timeout(BEGIN_TIMEOUT, surplus.close()).await.ok();
+        }
+        Ok(())
+    }
+}
+
+impl Connection {
+    /// Runs a statement in the open transaction.
+    pub(crate) async fn rows(&self, statement: &str, values: &[Parameter]) -> Result<Vec<tokio_postgres::Row>, Error> {
+        limited(STATEMENT_TIMEOUT, self.client.query_typed(statement, &typed(values))).await
+    }
+}
+
 impl<R: Record> Postgres<R> {
     pub(crate) fn new(url: &str) -> Result<Self, Error> {
-        let parameters = parameters::read(url, |variable| std::env::var(variable).ok()).map_err(Error::Url)?;
-        Ok(Self { target: Target::new(parameters).map_err(Error::Url)?, idle: Mutex::new(None), records: PhantomData })
+        Self::with_schema(url, R::SCHEMA)
     }
 
     /// Stores entries that are not older than `oldest_ms`, and returns the store id.
@@ -75,7 +113,7 @@ impl<R: Record> Postgres<R> {
         let mut parameters = Parameters::default();
         let statement = filter.statement(Dialect::Postgres, &mut parameters);
         let connection = self.begin().await?;
-        let rows = limited(STATEMENT_TIMEOUT, connection.client.query_typed(&statement, &typed(&parameters.0))).await?;
+        let rows = connection.rows(&statement, &parameters.0).await?;
         self.commit(connection).await?;
         rows.iter().map(|row| S::found(row).map_err(|error| Error::database(NAME, error))).collect()
     }
@@ -98,31 +136,6 @@ impl<R: Record> Postgres<R> {
     pub(crate) async fn check(&self) -> Result<(), Error> {
         let connection = self.begin().await?;
         self.commit(connection).await
-    }
-
-    /// Returns a connection in a transaction. A caller that fails or is cancelled drops it, because its state is unknown.
-    fn begin(&self) -> Work<'_, Connection> {
-        Box::pin(async {
-            let idle = self.idle.lock().await.take();
-            if let Some(connection) = idle
-                && limited(BEGIN_TIMEOUT, connection.client.batch_execute(BEGIN)).await.is_ok()
-            {
-                return Ok(connection);
-            }
-            let connection = Box::pin(Connection::open(&self.target)).await?;
-            prepare(&connection.client, R::SCHEMA).await?;
-            limited(STATEMENT_TIMEOUT, connection.client.batch_execute(BEGIN)).await?;
-            Ok(connection)
-        })
-    }
-
-    async fn commit(&self, connection: Connection) -> Result<(), Error> {
-        limited(STATEMENT_TIMEOUT, connection.client.batch_execute("COMMIT")).await?;
-        let surplus = self.idle.lock().await.replace(connection);
-        if let Some(surplus) = surplus {
-            timeout(BEGIN_TIMEOUT, surplus.close()).await.ok();
-        }
-        Ok(())
     }
 }
 

@@ -48,7 +48,17 @@ impl Parameters {
 /// Searches a SQLite file, and returns the rows for [`Search::found`].
 pub(crate) async fn select<R, S: Search<R>>(connection: &mut AnyConnection, search: &S) -> sqlx::Result<Vec<AnyRow>> {
     let mut parameters = Parameters::default();
-    let mut query = sqlx::query(AssertSqlSafe(search.statement(Dialect::Sqlite, &mut parameters)));
+    let statement = search.statement(Dialect::Sqlite, &mut parameters);
+    rows(connection, statement, parameters).await
+}
+
+/// Runs a statement in a SQLite file.
+pub(crate) async fn rows(
+    connection: &mut AnyConnection,
+    statement: String,
+    parameters: Parameters,
+) -> sqlx::Result<Vec<AnyRow>> {
+    let mut query = sqlx::query(AssertSqlSafe(statement));
     for parameter in parameters.0 {
         query = match parameter {
             Parameter::Number(number) => query.bind(number),

@@ -21,7 +21,10 @@ use tokio::{
 pub(crate) use self::file::{Cursor, File};
 use crate::{
     Error,
-    sql::{record::Record, schema},
+    sql::{
+        record::Record,
+        schema::{self, Schema},
+    },
 };
 
 pub(crate) struct Local<R> {
@@ -46,16 +49,32 @@ impl<R: Record> Local<R> {
     }
 
     async fn connect(&self) -> Result<File<R>, Error> {
-        let failed = |error: sqlx::Error| Error::database(&self.name, error);
-        create(&self.path).await.map_err(|error| Error::database(&self.name, error))?;
-        let options = options(&self.path).map_err(failed)?;
+        let Pools { store, writer, readers } = Pools::open(&self.path, &self.name, R::SCHEMA).await?;
+        Ok(File { store, name: self.name.clone(), writer, readers, records: PhantomData })
+    }
+}
+
+/// The connections to one file.
+pub(crate) struct Pools {
+    /// The random id of this database.
+    pub(crate) store: String,
+    pub(crate) writer: AnyPool,
+    pub(crate) readers: AnyPool,
+}
+
+impl Pools {
+    /// Creates or upgrades the file. Errors call it `name`.
+    pub(crate) async fn open(path: &Path, name: &str, schema: Schema) -> Result<Self, Error> {
+        let failed = |error: sqlx::Error| Error::database(name, error);
+        create(path).await.map_err(|error| Error::database(name, error))?;
+        let options = options(path).map_err(failed)?;
         let writer = pool(options.clone(), 1);
         let mut connection = writer.acquire().await.map_err(failed)?;
         // FULL makes a commit survive a power failure. Peers rely on that when they advance their cursors.
         let pragmas = "PRAGMA journal_mode = WAL; PRAGMA synchronous = FULL; PRAGMA journal_size_limit = 16777216";
         connection.execute(pragmas).await.map_err(failed)?;
-        let store = schema::prepare(&mut connection, R::SCHEMA, &self.name).await?;
-        Ok(File { store, name: self.name.clone(), writer, readers: pool(options, 2), records: PhantomData })
+        let store = schema::prepare(&mut connection, schema, name).await?;
+        Ok(Self { store, writer, readers: pool(options, 2) })
     }
 }
 

@@ -1,9 +1,10 @@
-//! Tests of the audit log and of events against real databases.
+//! Tests of the audit log, events and records of jobs against real databases.
 
 mod connections;
 mod events;
 mod exchange;
 mod filters;
+mod jobs;
 mod local;
 mod postgres;
 mod server;

@@ -42,7 +42,7 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
     Ok(())
 }
 
-async fn elements_per_second(api: &Api, cpus: f64) -> Result<f64> {
+pub(super) async fn elements_per_second(api: &Api, cpus: f64) -> Result<f64> {
     let job = json!({"command": ["true"], "cpus": cpus, "mem": 32, "array": format!("1-{ELEMENTS}")});
     let begun = Instant::now();
     let id = api.post("/v1/jobs", &job).await?["id"].as_u64().context("a job's number")?;

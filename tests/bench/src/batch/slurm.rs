@@ -46,7 +46,13 @@ pub(crate) async fn run(figures: &Figures) -> Result<()> {
 }
 
 /// The median time of a line, in a shell that the program `around` starts.
-async fn milliseconds(batch: &Batch, directory: &Path, around: &str, line: &str, count: usize) -> Result<f64> {
+pub(super) async fn milliseconds(
+    batch: &Batch,
+    directory: &Path,
+    around: &str,
+    line: &str,
+    count: usize,
+) -> Result<f64> {
     let script = format!("for _ in {{0..{count}}}; do {line} >/dev/null || exit; echo $EPOCHREALTIME; done");
     let mut command = Command::new(around);
     command.env("PATH", format!("{}:/usr/bin:/bin", batch.links.display())).env("LC_ALL", "C");

@@ -1,8 +1,9 @@
-//! Sets up external software that tests need: ZooKeeper, Docker, HAProxy, Python and an HTTPS server.
+//! Sets up external software that tests need: ZooKeeper, Docker, HAProxy, PostgreSQL, Python and an HTTPS server.
 
 pub mod docker_engine;
 pub mod haproxies;
 pub mod https;
 pub mod image;
+pub mod postgres;
 pub mod python;
 pub mod zookeeper;

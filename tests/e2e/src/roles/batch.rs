@@ -28,11 +28,17 @@ impl Batch {
 
     /// The same without Slurm's commands, which version 0.1 lacks.
     pub async fn start_without_links(cluster: &Cluster) -> Result<Self> {
+        Self::start_with_flags(cluster, &[]).await
+    }
+
+    /// Starts it with further flags, and without Slurm's commands.
+    pub async fn start_with_flags(cluster: &Cluster, flags: &[&str]) -> Result<Self> {
         let (address, links) = (format!("127.0.0.1:{}", free_port()?), cluster.home().join("bin"));
         let home = cluster.home().join("batch").display().to_string();
         let mut arguments =
             ["batch", "--master", &cluster.address, "--listen", &address, "--dir", &home].map(str::to_owned).to_vec();
         arguments.extend(cluster.auth.flags(Role::Framework));
+        arguments.extend(flags.iter().map(|flag| (*flag).to_owned()));
         cluster.auth.note(&address);
         let process = Process::start("batch", cluster.home(), cluster.binary(), &arguments)?;
         let api = Api::new(&address);

@@ -1,5 +1,6 @@
 //! What operators see: status, usage, history, dry runs, terminals, metrics and the web console.
 
+mod accounting;
 mod batch;
 mod browser;
 mod history;

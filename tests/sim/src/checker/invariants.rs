@@ -130,6 +130,10 @@ invariants! {
     TheQueueWaitsAfterARestore = "the_queue_waits_after_a_restore",
     /// The batch framework takes no failover for a restore.
     OnlyARestoreHoldsTheQueue = "only_a_restore_holds_the_queue",
+    /// The jobs stay within the limits of every user, account, partition and QOS, and within the licences.
+    NoLimitOfThePolicyIsExceeded = "no_limit_of_the_policy_is_exceeded",
+    /// Only a limited number of later jobs without a higher priority start before a waiting job.
+    NoJobStarves = "no_job_starves",
     /// haproxy-gen can read marathon-lite's events and answers, and HAProxy accepts its commands.
     HaproxyGenUnderstandsItsPeers = "haproxy_gen_understands_its_peers",
     /// An instance gets traffic only after it has passed a health check.

@@ -1,7 +1,7 @@
 //! The invariants of the batch framework.
 
 use super::{Checker, invariants::Invariant};
-use crate::{agents::executors::PLAN_VARIABLE, world::World};
+use crate::{agents::executors::PLAN_VARIABLE, durable::users::policy::is_preemptible, world::World};
 use batch_core::{
     Answer, Body, Command, ElementId, Input, JobId, Outcome, RankId, RequestId, RestoreCheck, Spec, View,
 };
@@ -52,7 +52,8 @@ impl JobHistory {
 
     /// Why this attempt is one too many, if it is. Each earlier run must have been lost, retried or requeued.
     fn judge_launch(&self, id: RankId) -> Option<String> {
-        let retries = self.submitted.get(&id.element.job)?.retries;
+        // A preempted job runs again even if it exits with 0, because that is how it reports a checkpoint.
+        let retries = self.submitted.get(&id.element.job).filter(|spec| !is_preemptible(spec))?.retries;
         let earlier = self.attempts.get(&id.element)?.range(..id.attempt).map(|(_, attempt)| attempt);
         let runs: Vec<&Attempt> = earlier.filter(|one| !one.launched.is_empty() && !one.is_lost).collect();
         let failures = runs.iter().filter(|one| one.has_failed).count() as u32;
@@ -92,6 +93,7 @@ impl Checker {
     /// The store was replaced by a backup. If results may be lost with it, every element may run once more.
     pub fn batch_restored(&mut self, may_lose_results: bool) {
         self.jobs.queue = Queue::Restored;
+        self.policy.restored();
         for attempt in self.jobs.attempts.values_mut().flat_map(BTreeMap::values_mut) {
             attempt.is_lost |= may_lose_results;
         }
@@ -125,6 +127,9 @@ impl Checker {
     }
 
     fn note_report(&mut self, task: &TaskId, state: TaskState, reason: Option<Reason>) {
+        if !matches!(state, TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing) {
+            self.policy.task_ended(task);
+        }
         let Some((id, attempt)) = self.jobs.attempt(task) else { return };
         match (state, reason) {
             (TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing, _) => {}
@@ -135,11 +140,14 @@ impl Checker {
     }
 
     /// The batch framework carries out an action.
-    pub fn batch_does(&mut self, body: &Body) {
+    pub fn batch_does(&mut self, body: &Body, view: &View) {
         match body {
             Body::Accept { acceptances, .. } => {
                 let launches = acceptances.iter().flat_map(|acceptance| &acceptance.launches);
-                launches.flat_map(|launch| &launch.tasks).for_each(|task| self.batch_launches(&task.id));
+                for task in launches.flat_map(|launch| &launch.tasks) {
+                    self.batch_launches(&task.id);
+                    self.launch_under_policy(task, view);
+                }
             }
             Body::Acknowledge(status) if status.state == TaskState::Finished => {
                 let Some((id, attempt)) = self.jobs.attempt(&status.task) else { return };

@@ -9,6 +9,7 @@ mod jobs;
 mod journals;
 mod log;
 mod offers;
+mod policy;
 mod registry;
 mod rest;
 mod traffic;
@@ -31,6 +32,7 @@ use journals::Journal;
 use log::LogHistory;
 use master_core::{Body, CallId, Change, ConnectionId, Effect, Input, OperatorCall, OperatorReply};
 use offers::{AcceptWatch, Offers};
+use policy::PolicyHistory;
 use proto_types::{
     AgentId, Epoch, FrameworkId, Role, SessionId, TaskId, TaskKey,
     link::ToAgent,
@@ -59,6 +61,7 @@ pub struct Checker {
     pub apps: AppHistory,
     /// What the batch framework was asked for.
     pub jobs: JobHistory,
+    policy: PolicyHistory,
     traffic: TrafficHistory,
     journals: Vec<Journal>,
     fences: Vec<Fence>,
@@ -105,6 +108,7 @@ impl Checker {
             log: LogHistory::default(),
             apps: AppHistory::default(),
             jobs: JobHistory::default(),
+            policy: PolicyHistory::default(),
             traffic: TrafficHistory::default(),
             journals: std::iter::repeat_with(Journal::default).take(agents).collect(),
             fences: std::iter::repeat_with(Fence::default).take(agents).collect(),

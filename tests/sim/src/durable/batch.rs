@@ -6,8 +6,8 @@ use crate::{
     schedulers::{Objects, behaviour::Behaviour},
     world::World,
 };
-use batch_core::{Batch, Body, Command, Config, Input, RequestId};
-use durable_core::Machine;
+use batch_core::{Answer, Batch, Body, Command, Config, Input, RequestId};
+use durable_core::{Effect, Machine};
 use framework_core::UserCall;
 use proto_types::{Filters, SchedulerEvent};
 use std::time::Duration;
@@ -51,13 +51,22 @@ impl World {
         let Some(Core::Batch(core)) = self.term_mut(index).map(|term| &mut term.core) else { return };
         let mut effects = Vec::new();
         core.handle(now, input, &mut effects);
+        let admitted = effects.iter().find_map(|effect| match effect {
+            Effect::Do { action: Body::Reply(_, Ok(Answer::Submitted(job))), .. } => Some((*job, core.view())),
+            _ => None,
+        });
+        if let Some((job, view)) = admitted {
+            self.checker.job_admitted(job, &view);
+        }
         self.tamper_batch_effects(&mut effects);
         let Some(term) = self.term_mut(index) else { return };
         term.hold(effects, Action::Batch);
     }
 
     pub(super) fn carry_out_batch(&mut self, index: SchedulerIndex, body: Body) {
-        self.checker.batch_does(&body);
+        if let Some(View::Batch(view)) = self.schedulers[index.0 as usize].term.as_ref().map(|term| &term.shown) {
+            self.checker.batch_does(&body, view);
+        }
         let call = match body {
             Body::Accept { acceptances, all_or_nothing } => UserCall::Accept { acceptances, all_or_nothing },
             Body::Decline(offers, refuse) => UserCall::Decline { offers, filters: Filters { refuse } },
@@ -69,7 +78,8 @@ impl World {
             Body::Reply(request, answer) => {
                 return self.kernel.note(format_args!("{index} answers request {}: {answer:?}", request.0));
             }
-            Body::Record(_) => return,
+            // A preemption also sends a kill, and the simulated tasks have no use for signals or new limits.
+            Body::Record(_) | Body::Mail(_) | Body::Control(..) => return,
         };
         self.ask(index, call);
     }

@@ -1,5 +1,6 @@
 //! The sabotage switches of marathon-lite and the batch framework, and the worlds in which they matter.
 
+use super::users::policy::{WIDE_CPUS, is_preemptible};
 use crate::{
     faults::FaultKind,
     sabotage::Switch,
@@ -7,11 +8,11 @@ use crate::{
     settings::Settings,
     world::World,
 };
-use batch_core::RestoreCheck;
+use batch_core::{RestoreCheck, policy::Limits};
 use durable_core::{Effect, RESTORED_KEY};
 use marathon_lite_core::scheduler::{self as marathon, Command, Edit};
 use proto_types::{SchedulerEvent, TaskState, time::Wall};
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 impl Switch {
     /// The world for a rule of marathon-lite, haproxy-gen or the batch framework.
@@ -32,6 +33,13 @@ impl Switch {
             }
             Self::RestoreUnnoticed | Self::RestoreEvidenceLost => (batch, Some(FaultKind::Restore)),
             Self::FinishedTakenForLost | Self::JobEndIgnored => (batch, None),
+            Self::JobLimitsForgotten | Self::LicencesMiscounted | Self::WideJobsOverlooked => {
+                let length = Duration::from_secs(if self == Self::WideJobsOverlooked { 900 } else { 60 });
+                let mut settings = Settings::small(seed, vec![batch], length, BTreeSet::new());
+                (settings.masters, settings.agents) = (1, 2);
+                settings.load_with_policy();
+                return Some(settings);
+            }
             _ => return None,
         };
         let mut settings = Settings::small(seed, vec![framework], Duration::from_secs(60), fault.into_iter().collect());
@@ -94,6 +102,9 @@ impl World {
     }
 
     pub(super) fn tamper_batch_input(&mut self, mut input: batch_core::Input) -> batch_core::Input {
+        if let batch_core::Input::Command { command, .. } = &mut input {
+            self.tamper_batch_command(command);
+        }
         if let batch_core::Input::RestoreCheck(RestoreCheck::Evidence(evidence)) = &mut input
             && matches!(self.settings.sabotage, Some(Switch::RestoreUnnoticed | Switch::RestoreEvidenceLost))
         {
@@ -109,6 +120,24 @@ impl World {
             }
         }
         input
+    }
+
+    fn tamper_batch_command(&self, command: &mut batch_core::Command) {
+        match (self.settings.sabotage, command) {
+            (Some(Switch::JobLimitsForgotten), batch_core::Command::ApplyPolicy(change)) => {
+                let parents = change.policy.accounts.values_mut().filter(|account| account.users.is_empty());
+                parents.for_each(|account| account.limits = Limits::default());
+            }
+            (Some(Switch::LicencesMiscounted), batch_core::Command::ApplyPolicy(change)) => {
+                change.policy.licenses.values_mut().for_each(|count| *count *= 2);
+            }
+            (Some(Switch::WideJobsOverlooked), batch_core::Command::Submit { spec, .. })
+                if spec.cpus >= WIDE_CPUS && !is_preemptible(spec) =>
+            {
+                spec.mem = 100_000.0;
+            }
+            _ => {}
+        }
     }
 
     pub(super) fn tamper_batch_effects(&self, effects: &mut [Effect<batch_core::Body>]) {

@@ -125,6 +125,12 @@ switches! {
         found by TheQueueWaitsAfterARestore | JobNumbersNeverRepeat | TaskIdsNeverRepeat | EveryElementRunsOnce,
     /// After a restore, the batch framework does not learn which tasks have run since the backup.
     RestoreEvidenceLost = "restore-evidence-lost" found by EveryElementRunsOnce,
+    /// The batch framework does not get the limits of an account that has others below it.
+    JobLimitsForgotten = "job-limits-forgotten" found by NoLimitOfThePolicyIsExceeded,
+    /// The batch framework believes in more licences than there are.
+    LicencesMiscounted = "licences-miscounted" found by NoLimitOfThePolicyIsExceeded,
+    /// The batch framework finds no agent for wide jobs, while later jobs keep starting.
+    WideJobsOverlooked = "wide-jobs-overlooked" found by NoJobStarves,
     /// haproxy-gen ignores health checks.
     UnhealthyInstanceServed = "unhealthy-instance-served" found by OnlyHealthyInstancesGetTraffic,
     /// haproxy-gen lets instances stop without waiting for their sessions.

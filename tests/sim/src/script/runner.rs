@@ -113,6 +113,9 @@ impl Runner {
         if let Some(timeout) = words.option_duration("reregistration_timeout")? {
             settings.master.reregistration_timeout = timeout;
         }
+        if words.flag("policy") {
+            settings.load_with_policy();
+        }
         settings.compacts = words.flag("compacts");
         settings.compact_after = words.option_value("compact_after")?.unwrap_or(settings.compact_after);
         words.end()?;

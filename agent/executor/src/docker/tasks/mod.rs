@@ -173,6 +173,11 @@ impl Containers {
         });
     }
 
+    /// The engine and the id of a task's container, once it has one.
+    pub(crate) fn find(&self, task: &TaskId) -> Option<(Engine, String)> {
+        Some((self.engine.clone(), lock(&self.known).get(task)?.clone()?))
+    }
+
     pub(crate) fn stop(&self, task: &TaskId, hard: bool) {
         let Some(id) = lock(&self.known).get(task).cloned().flatten() else { return };
         let (engine, task) = (self.engine.clone(), task.clone());

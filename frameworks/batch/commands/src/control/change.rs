@@ -27,6 +27,8 @@ pub(super) enum Change {
     Priority(i32),
     Nice(i32),
     Settings(Box<Update>),
+    /// Suspends the job, or resumes it if false.
+    Suspend(bool),
 }
 
 /// Changes each listed job. Reports failures, and returns the exit code.
@@ -44,6 +46,11 @@ pub(super) async fn apply(client: &BatchClient, words: &[String], change: &Chang
         }
     }
     Ok(code)
+}
+
+/// `scontrol suspend` and `scontrol resume`.
+pub(super) async fn suspend(words: &[String], is_suspended: bool) -> Result<i32, Failure> {
+    apply(&BatchClient::from_environment()?, words, &Change::Suspend(is_suspended)).await
 }
 
 /// Reads ids, `JobId=IDS` and `JobName=NAME`.
@@ -85,9 +92,17 @@ async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -
     let requeue = ("requeue", id.target.elements.as_ref().map(|elements| ("elements", elements.to_string())));
     let priority = |value: i32| ("priority", Some(("value", value.to_string())));
     let is_held = parts.iter().any(|part| part.row.reason == Reason::JobHeldUser);
-    let body = if let Change::Settings(update) = change { serde_json::to_value(update).ok() } else { None };
+    let body = match change {
+        Change::Settings(update) => serde_json::to_value(update).ok(),
+        Change::Suspend(suspends) => {
+            let update =
+                Update { suspended: Some(*suspends), elements: id.target.elements.clone(), ..Update::default() };
+            serde_json::to_value(update).ok()
+        }
+        _ => None,
+    };
     let requests = match *change {
-        Change::Settings(_) => vec![("update", None)],
+        Change::Settings(_) | Change::Suspend(_) => vec![("update", None)],
         Change::Hold | Change::Release => Vec::new(),
         Change::Requeue | Change::RequeueHold => vec![requeue],
         Change::Priority(value) if is_held => vec![priority(value), ("release", None)],

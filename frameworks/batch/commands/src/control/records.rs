@@ -1,4 +1,4 @@
-//! The lines of a job, an agent and the partition in `scontrol show`.
+//! The lines of a job and an agent in `scontrol show`.
 
 use crate::{
     SLURM_VERSION,
@@ -9,15 +9,17 @@ use crate::{
     },
 };
 use batch_core::{
-    listing::{Amounts, Node, NodeState},
-    slurm::{PARTITION, hostlist},
+    listing::{Amounts, Node},
+    slurm::hostlist,
 };
 
 /// `is_detailed` adds the lines of `scontrol --details`.
 pub(super) fn job(job: &Entry, is_detailed: bool) -> Vec<String> {
     let derived = Vec::from_iter(is_detailed.then(|| format!("DerivedExitCode={}", job.derived_exit())));
     let shares = if is_detailed { shares(job) } else { Vec::new() };
-    [status(job), derived, times(job), resources(job), shares, requirements(job), texts(job)].concat()
+    let reservation = Some(job.label("reservation")).filter(|name| !name.is_empty());
+    let reservation = Vec::from_iter(reservation.map(|name| format!("Reservation={name}")));
+    [status(job), derived, times(job), resources(job), shares, requirements(job), reservation, texts(job)].concat()
 }
 
 fn status(job: &Entry) -> Vec<String> {
@@ -82,11 +84,12 @@ fn shares(job: &Entry) -> Vec<String> {
 
 fn requirements(job: &Entry) -> Vec<String> {
     let (details, cpus) = (job.details(), job.least_cpus());
+    let licenses = or_null(job.label("licenses"));
     let unit = if job.request.mem_per_cpu { "CPU" } else { "Node" };
     vec![
         format!("MinCPUsNode={cpus} MinMemory{unit}={} MinTmpDiskNode=0", Units::Exact.mib(job.least_memory())),
         format!("Features={} DelayBoot=00:00:00", or_null(&details.features)),
-        format!("OverSubscribe={} Contiguous=0 Licenses=(null) Network=(null)", job.over_subscribe()),
+        format!("OverSubscribe={} Contiguous=0 Licenses={licenses} Network=(null)", job.over_subscribe()),
     ]
 }
 
@@ -119,7 +122,7 @@ fn texts(job: &Entry) -> Vec<String> {
 pub(super) fn node(node: &Node) -> Vec<String> {
     let Node { name, total: Amounts { cpus, mem, .. }, used, disk, .. } = node;
     let (features, state) = (or_null(&nodes::features(node)), nodes::states(node).join("+").to_ascii_uppercase());
-    let started = (node.state != NodeState::Down).then_some(node.since_ms);
+    let started = nodes::is_responding(node).then_some(node.since_ms);
     let mut lines = vec![
         format!("NodeName={name} CoresPerSocket=1"),
         format!("CPUAlloc={} CPUEfctv={cpus} CPUTot={cpus} CPULoad=N/A", used.cpus),
@@ -133,7 +136,7 @@ pub(super) fn node(node: &Node) -> Vec<String> {
             mem.saturating_sub(used.mem)
         ),
         format!("State={state} ThreadsPerCore=1 TmpDisk={disk} Weight=1 Owner=N/A MCS_label=N/A"),
-        format!("Partitions={PARTITION}"),
+        format!("Partitions={}", node.partitions.join(",")),
         format!("BootTime=None SlurmdStartTime={}", moment(started, "None")),
         "LastBusyTime=Unknown".to_owned(),
         format!("CfgTRES={}", Units::Exact.tres(node.total, 0, true).join(",")),
@@ -142,27 +145,7 @@ pub(super) fn node(node: &Node) -> Vec<String> {
         "CurrentWatts=0 AveWatts=0".to_owned(),
         "ExtSensorsJoules=n/s ExtSensorsWatts=0 ExtSensorsTemp=n/s".to_owned(),
     ];
-    lines.extend(node.state.reason().map(|reason| format!("Reason={reason}")));
+    let author = node.reason.as_ref().map(|one| format!(" [{}@{}]", one.user, moment(Some(one.since_ms), "")));
+    lines.extend(node.reason_text().map(|reason| format!("Reason={reason}{}", author.unwrap_or_default())));
     lines
-}
-
-pub(super) fn partition(nodes: &[Node]) -> Vec<String> {
-    let total: Amounts = nodes.iter().map(|node| node.total).sum();
-    let memory = nodes::default_memory(nodes).map(|mem| format!("DefMemPerCPU={mem}"));
-    let memory = memory.unwrap_or_else(|| "DefMemPerNode=UNLIMITED".to_owned());
-    let lines: [&str; 12] = [
-        &format!("PartitionName={PARTITION}"),
-        "AllowGroups=ALL AllowAccounts=ALL AllowQos=ALL",
-        "AllocNodes=ALL Default=YES QoS=N/A",
-        "DefaultTime=NONE DisableRootJobs=NO ExclusiveUser=NO GraceTime=0 Hidden=NO",
-        "MaxNodes=UNLIMITED MaxTime=UNLIMITED MinNodes=0 LLN=NO MaxCPUsPerNode=UNLIMITED",
-        &format!("Nodes={}", or_null(&nodes::host_list(nodes))),
-        "PriorityJobFactor=1 PriorityTier=1 RootOnly=NO ReqResv=NO OverSubscribe=NO",
-        "OverTimeLimit=NONE PreemptMode=OFF",
-        &format!("State=UP TotalCPUs={} TotalNodes={} SelectTypeParameters=NONE", total.cpus, nodes.len()),
-        "JobDefaults=(null)",
-        &format!("{memory} MaxMemPerNode=UNLIMITED"),
-        &format!("TRES={}", Units::Exact.tres(total, nodes.len() as u64, true).join(",")),
-    ];
-    lines.map(str::to_owned).into()
 }

@@ -2,6 +2,8 @@
 
 use super::{
     change::{self, Change},
+    nodes,
+    partitions::{Request, Verb},
     show::{self, Form},
     update,
 };
@@ -23,21 +25,43 @@ use std::time::Duration;
 /// The pause between two looks at an array that waits.
 const POLL: Duration = Duration::from_millis(500);
 
-const COMMANDS: [&str; 11] =
-    ["show", "ping", "hold", "uhold", "release", "requeue", "requeuehold", "update", "write", "version", "wait_job"];
+const COMMANDS: [&str; 15] = [
+    "show",
+    "ping",
+    "hold",
+    "uhold",
+    "release",
+    "requeue",
+    "requeuehold",
+    "update",
+    "write",
+    "version",
+    "wait_job",
+    "create",
+    "delete",
+    "suspend",
+    "resume",
+];
 
 const HELP: &str = "Commands:
-  show job|step|node|partition [NAME]
+  show job|step|node|partition|reservation|licenses [NAME]
   show config
   show hostnames|hostlist|hostlistsorted [HOSTS]
   ping
   wait_job JOB
-  hold|release|requeue|requeuehold JOBS
+  hold|release|requeue|requeuehold|suspend|resume JOBS
   update JobId=JOB SETTING=VALUE...
     Settings: JobName TimeLimit Dependency StartTime ArrayTaskThrottle Requeue Priority Nice Comment Partition Account QOS
+    NumTasks NumNodes NumCPUs CPUsPerTask TasksPerNode MinMemoryNode MinMemoryCPU Gres Licenses ReservationName
+  update NodeName=NODES State=DRAIN|DOWN|RESUME [Reason=TEXT]
+  create|update|delete PartitionName=NAME [SETTING=VALUE...]
+    Settings: Nodes Default DefaultTime MaxTime DefMemPerCPU PriorityTier AllowAccounts State PreemptMode GraceTime
+  create|update|delete ReservationName=NAME [SETTING=VALUE...]
+    Settings: StartTime EndTime Duration Nodes Users Accounts
+  create|update|delete LicenseName=NAME [Total=NUMBER]
   write batch_script JOB [FILE|-]";
 
-/// Show jobs, agents and settings, and change jobs
+/// Show and change jobs, agents, partitions, reservations and licences
 #[derive(Debug, Parser)]
 #[command(after_help = HELP)]
 struct Options {
@@ -50,7 +74,7 @@ struct Options {
     /// Also print a job's derived exit code, and its resources on each agent
     #[arg(short, long)]
     details: bool,
-    /// Print jobs, agents or the partition as JSON
+    /// Print jobs, agents or partitions as JSON
     #[arg(long)]
     json: bool,
     #[arg(short = 'M', long = "clusters", hide = true)]
@@ -71,7 +95,8 @@ pub(super) fn keyword(word: &str, keywords: &[&'static str]) -> Option<&'static 
 pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
     let Options { command, oneliner, json, details, .. } = arguments::parse("scontrol", arguments)?;
     let (client, name, words) = (BatchClient::from_environment()?, &command[0], &command[1..]);
-    if let Some(verb @ ("hold" | "uhold" | "release" | "requeue" | "requeuehold" | "update")) = keyword(name, &COMMANDS)
+    if let Some(verb @ ("hold" | "uhold" | "release" | "requeue" | "requeuehold" | "suspend" | "resume")) =
+        keyword(name, &COMMANDS)
     {
         proffer_client::purpose::state(&format!("{verb} job"));
     }
@@ -84,11 +109,35 @@ pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
         Some("release") => change::apply(&client, words, &Change::Release).await,
         Some("requeue") => change::apply(&client, words, &Change::Requeue).await,
         Some("requeuehold") => change::apply(&client, words, &Change::RequeueHold).await,
-        Some("update") => update::update(&client, words).await,
+        Some(verb @ ("suspend" | "resume")) => change::suspend(words, verb == "suspend").await,
+        Some("update") => update(&client, words).await,
+        Some("create") => change_policy(&client, words, Verb::Create).await,
+        Some("delete") => change_policy(&client, words, Verb::Delete).await,
         Some("wait_job") => wait_job(&client, &words[0]).await.map(|()| 0),
         Some("write") => write_script(&client, words).await.map(|()| 0),
         _ => Err(plain_failure(format!("invalid keyword: {name}; Proffer supports {}", COMMANDS.join(", ")))),
     }
+}
+
+/// Updates the kind of thing that the words name. A job's settings may also name a partition or a reservation.
+async fn update(client: &BatchClient, words: &[String]) -> Result<i32, Failure> {
+    let has = |name| words.iter().any(|word| keyword(word.split('=').next().unwrap_or(word), &[name]).is_some());
+    // `Nodes` is no abbreviation of it.
+    if has("nodename") {
+        return nodes::update(client, words).await;
+    }
+    if !has("jobid")
+        && let Some(request) = Request::read(words)?
+    {
+        return request.run(client, Verb::Update).await;
+    }
+    proffer_client::purpose::state("update job");
+    update::update(client, words).await
+}
+
+async fn change_policy(client: &BatchClient, words: &[String], verb: Verb) -> Result<i32, Failure> {
+    let unknown = || Failure::Other("name a PartitionName, a ReservationName or a LicenseName".to_owned());
+    Request::read(words)?.ok_or_else(unknown)?.run(client, verb).await
 }
 
 /// Waits until a job runs, or the first of the named elements of an array. Fails if it has ended.

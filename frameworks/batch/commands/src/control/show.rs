@@ -1,25 +1,39 @@
 //! `scontrol show` and `scontrol ping`.
 
-use super::{records, scontrol::keyword};
+use super::{policy_records, records, scontrol::keyword};
 use crate::{
     BatchClient, Failure, SLURM_VERSION,
     failure::print,
+    policy::partition::state_name,
     report::{
         arguments::{self, plain_failure, variable},
         entry::{self, INVALID_JOB},
         format::{json, notation},
-        nodes, step_records,
+        nodes,
+        partitions::{self, Group},
+        step_records,
     },
 };
 use batch_core::{
     JobId,
     listing::{Period, RECENT_SECONDS, Selection, Target},
-    slurm::{CLUSTER, PARTITION, hostlist},
+    slurm::{CLUSTER, hostlist},
     spec::ELEMENTS_MAX,
 };
 
-const ENTITIES: [&str; 9] =
-    ["jobs", "jobid", "steps", "nodes", "partitions", "configuration", "hostnames", "hostlist", "hostlistsorted"];
+const ENTITIES: [&str; 11] = [
+    "jobs",
+    "jobid",
+    "steps",
+    "nodes",
+    "partitions",
+    "configuration",
+    "hostnames",
+    "hostlist",
+    "hostlistsorted",
+    "reservations",
+    "licenses",
+];
 
 /// How records are printed.
 #[derive(Debug, Clone, Copy)]
@@ -44,12 +58,14 @@ pub(super) async fn show(client: &BatchClient, entity: &str, words: &[String], f
     let (entity, name) = entity
         .split_once('=')
         .map_or((entity, words.first().map(String::as_str)), |(entity, name)| (entity, Some(name)));
-    match keyword(entity, &ENTITIES) {
+    match keyword(entity, &ENTITIES).or_else(|| keyword(entity.to_ascii_lowercase().strip_suffix("name")?, &ENTITIES)) {
         Some("jobs" | "jobid") => jobs(client, name, form).await,
         Some("nodes") => agents(client, name, form).await,
         Some("partitions") => partition(client, name, form).await,
         Some(entity) if form.json => Err(Failure::Other(format!("--json is not supported for `show {entity}`"))),
         Some("steps") => steps(client, name, form).await,
+        Some("reservations") => reservations(client, name, form).await,
+        Some("licenses") => licenses(client, name, form).await,
         Some("configuration") => configuration(client).await,
         Some(entity) => hosts(entity, name),
         None => Err(plain_failure(format!(
@@ -98,18 +114,46 @@ async fn agents(client: &BatchClient, list: Option<&str>, form: Form) -> Result<
 }
 
 async fn partition(client: &BatchClient, name: Option<&str>, form: Form) -> Result<(), Failure> {
-    if let Some(other) = name.filter(|name| *name != PARTITION) {
-        return not_found("Partition", other);
+    let mut groups = partitions::fetch(client).await?;
+    groups.retain(|group| name.is_none_or(|name| name == group.name));
+    let as_json = |Group { name, partition, nodes }: &Group| {
+        serde_json::json!({
+            "name": name, "flags": Vec::from_iter(partition.default.then_some("default")),
+            "state": state_name(partition), "nodes": nodes::host_list(nodes),
+            "total_nodes": nodes.len(), "total_cpus": nodes.iter().map(|node| node.total.cpus).sum::<u64>(),
+        })
+    };
+    match name {
+        Some(name) if groups.is_empty() => not_found("Partition", name),
+        _ if form.json => json::print("partitions", groups.iter().map(as_json)),
+        _ => form.print(groups.iter().map(policy_records::partition)),
     }
-    let nodes = nodes::fetch(client).await?;
-    if !form.json {
-        return form.print([records::partition(&nodes)]);
+}
+
+async fn reservations(client: &BatchClient, name: Option<&str>, form: Form) -> Result<(), Failure> {
+    let (mut all, nodes) = (client.policy().await?.policy.reservations, nodes::fetch(client).await?);
+    all.retain(|one, _| name.is_none_or(|name| name == one));
+    match name {
+        _ if !all.is_empty() => {
+            form.print(all.iter().map(|(name, one)| policy_records::reservation(name, one, &nodes)))
+        }
+        Some(name) => not_found("Reservation", name),
+        None => print("No reservations in the system\n"),
     }
-    let partition = serde_json::json!({
-        "name": PARTITION, "flags": ["default"], "state": "UP", "nodes": nodes::host_list(&nodes),
-        "total_nodes": nodes.len(), "total_cpus": nodes.iter().map(|node| node.total.cpus).sum::<u64>(),
-    });
-    json::print("partitions", [partition])
+}
+
+async fn licenses(client: &BatchClient, name: Option<&str>, form: Form) -> Result<(), Failure> {
+    let mut all = client.policy().await?.policy.licenses;
+    all.retain(|one, _| name.is_none_or(|name| name == one));
+    if all.is_empty() {
+        return name.map_or_else(|| print("No licenses configured in Slurm.\n"), |name| not_found("License", name));
+    }
+    let used = policy_records::licenses_in_use(client).await?;
+    let record = |(name, total): (&String, &u32)| {
+        let lines = policy_records::license(name, *total, used.get(name).copied().unwrap_or(0));
+        lines.join(if form.oneliner { " " } else { "\n    " }) + "\n"
+    };
+    print(&all.iter().map(record).collect::<String>())
 }
 
 /// Slurm prints this error on standard output.
@@ -140,8 +184,11 @@ fn hosts(entity: &str, list: Option<&str>) -> Result<(), Failure> {
 /// Prints the settings that a Slurm with the same behaviour would have.
 async fn configuration(client: &BatchClient) -> Result<(), Failure> {
     probe_leader(client).await?;
+    let policy = client.policy().await?.policy;
+    let preempts = policy.qos.values().any(|qos| !qos.preempts.is_empty())
+        || policy.partitions.values().any(|partition| partition.preemption.is_some());
     let settings: [(&str, &str); 16] = [
-        ("AccountingStorageEnforce", "none"),
+        ("AccountingStorageEnforce", if policy.accounts.is_empty() { "none" } else { "associations,limits,qos" }),
         ("AccountingStorageType", "accounting_storage/slurmdbd"),
         ("ClusterName", CLUSTER),
         ("DependencyParameters", "kill_invalid_depend"),
@@ -152,7 +199,7 @@ async fn configuration(client: &BatchClient) -> Result<(), Failure> {
         ("MaxArraySize", &ELEMENTS_MAX.to_string()),
         ("MaxMemPerNode", "UNLIMITED"),
         ("MinJobAge", &format!("{RECENT_SECONDS} sec")),
-        ("PreemptMode", "OFF"),
+        ("PreemptMode", if preempts { "REQUEUE" } else { "OFF" }),
         ("SchedulerType", "sched/backfill"),
         ("SelectType", "select/cons_tres"),
         ("SelectTypeParameters", "CR_CPU_MEMORY"),

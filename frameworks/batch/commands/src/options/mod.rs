@@ -9,7 +9,7 @@ pub(crate) mod values;
 pub(crate) use parser::Tool;
 
 use crate::Failure;
-use batch_core::slurm::{CLUSTER, PARTITION, Variables};
+use batch_core::slurm::{CLUSTER, Variables};
 use parser::name_of;
 use std::{fmt::Display, num::NonZeroU32, str::FromStr};
 
@@ -148,8 +148,7 @@ impl JobOptions {
 
     /// The names of the options that have no effect.
     pub(crate) fn ignored(&self) -> impl Iterator<Item = &'static str> {
-        let is_true_anyway =
-            |option| [("partition", PARTITION), ("clusters", CLUSTER), ("clusters", "all")].contains(&option);
+        let is_true_anyway = |option| [("clusters", CLUSTER), ("clusters", "all")].contains(&option);
         let is_ignored =
             move |name: &&'static str| self.text(name).is_some_and(|value| !is_true_anyway((*name, value)));
         let within_agents = self.text("distribution").filter(|text| text.contains(':'));

@@ -57,6 +57,13 @@ pub(super) const SHARED: &[(&str, &str)] = &[
         "D chdir|workdir=DIRECTORY",
         "Working directory. Default: the current one in Slurm's commands, a new one in `job submit`",
     ),
+    ("p partition=NAMES", "Partition to run in, or several separated by commas. Default: the default partition"),
+    ("A account=NAME", "Account to charge. Default: your default account"),
+    ("q qos=NAME", "Quality of service. Default: your default QOS"),
+    ("reservation=NAME", "Reservation to run in"),
+    ("L licenses=NAME[:COUNT]", "Licences that the job holds while it runs, separated by commas"),
+    ("mail-type=EVENTS", "When to send mail, such as BEGIN, END, FAIL or ALL, separated by commas"),
+    ("mail-user=ADDRESS", "Where to send mail. Default: to the job's owner"),
     ("priority=NUMBER", "Priority. Higher priorities start first"),
     ("nice?=NUMBER", "Lower the priority by this number, or by 100 if you give no number"),
     ("H hold", "Hold the job until it is released"),
@@ -104,6 +111,8 @@ pub(super) const BATCH: &[(&str, &str)] = &[
     ("timezone=ZONE", "Time zone of --schedule, such as Europe/Berlin. Default: UTC"),
     ("retries=COUNT", "Number of retries after a failure. Default: 0"),
     ("retry-delay=TIME", "Delay before the first retry. It doubles with each retry"),
+    ("retry-mem=FACTOR[,MAX]", "After running out of memory, retry with more: 2x, or 2x,64G with a limit"),
+    ("retry-time=FACTOR[,MAX]", "After running out of time, retry with more: 2x, or 2x,12h with a limit"),
     ("kill-grace=TIME", "Time between SIGTERM and SIGKILL. Default in sbatch: 30s"),
 ];
 
@@ -153,14 +162,7 @@ pub(super) const QUIET: &[&str] = &[
 
 /// Options that have no effect and don't change a job's result. They get a note.
 pub(super) const IGNORED: &[&str] = &[
-    "p partition=X",
-    "A account=X",
-    "q qos=X",
     "M clusters|cluster=X",
-    "mail-type=X",
-    "mail-user=X",
-    "L licenses=X",
-    "reservation=X",
     "hint=X",
     "threads-per-core=X",
     "ntasks-per-core=X",

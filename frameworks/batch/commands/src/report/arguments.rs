@@ -15,8 +15,8 @@ use std::{
 };
 
 /// Slurm's states that no job has here. Filters accept them.
-const UNUSED_STATES: &str = "BOOT_FAIL BF CONFIGURING CF DEADLINE DL PREEMPTED PR REQUEUED RQ REQUEUE_FED RF REQUEUE_HOLD RH \
-    RESIZING RS RESV_DEL_HOLD RD REVOKED RV SIGNALING SI SPECIAL_EXIT SE STAGE_OUT SO STOPPED ST SUSPENDED S";
+const UNUSED_STATES: &str = "BOOT_FAIL BF CONFIGURING CF DEADLINE DL REQUEUED RQ REQUEUE_FED RF REQUEUE_HOLD RH \
+    RESIZING RS RESV_DEL_HOLD RD REVOKED RV SIGNALING SI SPECIAL_EXIT SE STAGE_OUT SO STOPPED ST";
 
 /// Reads options as getopt does: they can be abbreviated and repeated. Prints the help if it is asked for.
 pub(crate) fn parse<T: Parser>(name: &'static str, arguments: &[String]) -> Result<T, Failure> {
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn a_filter_that_matches_nothing_is_still_a_filter() {
-        assert_eq!(states(&["suspended".to_owned()]).unwrap(), Some(Vec::new()));
+        assert_eq!(states(&["stopped".to_owned()]).unwrap(), Some(Vec::new()));
         assert_eq!(items(&[String::new()]).len(), 1);
         assert!(hosts(Some("")).is_err() && states(&[String::new()]).is_err());
     }

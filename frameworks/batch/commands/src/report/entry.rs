@@ -32,8 +32,19 @@ pub(crate) struct Entry {
 /// Asks the framework for a listing.
 pub(super) async fn listing(client: &BatchClient, selection: &Selection) -> Result<Listing, Failure> {
     let users = super::users::as_owners(client, selection.users.clone()).await?;
-    let body = serde_json::to_value(Selection { users, ..selection.clone() }).unwrap_or_default();
-    client.ask(Method::POST, &["listing"], &[], Some(&body)).await.map_err(outdated)
+    let mut selection = Selection { users, ..selection.clone() };
+    let ask = async |selection: &Selection| {
+        client.ask(Method::POST, &["listing"], &[], serde_json::to_value(selection).ok().as_ref()).await
+    };
+    match ask(&selection).await {
+        // Version 0.2 refuses the names of states that it lacks.
+        Err(Refusal::Refused { message, .. }) if message.contains("unknown variant") => {
+            let is_known = |state: &State| !matches!(state, State::Suspended | State::Ended(Outcome::Preempted));
+            selection.states.iter_mut().for_each(|states| states.retain(is_known));
+            ask(&selection).await.map_err(outdated)
+        }
+        answer => answer.map_err(outdated),
+    }
 }
 
 /// Explains a missing route.
@@ -58,6 +69,15 @@ pub(super) fn entries(Listing { now_ms, requests, rows, .. }: Listing, units: Un
 /// The selected entries.
 pub(crate) async fn fetch(client: &BatchClient, selection: &Selection) -> Result<Vec<Entry>, Failure> {
     Ok(entries(listing(client, selection).await?, Units::Exact))
+}
+
+/// Fails if a job that has not ended has this partition, reservation, account or QOS.
+pub(crate) async fn require_unused(client: &BatchClient, label: &str, name: &str) -> Result<(), Failure> {
+    let labels = [(label.to_owned(), [name.to_owned()].into())].into();
+    let jobs = fetch(client, &Selection { labels, states: Some(State::LIVE.to_vec()), ..Selection::default() }).await?;
+    jobs.first().map_or(Ok(()), |job| {
+        Err(Failure::Other(format!("{label} {name} is in use by job {}; move or cancel its jobs first", job.id())))
+    })
 }
 
 /// All entries of one job id.
@@ -233,7 +253,12 @@ impl Entry {
 
     /// The real end, or else the end by the time limit.
     pub(crate) fn expected_end_ms(&self) -> Option<u64> {
-        self.row.end_ms.or_else(|| self.row.start_ms?.checked_add(self.request.time_limit_seconds?.checked_mul(1000)?))
+        let limit_ms = self.request.time_limit_seconds.and_then(|seconds| seconds.checked_mul(1000));
+        self.row.end_ms.or_else(|| self.row.start_ms?.checked_add(limit_ms?)?.checked_add(self.suspended_ms()))
+    }
+
+    pub(super) fn suspended_ms(&self) -> u64 {
+        self.row.run.as_ref().map_or(0, |run| run.suspended_ms)
     }
 
     /// Since when it may start. The end of a hold or dependency is not recorded, so this is the submission afterwards.
@@ -247,10 +272,11 @@ impl Entry {
         }
     }
 
-    /// The seconds that it has run: the difference of the start and end as they are printed.
+    /// The seconds that it has run: the difference of the start and end as they are printed, without suspensions.
     pub(crate) fn elapsed(&self) -> u64 {
         self.started_ms()
             .map_or(0, |start| (self.row.end_ms.unwrap_or(self.now_ms) / 1000).saturating_sub(start / 1000))
+            .saturating_sub(self.suspended_ms() / 1000)
     }
 
     /// The seconds that it has waited.

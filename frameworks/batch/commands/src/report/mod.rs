@@ -1,4 +1,4 @@
-//! The commands that only read: `squeue`, `sinfo`, `sacct`, `sstat` and `seff`.
+//! The commands that only read: `squeue`, `sinfo`, `sacct`, `sstat`, `seff`, `sreport`, `sshare` and `sprio`.
 //!
 //! `layout` prints the columns of `squeue` and `sinfo`, and `table` prints the fields of `sacct` and `sstat`.
 
@@ -6,10 +6,14 @@ pub(crate) mod arguments;
 pub(crate) mod entry;
 pub(crate) mod format;
 pub(crate) mod nodes;
+pub(crate) mod partitions;
 mod sacct;
 mod seff;
 mod sinfo;
+mod sprio;
 mod squeue;
+pub(crate) mod sreport;
+mod sshare;
 mod sstat;
 pub(crate) mod step_records;
 mod steps;
@@ -18,5 +22,7 @@ pub(crate) mod users;
 pub(crate) use sacct::sacct;
 pub(crate) use seff::seff;
 pub(crate) use sinfo::sinfo;
+pub(crate) use sprio::sprio;
 pub(crate) use squeue::squeue;
+pub(crate) use sshare::sshare;
 pub(crate) use sstat::sstat;

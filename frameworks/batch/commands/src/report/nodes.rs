@@ -4,7 +4,7 @@ use super::{entry::outdated, format::layout::natural};
 use crate::{BatchClient, Failure};
 use batch_core::{
     listing::{Node, NodeState},
-    slurm::hostlist,
+    slurm::{PARTITION, hostlist},
 };
 
 /// The beginning of the attribute with the model of an agent's GPUs.
@@ -14,6 +14,10 @@ const GPU_MODEL: &str = "gpu_model=";
 pub(crate) async fn fetch(client: &BatchClient) -> Result<Vec<Node>, Failure> {
     let mut nodes = client.nodes().await.map_err(outdated)?;
     nodes.sort_by_cached_key(|node| order(&node.name));
+    // Earlier releases name no partitions.
+    if nodes.iter().all(|node| node.partitions.is_empty()) && client.policy().await?.policy.partitions.is_empty() {
+        nodes.iter_mut().for_each(|node| node.partitions.push(PARTITION.to_owned()));
+    }
     Ok(nodes)
 }
 
@@ -64,6 +68,10 @@ pub(crate) fn default_memory(nodes: &[Node]) -> Option<u64> {
     nodes.iter().filter_map(|node| node.total.mem.checked_div(node.total.cpus)).min()
 }
 
+pub(crate) fn is_responding(node: &Node) -> bool {
+    node.state != NodeState::Down || node.is_set_down
+}
+
 /// The cpus that a job could get now.
 pub(super) fn free_cpus(node: &Node) -> u64 {
     if node.state.reason().is_some() { 0 } else { node.total.cpus.saturating_sub(node.used.cpus) }
@@ -72,6 +80,7 @@ pub(super) fn free_cpus(node: &Node) -> u64 {
 /// Slurm's base state, followed by its flags.
 pub(crate) fn states(node: &Node) -> Vec<&'static str> {
     match node.state {
+        NodeState::Down if node.is_set_down => vec!["down"],
         NodeState::Down => vec!["down", "not_responding"],
         NodeState::Drained => vec!["idle", "drain"],
         NodeState::Draining => vec![if node.used.cpus < node.total.cpus { "mixed" } else { "allocated" }, "drain"],
@@ -95,6 +104,9 @@ mod tests {
             disk: 0,
             features: ["big=yes", "fast=True", "gpu_model=a100", "rack=r1", "ssd=no"].map(str::to_owned).into(),
             since_ms: 0,
+            partitions: Vec::new(),
+            reason: None,
+            is_set_down: false,
         };
         assert_eq!(features(&node), "big,fast,rack=r1,ssd=no");
         assert_eq!([gres(&node), gres_used(&node)], ["gpu:a100:2,nvme:500", "gpu:a100:1,nvme:20"]);

@@ -3,11 +3,12 @@
 use super::{
     arguments,
     entry::{self, Entry},
-    format::notation::{UNITS, clock},
+    format::notation::{UNITS, Units, clock},
+    sacct::fetch,
 };
 use crate::{BatchClient, Failure, failure::print};
 use batch_core::{
-    listing::{State, Target},
+    listing::{Selection, State, Target},
     slurm::CLUSTER,
 };
 use clap::Parser;
@@ -22,7 +23,9 @@ struct Options {
 /// Prints a job's efficiency, and returns the exit code.
 pub(crate) async fn seff(arguments: &[String]) -> Result<i32, Failure> {
     let options: Options = arguments::parse("seff", arguments)?;
-    let Some(job) = entry::find(&BatchClient::from_environment()?, &options.job).await?.pop() else {
+    let selection = Selection { jobs: vec![options.job], ..Selection::default() };
+    let listing = fetch::listing("seff", &BatchClient::from_environment()?, &selection, false).await?;
+    let Some(job) = entry::entries(listing, Units::Exact).pop() else {
         eprintln!("Job not found.");
         return Ok(2);
     };
@@ -42,7 +45,7 @@ pub(crate) async fn seff(arguments: &[String]) -> Result<i32, Failure> {
     lines.extend((state != State::Pending).then(|| efficiency(&job)).into_iter().flatten());
     let note = match state {
         State::Pending => Some("Efficiency not available for jobs in the PENDING state."),
-        State::Running | State::Completing => {
+        State::Running | State::Suspended | State::Completing => {
             Some("WARNING: Efficiency statistics may be misleading for RUNNING jobs.")
         }
         State::Ended(_) if job.row.run.is_some() && job.consumed().is_none() => {

@@ -12,7 +12,7 @@ use batch_core::listing::{Selection, State};
 /// The lines of each running step that an id means, or of all.
 pub(crate) async fn fetch(client: &BatchClient, id: Option<&str>) -> Result<Vec<Vec<String>>, Failure> {
     let ids = arguments::ids(&Vec::from_iter(id.map(str::to_owned)))?;
-    let states = Some(vec![State::Running, State::Completing]);
+    let states = Some(vec![State::Running, State::Suspended, State::Completing]);
     let selection = Selection { jobs: arguments::targets(&ids), states, steps: true, ..Selection::default() };
     let listing = entry::listing(client, &selection).await?;
     if !listing.unknown.is_empty() {

@@ -87,7 +87,7 @@ pub(super) async fn running(
     };
     layout.invalid.iter().for_each(|name| eprintln!("squeue: error: Invalid job step format specification: {name}"));
     selection.jobs.extend(ids.iter().map(|id| id.target.clone()));
-    (selection.states, selection.steps) = (Some(vec![State::Running, State::Completing]), true);
+    (selection.states, selection.steps) = (Some(vec![State::Running, State::Suspended, State::Completing]), true);
     let (jobs, named) = (entry::fetch(&BatchClient::from_environment()?, &selection).await?, Named::by(ids));
     let mut steps: Vec<StepEntry> = jobs.iter().flat_map(|job| named.steps_of(job)).collect();
     steps.retain(|step| step.entry.row.end_ms.is_none());

@@ -50,7 +50,7 @@ pub(crate) async fn usual(client: &BatchClient) -> Result<BTreeSet<String>, Refu
 }
 
 /// Replaces the caller's Unix name by the owner of the caller's jobs, which differs on a secured cluster.
-pub(super) async fn as_owners(client: &BatchClient, mut users: BTreeSet<String>) -> Result<BTreeSet<String>, Refusal> {
+pub(crate) async fn as_owners(client: &BatchClient, mut users: BTreeSet<String>) -> Result<BTreeSet<String>, Refusal> {
     if users.is_empty() {
         return Ok(users);
     }

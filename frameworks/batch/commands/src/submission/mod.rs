@@ -7,6 +7,7 @@ mod environment;
 mod files;
 mod labels;
 mod names;
+mod policy;
 mod settings;
 pub(crate) mod warnings;
 
@@ -80,6 +81,7 @@ impl Submission {
             settings::add_slurm(&mut spec, &options, words.first())?;
         }
         amounts::add(&mut spec, &options)?;
+        let mail_note = policy::add(&mut spec, &options)?;
         spec.environment = environment::of_job(&spec, &options, own)?;
         if spec.slurm.is_some() && options.has("overcommit") {
             // The job has the cpus of one task per agent. Its variables keep the number of tasks for `srun`.
@@ -87,6 +89,7 @@ impl Submission {
         }
         add_command(&mut spec, words);
         let mut notes = warnings::of_job(&spec, &options, is_wrapped)?;
+        notes.extend(mail_note);
         let tokens = spec.environment.extract_if(.., |name, _| is_credential(name));
         notes.extend(
             tokens.map(|(name, _)| format!("{name} is not passed to the job, because credentials must not be stored")),
@@ -102,13 +105,19 @@ impl Submission {
     pub async fn test(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<bool, Refusal> {
         self.spec.check().map_err(|invalid| Refusal::Refused { status: 400, message: invalid.to_string() })?;
         let unchecked = names::check(client, &self.hosts, &self.spec).await?;
-        let (user, body) = self.request(client, user).await?;
-        let verdict = match client.ask(Method::POST, &["test"], &[("user", user)], Some(&body)).await {
+        let (user, mut body) = self.request(client, user).await?;
+        let query = [("user", user)];
+        let mut answer = client.ask(Method::POST, &["test"], &query, Some(&body)).await;
+        if remove_new_fields(&answer, &mut body).is_some() {
+            answer = client.ask(Method::POST, &["test"], &query, Some(&body)).await;
+        }
+        let policy = client.policy().await?.policy;
+        let verdict = match answer {
             Ok(StartEstimate::Starts { id, start_ms, hosts, cpus }) => format!(
                 "Job {id} to start at {} using {cpus} processors on nodes {} in partition {}",
                 moment(start_ms, "Unknown"),
                 hostlist::compress(&hosts),
-                self.spec.label("partition").unwrap_or(PARTITION)
+                self.spec.partition().or(policy.default_partition()).unwrap_or(PARTITION)
             ),
             Ok(StartEstimate::Never { why }) => {
                 self.print_notes(command, unchecked);
@@ -148,11 +157,16 @@ impl Submission {
     /// Submits the job for a user, by default the current one, and prints the notes as `command`.
     pub async fn submit(&self, client: &BatchClient, user: Option<String>, command: &str) -> Result<JobId, Refusal> {
         let unchecked = names::check(client, &self.hosts, &self.spec).await?;
-        let (user, body) = self.request(client, user).await?;
-        let Submitted { id, warning, hosts } = client.submit(user, &body).await?;
+        let (user, mut body) = self.request(client, user).await?;
+        let mut answer = client.submit(user.clone(), &body).await;
+        let too_old = remove_new_fields(&answer, &mut body);
+        if too_old.is_some() {
+            answer = client.submit(user, &body).await;
+        }
+        let Submitted { id, warning, hosts } = answer?;
         let directory = self.spec.directory.as_deref().filter(|_| self.spec.slurm.is_some());
         let unshared = directory.and_then(|directory| files::warning(Path::new(directory), &hosts));
-        self.print_notes(command, unchecked.into_iter().chain(warning).chain(unshared));
+        self.print_notes(command, unchecked.into_iter().chain(too_old).chain(warning).chain(unshared));
         Ok(id)
     }
 
@@ -173,6 +187,15 @@ impl Submission {
             self.notes.iter().cloned().chain(more).for_each(|note| eprintln!("{command}: {note}"));
         }
     }
+}
+
+/// Removes the fields for which a framework of an earlier release has refused a job. Returns a note if there were any.
+fn remove_new_fields<T>(answer: &Result<T, Refusal>, body: &mut Value) -> Option<String> {
+    let Err(Refusal::Refused { status: 400, message }) = answer else { return None };
+    policy::NEW_FIELDS.iter().find(|name| message.contains(&format!("unknown field `{name}`")))?;
+    let fields = body.as_object_mut()?;
+    let removed: Vec<&str> = policy::NEW_FIELDS.into_iter().filter(|name| fields.remove(*name).is_some()).collect();
+    Some(format!("the batch framework is too old for these settings, so they have no effect: {}", removed.join(", ")))
 }
 
 fn add_command(spec: &mut Spec, words: Vec<String>) {

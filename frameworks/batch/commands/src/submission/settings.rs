@@ -9,7 +9,11 @@ use crate::{
         values::{EarlySignal, Mebibytes, OpenMode, TimeLimit},
     },
 };
-use batch_core::{Spec, slurm::Slurm, spec::Schedule};
+use batch_core::{
+    Spec,
+    slurm::Slurm,
+    spec::{RetryGrowth, Schedule},
+};
 use batch_steps::process::inherited;
 
 /// Seconds between SIGTERM and SIGKILL in Slurm.
@@ -39,6 +43,8 @@ pub(super) fn general(options: &JobOptions) -> Result<Spec, Failure> {
         kill_grace_seconds: seconds("kill-grace")?,
         retries: options.get("retries")?.unwrap_or(defaults.retries),
         retry_delay_seconds: seconds("retry-delay")?.unwrap_or(defaults.retry_delay_seconds),
+        retry_mem: growth(options, "retry-mem", |text| text.parse().map(|Mebibytes(most)| most.ceil() as u64))?,
+        retry_time: growth(options, "retry-time", |text| text.parse().map(|TimeLimit(most)| most.as_secs()))?,
         requeue: options.last_of(&["requeue", "no-requeue"]).is_none_or(|given| given.name == "requeue"),
         begin_ms: options.get("begin")?.map(|Begin(at)| at),
         held: options.has("hold"),
@@ -49,8 +55,7 @@ pub(super) fn general(options: &JobOptions) -> Result<Spec, Failure> {
 
 /// Adds Slurm's conventions. `program` is the script or command as the user named it.
 pub(super) fn add_slurm(spec: &mut Spec, options: &JobOptions, program: Option<&String>) -> Result<(), Failure> {
-    let labels =
-        ["partition", "account", "qos", "comment", "wckey"].map(|name| (name, options.text(name).map(str::to_owned)));
+    let labels = ["comment", "wckey"].map(|name| (name, options.text(name).map(str::to_owned)));
     let path = program.and_then(|program| std::path::absolute(program).ok()).filter(|path| path.is_file());
     let command = path.map(|path| path.display().to_string()).or(program.filter(|_| spec.script.is_none()).cloned());
     let labels = labels.into_iter().chain([("command", command)]).chain(labels::labels(options));
@@ -97,6 +102,15 @@ pub(crate) fn time_limit(options: &JobOptions) -> Result<Option<u64>, Failure> {
     let TimeLimit(limit) = given.parse()?;
     let unit = if given.origin == Origin::Slurm && given.value.contains(':') { 60 } else { 1 };
     Ok((!limit.is_zero()).then(|| limit.as_secs().max(1).next_multiple_of(unit)))
+}
+
+fn growth(
+    options: &JobOptions,
+    name: &str,
+    max: fn(&str) -> Result<u64, String>,
+) -> Result<Option<RetryGrowth>, Failure> {
+    let given = options.last_of(&[name]);
+    given.map(|given| RetryGrowth::parse(&given.value, max).map_err(|why| given.invalid(why))).transpose()
 }
 
 fn survives_invalid_dependency(options: &JobOptions) -> Result<bool, Failure> {

@@ -126,8 +126,8 @@ fn a_mapped_user_replaces_the_local_one_unless_one_is_named() {
 
 #[test]
 fn options_are_honoured_noted_or_rejected() {
-    let notes = sbatch("-p main --mail-type=END", "#PBS -l nodes=2", &[]).unwrap().notes;
-    assert!(notes[0].ends_with("here: --mail-type") && notes[1].starts_with("#PBS"), "{notes:?}");
+    let notes = sbatch("-p main --hint=x", "#PBS -l nodes=2", &[]).unwrap().notes;
+    assert!(notes[0].ends_with("here: --hint") && notes[1].starts_with("#PBS"), "{notes:?}");
     for (line, name) in [
         ("--deadline=noon", "--deadline"),
         ("--gres=fpga:x:1", "--gres"),
@@ -136,6 +136,31 @@ fn options_are_honoured_noted_or_rejected() {
     ] {
         assert!(sbatch(line, "", &[]).unwrap_err().to_string().contains(name), "{line}");
     }
+}
+
+#[test]
+fn slurms_commands_send_the_names_of_the_policy_as_labels() {
+    let job = spec("-p a,b -A lab -q high --reservation r -L x:2,y,x --retry-mem 2x,1G --retry-time 1.5x,1:00:00");
+    assert_eq!([job.partition(), job.account(), job.qos(), job.reservation()], ["a,b", "lab", "high", "r"].map(Some));
+    assert_eq!((&job.partition, &job.licenses), (&None, &[("x".to_owned(), 3), ("y".to_owned(), 1)].into()));
+    assert_eq!([job.retry_mem, job.retry_time].map(|growth| growth.unwrap().max), [Some(1024), Some(3600)]);
+    assert!(sbatch("-L x:many", "", &[]).unwrap_err().to_string().contains("--licenses"));
+}
+
+#[test]
+fn a_placeholder_for_the_mail_address_does_not_stop_a_job() {
+    let job = sbatch("", "#SBATCH --mail-type=END --mail-user=<you>", &[]).unwrap();
+    assert!(job.spec.mail.is_none() && job.notes[0].starts_with("no mail"), "{:?}", job.notes);
+    assert!(spec("--mail-type=END").mail.is_some());
+}
+
+#[test]
+fn a_job_is_sent_again_without_the_fields_that_an_old_framework_lacks() {
+    let mut body = serde_json::to_value(spec("-p a -L x --mail-type=END")).unwrap();
+    let refused = |message: &str| Err::<(), _>(Refusal::Refused { status: 400, message: message.to_owned() });
+    assert_eq!(remove_new_fields(&refused("licenses: Invalid license specification"), &mut body), None);
+    assert!(remove_new_fields(&refused("unknown field `mail`"), &mut body).unwrap().ends_with("licenses, mail"));
+    assert_eq!(body, serde_json::to_value(spec("-p a")).unwrap());
 }
 
 #[test]
@@ -207,7 +232,7 @@ proptest::proptest! {
     #![proptest_config(Config { rng_seed: RngSeed::Fixed(1), cases: 500, ..Config::default() })]
     #[test]
     fn any_options_give_a_job_that_can_be_stored_or_an_error(
-        head in "#SBATCH( (-[nNcGtadbCwxm] |--(mem|gres|signal|export|ntasks-per-node|gpus-per-task|ntasks-per-gpu)=)(0|1|7|4294967295|gpu|now|arbitrary|plane=|\\[|\\]|[-:,@%|&é+G*]){1,3}){1,3}"
+        head in "#SBATCH( (-[nNcGtadbCwxm] |--(licenses|retry-mem|mem|gres|signal|export|ntasks-per-node|gpus-per-task|ntasks-per-gpu)=)(0|1|7|4294967295|gpu|now|arbitrary|plane=|\\[|\\]|[-:,@%|&é+G*]){1,3}){1,3}"
     ) {
         if let Ok(Submission { spec, .. }) = sbatch("", &head, &[]) {
             let stored: Spec = serde_json::from_value(serde_json::to_value(&spec).unwrap()).unwrap();

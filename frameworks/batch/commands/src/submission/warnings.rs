@@ -5,7 +5,10 @@ use crate::{
     Failure, JobOptions,
     options::{Origin, values::NodeCount},
 };
-use batch_core::{Spec, slurm::Memory};
+use batch_core::{
+    Spec,
+    slurm::{Memory, PARTITION},
+};
 use batch_steps::process::inherited;
 
 /// Options that only jobs with Slurm's conventions can honour, and that `proffer job submit` rejects for others.
@@ -15,7 +18,13 @@ const NEED_SLURM: [&str; 3] = ["signal", "input", "open-mode"];
 const ONLY_FOR_SLURM: [&str; 6] = ["comment", "wckey", "distribution", "gpu-bind", "overcommit", "get-user-env"];
 
 /// Options of `srun` that only count when it creates a job.
-const ONLY_FOR_JOBS: [&str; 17] = [
+const ONLY_FOR_JOBS: [&str; 23] = [
+    "account",
+    "qos",
+    "reservation",
+    "licenses",
+    "mail-type",
+    "mail-user",
     "mem",
     "mem-per-cpu",
     "mem-per-gpu",
@@ -81,7 +90,8 @@ fn overridden_options(spec: &Spec, options: &JobOptions, is_wrapped: bool) -> Ve
         ("sockets-per-node", !counts_tasks),
         ("priority", last_priority != Some("priority")),
         ("nice", last_priority != Some("nice")),
-        ("retry-delay", spec.retries == 0),
+        ("retry-delay", spec.retries == 0 && spec.retry_mem.or(spec.retry_time).is_none()),
+        ("mail-user", !has("mail-type")),
         ("kill-on-invalid-dep", slurm.is_none() && !options.has("kill-on-invalid-dep")),
     ];
     conditions.into_iter().filter(|(name, is_so)| *is_so && has(name)).map(|(name, _)| name).collect()
@@ -92,6 +102,7 @@ pub(crate) fn of_step(line: &JobOptions, options: &JobOptions, is_in_job: bool) 
     let mut names: Vec<&str> = Vec::new();
     if is_in_job {
         names.extend(line.ignored().chain(ONLY_FOR_JOBS.into_iter().filter(|name| line.text(name).is_some())));
+        names.extend(line.text("partition").filter(|name| *name != PARTITION).map(|_| "partition"));
     }
     let is_honoured =
         |word: &str| ["q", "quiet", "no", "none", "core", "cores", "thread", "threads", "rank"].contains(&word);

@@ -58,6 +58,23 @@ impl Caller {
         self.checked(view).map_or(Ok(()), Checked::require_lists)
     }
 
+    /// Checks that the caller is an operator. `what` completes "only operators can".
+    pub fn require_operator(&self, view: &View, what: &str) -> Result<(), Refused> {
+        let reason = format!("only operators can {what}");
+        match (self, self.checked(view)) {
+            (_, Some(checked)) => checked.require_for(&reason, &Permission::Operate),
+            (Self::Local(user), _) if !user.is_operator => {
+                Err(Refused::Forbidden(format!("{reason}, and {} is neither root nor the framework's user", user.name)))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whoever may submit jobs or change the policy may read it.
+    pub fn require_policy_view(&self, view: &View) -> Result<(), Refused> {
+        self.require_operator(view, "read it").or_else(|_| self.require_lists(view))
+    }
+
     #[must_use]
     pub fn sees(&self, view: &View, job: &Job) -> bool {
         self.checked(view).is_none_or(|checked| checked.sees(job))
@@ -114,6 +131,23 @@ impl Caller {
         self.controls(view, job) && self.checked(view).is_none_or(|checked| checked.require_user_of(job).is_ok())
     }
 
+    fn authorise_submission(&self, view: &View, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
+        match self {
+            Self::Unknown => Ok(()),
+            Self::Local(local) => local.authorise_submission(user, spec),
+            Self::Checked(identity) => Checked { identity, view }.authorise_submission(user, spec),
+        }
+    }
+
+    /// The owner of a job that the caller submits for `user`, who may be [`ANONYMOUS`].
+    #[must_use]
+    pub fn owner_of_submission(&self, view: &View, user: &str) -> String {
+        let mut owner = user.to_owned();
+        // Whether the job is allowed is the answer to the submission itself.
+        let _ = self.authorise_submission(view, &mut owner, &mut Spec::default());
+        owner
+    }
+
     /// The caller's Unix id, if it counts.
     pub(crate) const fn uid(&self) -> Option<u32> {
         if let Self::Local(user) = self { Some(user.uid) } else { None }
@@ -130,15 +164,13 @@ impl Batch {
         let view = &self.view;
         let number = match command {
             Command::Submit { user, spec } | Command::Test { user, spec } => {
-                return match caller {
-                    Caller::Unknown => Ok(()),
-                    Caller::Local(local) => local.authorise_submission(user, spec),
-                    Caller::Checked(identity) => Checked { identity, view }.authorise_submission(user, spec),
-                };
+                return caller.authorise_submission(view, user, spec);
             }
             Command::As { command, .. } | Command::Once { command, .. } => return self.authorise(caller, command),
+            Command::ApplyPolicy(_) => return caller.require_operator(view, "change the policy"),
             // The report has the job's key.
             Command::RecordSteps { .. } => return Ok(()),
+            Command::UpdateNodes(change) => return change.authorise(caller),
             Command::ReleaseQueue => {
                 return caller
                     .checked(view)
@@ -152,6 +184,12 @@ impl Batch {
             | Command::Prioritise { job, .. } => *job,
         };
         let Some((job, _)) = view.resolve(number) else { return caller.require_lists(view) };
+        if let Command::Update { update, .. } = &*command
+            && caller.controls(view, job)
+            && let Some(what) = update.needs_operator(job)
+        {
+            caller.require_operator(view, what)?;
+        }
         match caller.checked(view) {
             Some(checked) => checked.require_change(job, command),
             None if caller.controls(view, job) => Ok(()),

@@ -139,7 +139,7 @@ impl<'a> Checked<'a> {
         others.try_for_each(|(other, _)| self.require_view(other))
     }
 
-    fn require_for(self, reason: &str, permission: &Permission) -> Result<(), Refused> {
+    pub(super) fn require_for(self, reason: &str, permission: &Permission) -> Result<(), Refused> {
         self.identity.require(permission).map_err(|lack| Refused::Forbidden(format!("{reason}, and {lack}")))
     }
 

@@ -1,6 +1,8 @@
 //! Carries out the commands of clients: submit, cancel, requeue, hold and update.
 
 mod hold;
+pub(crate) mod resize;
+mod suspend;
 pub(crate) mod update;
 
 use crate::{
@@ -30,7 +32,7 @@ impl Job {
         self.cancelled.is_none() && !self.is_interactive() && self.tally.active + self.tally.over() > 0
     }
 
-    fn is_interactive(&self) -> bool {
+    pub(crate) fn is_interactive(&self) -> bool {
         self.spec.slurm.is_some() && self.spec.script.is_none()
     }
 }
@@ -61,6 +63,8 @@ impl Batch {
             },
             Command::Hold(number) => self.hold_number(number, true),
             Command::Release(number) => self.hold_number(number, false),
+            Command::UpdateNodes(change) => self.update_nodes(*change),
+            Command::ApplyPolicy(change) => self.apply_policy(*change),
             Command::ReleaseQueue => Ok(self.release_queue()),
             Command::Prioritise { job, priority } => self.set(job, |spec| spec.priority = priority),
             Command::RecordSteps { job, report } => self.record_steps(job, report),
@@ -93,6 +97,9 @@ impl Batch {
         spec.environment.retain(|name, _| !is_credential(name));
         spec.admit_further_hosts();
         self.check_dependencies(&mut spec.dependency)?;
+        self.admit(user, &mut spec)?;
+        // The defaults of the policy have become a part of it.
+        spec.check()?;
         crate::tasks::check_size(user, &spec)?;
         if spec.schedule.as_ref().is_some_and(|schedule| schedule.next(self.now.wall.0).is_none()) {
             return Err(invalid("schedule", "all scheduled times are in the past"));
@@ -217,7 +224,7 @@ impl Batch {
     }
 
     /// Has the tasks of an element ended, which then is what this says.
-    fn end_attempt(&mut self, id: ElementId, ending: Ending) {
+    pub(crate) fn end_attempt(&mut self, id: ElementId, ending: Ending) {
         let Some(element) = self.element(id).cloned() else { return };
         let phase = Phase::Active { ending: Some(ending) };
         // A script that requeues itself on SIGTERM must not undo its cancellation.

@@ -1,7 +1,7 @@
 //! Changes the description of a job that has not ended, as `scontrol update` does.
 
 use crate::{
-    Answer, Batch, Element, ElementId, Job, JobId, Phase, Refused, Spec,
+    Answer, Batch, Element, ElementId, Job, JobId, Phase, Refused, Resize, Spec,
     commands::invalid,
     scheduler::placement::Shape,
     spec::{Array, Dependencies},
@@ -14,6 +14,9 @@ use std::{
 };
 use utoipa::ToSchema;
 
+/// The labels that refer to the policy.
+const NAMES: [&str; 4] = ["partition", "account", "qos", "reservation"];
+
 /// New settings of a job. Those that are missing stay as they are.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -22,6 +25,19 @@ pub struct Update {
     pub name: Option<String>,
     /// The time limit in seconds. 0 means unlimited.
     pub time_limit_seconds: Option<u64>,
+    /// Seconds that are added to the time limit, or taken from it if negative.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub add_seconds: Option<i64>,
+    /// New resources, for a job of which nothing runs.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub resources: Option<Resize>,
+    /// Suspends the running job, or resumes it if false. This goes without other settings, except `elements`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub suspended: Option<bool>,
+    /// The elements of its array that `suspended` means. Default: all that run.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub elements: Option<Array>,
     /// The jobs to wait for, which may be later ones.
     #[schema(value_type = Option<String>)]
     pub dependency: Option<Dependencies>,
@@ -39,7 +55,8 @@ pub struct Update {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub release: Option<Array>,
-    /// New texts for `slurm.labels`. An empty one is removed.
+    /// New texts for `slurm.labels`. An empty one is removed. Every job takes `partition`, `account`, `qos` and
+    /// `reservation`.
     pub labels: BTreeMap<String, String>,
 }
 
@@ -50,13 +67,43 @@ impl Update {
         Self { hold, release, ..Self::default() }
     }
 
-    fn applied_to(self, mut spec: Spec) -> Result<Spec, Refused> {
+    /// What it does that only operators may do.
+    pub(crate) fn needs_operator(&self, job: &Job) -> Option<&'static str> {
+        if self.suspended.is_some() {
+            return Some("suspend or resume a job");
+        }
+        let limit = self.time_limit(job).ok()??.unwrap_or(u64::MAX);
+        let is_raised = |element: &Element| element.time_limit_seconds(&job.spec).is_some_and(|before| before < limit);
+        job.active().any(is_raised).then_some("raise the time limit of a running job")
+    }
+
+    /// The new time limit, if there is one. The inner None is unlimited.
+    #[expect(clippy::option_option, reason = "a limit may stay, change or go")]
+    fn time_limit(&self, job: &Job) -> Result<Option<Option<u64>>, Refused> {
+        let absolute = self.time_limit_seconds.map(|limit| (limit > 0).then_some(limit));
+        let Some(added) = self.add_seconds else { return Ok(absolute) };
+        let element = job.elements.get(&0).filter(|_| job.spec.array.is_none());
+        let present = element.map_or(job.spec.time_limit_seconds, |element| element.time_limit_seconds(&job.spec));
+        let before = absolute
+            .unwrap_or(present)
+            .ok_or_else(|| Refused::Conflict("There is no time limit to change".to_owned()))?;
+        let after = before.checked_add_signed(added).filter(|after| *after > 0);
+        let too_short = || Refused::Conflict(format!("The time limit is only {before} s"));
+        Ok(Some(Some(after.ok_or_else(too_short)?)))
+    }
+
+    fn applied_to(mut self, job: &Job) -> Result<Spec, Refused> {
+        let mut spec = Spec::clone(&job.spec);
+        spec.time_limit_seconds = self.time_limit(job)?.unwrap_or(spec.time_limit_seconds);
+        self.resources.into_iter().for_each(|resources| resources.apply(&mut spec));
+        for (kind, name) in NAMES.into_iter().filter_map(|kind| self.labels.remove_entry(kind)) {
+            spec.set_name(&kind, name);
+        }
+        spec.slurm.iter_mut().for_each(|slurm| slurm.labels.retain(|_, text| !text.is_empty()));
         spec.name = self.name.unwrap_or(spec.name);
         spec.dependency = self.dependency.unwrap_or(spec.dependency);
         spec.begin_ms = self.begin_ms.or(spec.begin_ms);
         spec.requeue = self.requeue.unwrap_or(spec.requeue);
-        spec.time_limit_seconds =
-            self.time_limit_seconds.map_or(spec.time_limit_seconds, |limit| (limit > 0).then_some(limit));
         if let Some(at_once) = self.at_once {
             let array = spec.array.as_mut().ok_or_else(|| invalid("at_once", "the job is not an array"))?;
             array.at_once = NonZeroU32::new(at_once);
@@ -74,6 +121,13 @@ impl Update {
     }
 }
 
+impl Job {
+    /// Its elements that are launched or run.
+    fn active(&self) -> impl Iterator<Item = &Element> {
+        self.elements.values().map(|element| &**element).filter(|element| element.is_active())
+    }
+}
+
 impl Batch {
     /// Changes all of these settings or none.
     pub(crate) fn update(&mut self, id: JobId, mut update: Update) -> Result<Answer, Refused> {
@@ -84,9 +138,16 @@ impl Batch {
             }
             return self.hold(id, Some(&elements), is_held);
         }
+        let (suspended, elements) = (update.suspended.take(), update.elements.take());
+        match suspended {
+            Some(suspends) if update == Update::default() => return self.suspend(id, elements.as_ref(), suspends),
+            Some(_) => return Err(invalid("suspended", "cannot be combined with other settings")),
+            None if elements.is_some() => return Err(invalid("elements", "only goes with suspended")),
+            None => {}
+        }
         let job = self.known_job(id)?;
-        if let Some(why) = refusal_reason(&job, &update) {
-            return Err(Refused::Conflict(why.to_owned()));
+        if let Some(why) = self.refusal_reason(&job, &update) {
+            return Err(Refused::Conflict(why));
         }
         if let Some(dependencies) = &mut update.dependency {
             self.check_dependencies(dependencies)?;
@@ -94,10 +155,49 @@ impl Batch {
                 return Err(invalid("dependency", "Circular job dependency"));
             }
         }
-        let spec = update.applied_to((*job.spec).clone())?;
+        let (sets_time, resizes) = (update.time_limit(&job)?.is_some(), update.resources.is_some());
+        let mut spec = update.applied_to(&job)?;
+        self.admit_change(&job, &mut spec)?;
         crate::tasks::check_size(&job.user, &spec)?;
         self.replace_spec(&job, spec);
+        if sets_time || resizes {
+            self.update_elements(&job, sets_time, resizes);
+        }
         Ok(Answer::Done(1))
+    }
+
+    /// Why a job cannot be changed like this. The first words are Slurm's.
+    fn refusal_reason(&self, job: &Job, update: &Update) -> Option<String> {
+        // Without a policy, the names are only shown.
+        let renames = NAMES.iter().any(|kind| update.labels.contains_key(*kind))
+            && (self.view.has_partitions() || !self.view.policy.is_empty());
+        if job.is_over() {
+            Some("Job has already finished".to_owned())
+        } else if (update.dependency.is_some() && job.begun_ms.is_some())
+            || ((renames || update.resources.is_some()) && job.tally.active > 0)
+        {
+            Some("Job is no longer pending execution".to_owned())
+        } else if update.time_limit_seconds.is_some() || update.add_seconds.is_some() {
+            job.active().find_map(|element| self.outdated_agent(element))
+        } else {
+            None
+        }
+    }
+
+    /// New settings replace what retries have learned, and running elements get the new time limit.
+    fn update_elements(&mut self, job: &Job, sets_time: bool, resizes: bool) {
+        for (index, before) in job.elements.iter().filter(|(_, element)| element.phase != Phase::Over) {
+            let grown = before.grown.map(|grown| crate::Grown {
+                mem: grown.mem.filter(|_| !resizes),
+                time_limit_seconds: grown.time_limit_seconds.filter(|_| !sets_time),
+            });
+            let (id, element) = (ElementId { job: job.id, index: *index }, Element { grown, ..Element::clone(before) });
+            match element.phase {
+                Phase::Active { ending: None } => self.control(id, element, |_| {}),
+                Phase::Waiting { not_before_ms } if grown != before.grown => self.retry_at(id, element, not_before_ms),
+                _ => {}
+            }
+        }
     }
 
     /// Whether these dependencies wait for a job, directly or through others.
@@ -136,19 +236,5 @@ impl Batch {
             (job.dependencies, job.predecessor) = Default::default();
             (job.shape, job.spec) = (Arc::new(Shape::of(&spec)), Arc::new(spec));
         });
-    }
-}
-
-/// Why a job cannot be changed like this. The first words are Slurm's.
-fn refusal_reason(job: &Job, update: &Update) -> Option<&'static str> {
-    let runs = || job.elements.values().any(|element| element.phase == Phase::Active { ending: None });
-    if job.is_over() {
-        Some("Job has already finished")
-    } else if update.dependency.is_some() && job.begun_ms.is_some() {
-        Some("Job is no longer pending execution")
-    } else if update.time_limit_seconds.is_some() && runs() {
-        Some("Job is no longer pending execution, so its time limit cannot change; requeue it first")
-    } else {
-        None
     }
 }

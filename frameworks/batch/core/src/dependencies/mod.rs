@@ -93,10 +93,10 @@ impl Batch {
     /// Puts a job into the queue or takes it out. Cancels it if its dependencies can never be met.
     pub(crate) fn update_queue(&mut self, id: JobId) {
         self.find_predecessor(id);
+        self.count_waiting(id);
         let Some(job) = self.view.jobs.get(&id) else { return };
         if job.may_start(self.now.wall.0) && !self.view.restore.stops_queue() {
-            self.has_changes |= self.queue.insert(job);
-            return;
+            return self.enqueue(id);
         }
         if let Some((DependencyState::Never, dependency)) =
             job.unmet_dependency().filter(|_| !job.is_over() && !job.survives_invalid_dependency())
@@ -104,8 +104,7 @@ impl Batch {
             self.cancel_job(id, &self.never_met(dependency));
         }
         self.queue.remove(id);
-        self.view.expected.take_if(|(job, _)| *job == id);
-        self.view.reserved_for.take_if(|job| *job == id);
+        self.end_waiting(id);
     }
 }
 

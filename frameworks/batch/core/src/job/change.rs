@@ -24,6 +24,8 @@ impl Batch {
 
     /// An element is this from now on.
     pub(crate) fn put_element(&mut self, id: ElementId, element: Element) {
+        self.account(id, &element);
+        self.notify(id, &element);
         self.outbox.put(&Key::Element(id), crate::store::element(&element));
         self.dependencies.touch_element(id);
         self.show_element(id, element);

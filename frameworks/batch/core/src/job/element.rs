@@ -1,7 +1,7 @@
 //! An element: one run of a job, from pending to its end.
 
 use crate::{
-    ResourceUsage,
+    Control, Grown, ResourceUsage,
     slurm::{Capacity, StepRecord},
 };
 use serde::{Deserialize, Serialize};
@@ -43,6 +43,12 @@ pub struct Element {
     /// The steps of the last attempt.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub steps: Vec<StepRecord>,
+    /// What it requests after it has run out of memory or time.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub grown: Option<Grown>,
+    /// What was changed while the last attempt ran.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub control: Option<Box<Control>>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -130,6 +136,8 @@ pub enum Outcome {
     Completed,
     /// Somebody cancelled it, or what it waited for cannot be any more.
     Cancelled,
+    /// It had to make room for a more important job.
+    Preempted,
     /// Its agent was lost.
     NodeFail,
     /// It ran longer than it may.
@@ -169,14 +177,22 @@ const fn is_one(slots: &u32) -> bool {
 
 impl Outcome {
     /// All of them, the best first.
-    pub const ALL: [Self; 6] =
-        [Self::Completed, Self::Cancelled, Self::NodeFail, Self::Timeout, Self::OutOfMemory, Self::Failed];
+    pub const ALL: [Self; 7] = [
+        Self::Completed,
+        Self::Cancelled,
+        Self::Preempted,
+        Self::NodeFail,
+        Self::Timeout,
+        Self::OutOfMemory,
+        Self::Failed,
+    ];
 
     #[must_use]
     pub const fn name(self) -> &'static str {
         match self {
             Self::Completed => "COMPLETED",
             Self::Cancelled => "CANCELLED",
+            Self::Preempted => "PREEMPTED",
             Self::NodeFail => "NODE_FAIL",
             Self::Timeout => "TIMEOUT",
             Self::OutOfMemory => "OUT_OF_MEMORY",
@@ -202,6 +218,8 @@ impl Element {
             consumed: None,
             is_successor: false,
             steps: Vec::new(),
+            grown: None,
+            control: None,
         }
     }
 
@@ -210,18 +228,20 @@ impl Element {
         Self {
             attempt,
             failures: self.failures,
+            grown: self.grown,
             previous_failure: self.end.clone().filter(|_| self.failures > 0),
             unstarted: self.unstarted + attempt.saturating_sub(self.attempt + 1),
             ..Self::new(now_ms)
         }
     }
 
-    /// `PENDING`, `STARTING`, `RUNNING`, `COMPLETING` or its outcome.
+    /// `PENDING`, `STARTING`, `RUNNING`, `SUSPENDED`, `COMPLETING` or its outcome.
     #[must_use]
     pub fn state(&self) -> &'static str {
         match self.phase {
             Phase::Waiting { .. } => "PENDING",
             Phase::Active { ending: Some(_) } => "COMPLETING",
+            Phase::Active { .. } if self.is_suspended() => "SUSPENDED",
             Phase::Active { .. } if self.running_ms.is_some() => "RUNNING",
             Phase::Active { .. } => "STARTING",
             Phase::Over => self.outcome().map_or("COMPLETED", Outcome::name),

@@ -1,7 +1,9 @@
 //! A job with all its elements. Cloning one costs nothing: readers have the same as the core.
 
 mod change;
+pub(crate) mod control;
 pub(crate) mod element;
+pub(crate) mod growth;
 pub(crate) mod ids;
 mod numbers;
 pub(crate) mod usage;
@@ -53,9 +55,9 @@ pub struct Job {
     /// The number of recorded steps in all elements.
     pub(crate) steps: usize,
     /// When its last element ended, in milliseconds since 1970.
-    last_end_ms: u64,
+    pub(crate) last_end_ms: u64,
     /// How many of its elements have only waited as successors.
-    only_waited: u32,
+    pub(crate) only_waited: u32,
     /// How many successors its elements get.
     pub(crate) chain_length: ChainLength,
     /// How many of its active elements share the resources of another one: all but one of each chain.
@@ -101,6 +103,9 @@ pub struct ElementCounts {
     pub out_of_memory: u32,
     /// Failed for another reason.
     pub failed: u32,
+    /// Ended to make room for more important jobs. Absent if none were.
+    #[serde(default, skip_serializing_if = "element::is_zero")]
+    pub preempted: u32,
 }
 
 impl ElementCounts {
@@ -111,13 +116,13 @@ impl ElementCounts {
 
     #[must_use]
     pub const fn over(&self) -> u32 {
-        self.completed + self.cancelled + self.lost + self.timed_out + self.out_of_memory + self.failed
+        self.completed + self.cancelled + self.unsuccessful()
     }
 
     /// How many have ended without being completed or cancelled.
     #[must_use]
     pub const fn unsuccessful(&self) -> u32 {
-        self.lost + self.timed_out + self.out_of_memory + self.failed
+        self.lost + self.timed_out + self.out_of_memory + self.failed + self.preempted
     }
 
     /// The worst with which any is over.
@@ -129,6 +134,7 @@ impl ElementCounts {
         match outcome {
             Outcome::Completed => &mut self.completed,
             Outcome::Cancelled => &mut self.cancelled,
+            Outcome::Preempted => &mut self.preempted,
             Outcome::NodeFail => &mut self.lost,
             Outcome::Timeout => &mut self.timed_out,
             Outcome::OutOfMemory => &mut self.out_of_memory,

@@ -37,6 +37,17 @@ fn amounts(spec: &Spec, tasks: u32) -> Amounts {
     Amounts { cpus, mem, gpus }
 }
 
+/// A text of a job by the name of its option, whether it came as a field or as a label.
+pub(super) fn label<'a>(spec: &'a Spec, name: &str) -> Option<&'a str> {
+    match name {
+        "partition" => spec.partition(),
+        "account" => spec.account(),
+        "qos" => spec.qos(),
+        "reservation" => spec.reservation(),
+        _ => spec.label(name),
+    }
+}
+
 pub(super) fn request(job: &Job, least: LeastMemory) -> Request {
     let (spec, tasks) = (&job.spec, job.spec.tasks());
     let nodes = spec.nodes.unwrap_or_else(|| tasks.div_ceil(spec.tasks_per_node.unwrap_or(tasks).max(1)));
@@ -45,10 +56,16 @@ pub(super) fn request(job: &Job, least: LeastMemory) -> Request {
     if let Some(Memory::PerNode(each)) = memory {
         total.mem = each.saturating_mul(nodes.into());
     }
-    let label = |name: &str| spec.label(name).map(|text| (name.to_owned(), text.to_owned()));
+    let named = |name: &str| label(spec, name).map(|text| (name.to_owned(), text.to_owned()));
+    let licenses = spec.licenses.iter().map(|(name, count)| format!("{name}:{count}"));
+    let licenses = licenses.reduce(|all, one| format!("{all},{one}")).map(|text| ("licenses".to_owned(), text));
     Request {
         user: job.user.clone(),
-        labels: ["partition", "account", "qos", "wckey"].into_iter().filter_map(label).collect(),
+        labels: ["partition", "account", "qos", "reservation", "wckey"]
+            .into_iter()
+            .filter_map(named)
+            .chain(licenses)
+            .collect(),
         priority: spec.priority,
         time_limit_seconds: spec.time_limit_seconds,
         nodes,
@@ -70,7 +87,7 @@ pub(super) fn request(job: &Job, least: LeastMemory) -> Request {
     }
 }
 
-pub(super) fn run(job: &Job, element: &Element, with_steps: bool) -> Run {
+pub(super) fn run(job: &Job, element: &Element, with_steps: bool, now_ms: u64) -> Run {
     // Records of earlier releases have no amounts, and a fraction of a cpu is stored as 0.
     let held = |rank: &Rank| {
         let asked = if job.spec.gpu_spread().is_some() { Amounts::default() } else { amounts(&job.spec, rank.slots) };
@@ -97,6 +114,7 @@ pub(super) fn run(job: &Job, element: &Element, with_steps: bool) -> Run {
         signal: end.and_then(|end| end.signal).unwrap_or(0),
         step_status: element.steps.iter().map(StepRecord::wait_status).max().unwrap_or(0),
         consumed: end.and(element.consumed),
+        suspended_ms: element.suspended_ms(now_ms),
         steps: if with_steps { element.steps.clone() } else { Vec::new() },
     }
 }

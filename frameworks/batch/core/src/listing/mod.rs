@@ -8,10 +8,12 @@ mod node;
 mod rows;
 mod select;
 mod selection;
+mod shares;
 mod state;
 
-pub use node::{Node, NodeState};
+pub use node::{Node, NodeReason, NodeState};
 pub use rows::{Amounts, Details, Listing, Part, Request, Row, Run};
 pub use select::TooManyRows;
 pub use selection::{InvalidTarget, Period, RECENT_SECONDS, Selection, Target, ranges};
+pub use shares::{PriorityRow, ShareRow};
 pub use state::{Reason, State};

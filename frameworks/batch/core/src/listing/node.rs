@@ -22,13 +22,41 @@ pub struct Node {
     pub features: Vec<String>,
     /// When it connected or was lost, in milliseconds since 1970.
     pub since_ms: u64,
+    /// The partitions that it belongs to. Empty if the cluster has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub partitions: Vec<String>,
+    /// Why an operator, a prolog or an epilog took it out of service. Absent if none did.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<NodeReason>,
+    /// Whether it is only down because an operator says so, and still answers.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_set_down: bool,
+}
+
+/// Why an agent is out of service.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NodeReason {
+    /// One line for people.
+    pub text: String,
+    /// Who gave the reason.
+    pub user: String,
+    /// When, in milliseconds since 1970.
+    pub since_ms: u64,
+}
+
+impl Node {
+    /// Why the agent takes no jobs. None if it does.
+    #[must_use]
+    pub fn reason_text(&self) -> Option<&str> {
+        self.reason.as_ref().map(|reason| reason.text.as_str()).or(self.state.reason())
+    }
 }
 
 /// The state of an agent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "snake_case")]
 pub enum NodeState {
-    /// It is not connected to the master.
+    /// It is not connected to the master, or an operator has set it down.
     Down,
     /// It is out of service and still has tasks.
     Draining,

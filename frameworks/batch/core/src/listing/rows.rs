@@ -43,7 +43,7 @@ impl std::iter::Sum for Amounts {
 #[serde(default)]
 pub struct Request {
     pub user: String,
-    /// The job's `partition`, `account`, `qos` and `wckey`, if it names them.
+    /// The job's `partition`, `account`, `qos`, `reservation`, `licenses` and `wckey`, if it has them.
     #[serde(skip_serializing_if = "is_default")]
     pub labels: BTreeMap<String, String>,
     /// Higher priorities start first.
@@ -149,6 +149,9 @@ pub struct Run {
     /// Its usage. None until it has ended, and on agents without cgroups.
     #[serde(skip_serializing_if = "is_default")]
     pub consumed: Option<ResourceUsage>,
+    /// How long it has been suspended, in milliseconds.
+    #[serde(skip_serializing_if = "is_default")]
+    pub suspended_ms: u64,
     /// Its steps, if the selection asks for them.
     #[serde(skip_serializing_if = "is_default")]
     pub steps: Vec<StepRecord>,

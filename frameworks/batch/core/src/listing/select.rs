@@ -30,6 +30,10 @@ struct Lister<'a> {
     unsatisfiable: BTreeMap<&'a Shape, Option<Reason>>,
     /// Why the current job waits. Finding that out may read all its elements, so its rows share the text.
     explanation: Option<String>,
+    /// Whether the policy holds the current job, once that is known.
+    held: Option<Option<Reason>>,
+    /// Whether the last row was a retry that requests more than its job.
+    was_grown: bool,
     listing: Listing,
 }
 
@@ -52,6 +56,8 @@ impl View {
             now,
             unsatisfiable: BTreeMap::new(),
             explanation: None,
+            held: None,
+            was_grown: false,
             listing,
         };
         if selection.jobs.is_empty() {
@@ -94,7 +100,7 @@ impl<'a> Lister<'a> {
         if !selection.admits_job(job, now_ms) {
             return Ok(());
         }
-        self.explanation = None;
+        (self.explanation, self.held) = (None, None);
         let named = indices.iter().flatten().filter_map(|index| job.elements.get_key_value(index));
         let all = indices.is_none().then_some(&job.elements).filter(|all| !all.is_empty());
         for (index, element) in named.chain(all.into_iter().flatten()) {
@@ -115,8 +121,13 @@ impl<'a> Lister<'a> {
     }
 
     fn add_row(&mut self, job: &'a Job, indices: &[u32], element: Option<&Element>) {
-        if self.listing.rows.last().is_none_or(|row| row.job != job.id) {
-            let request = describe::request(job, self.least_memory_for(job));
+        let is_grown = element.is_some_and(|element| element.grown.is_some());
+        if std::mem::replace(&mut self.was_grown, is_grown)
+            || is_grown
+            || self.listing.rows.last().is_none_or(|row| row.job != job.id)
+        {
+            let least = self.least_memory_for(job);
+            let request = describe::request(&job.for_element(element), least);
             if self.listing.requests.last() != Some(&request) {
                 self.listing.requests.push(request);
             }
@@ -140,12 +151,15 @@ impl<'a> Lister<'a> {
             submitted_ms: job.submitted_ms,
             start_ms: match reason {
                 Reason::BeginTime => job.next_ms.max(job.spec.begin_ms).max(element.and_then(retry_ms)),
-                Reason::Resources => self.view.expected.map(|(_, at)| at),
+                Reason::Resources => self.view.expected(job.id),
+                Reason::Reservation => self.view.policy.own_reservation(&job.spec).map(|own| own.start.0),
                 _ => start_ms,
             },
             end_ms,
             restarts: element.map_or(0, |one| one.restarts() + u32::from(is_requeued(one))),
-            run: start_ms.and(element).map(|element| Box::new(describe::run(job, element, self.selection.steps))),
+            run: start_ms
+                .and(element)
+                .map(|element| Box::new(describe::run(job, element, self.selection.steps, self.now.wall.0))),
             details: explanation.map(|text| Box::new(describe::details(job, index, element, text))),
         };
         self.listing.rows.push(row);
@@ -155,12 +169,17 @@ impl<'a> Lister<'a> {
         if state != State::Pending {
             return element.and_then(|one| one.outcome().and(one.end.as_ref())).map_or(Reason::None, Reason::of_end);
         }
-        match Reason::of_waiting(job, index, element, self.now.wall.0).or_else(|| self.unsatisfiable(job)) {
+        let own = Reason::of_waiting(job, index, element, self.now.wall.0);
+        match own.or_else(|| self.held_by_policy(job)).or_else(|| self.unsatisfiable(job)) {
             Some(reason) => reason,
             None if self.view.restore.is_held() => Reason::JobHeldAdmin,
-            None if self.view.expected.is_some_and(|(first, _)| first != job.id) => Reason::Priority,
+            None if self.view.is_behind_others(job) => Reason::Priority,
             None => Reason::Resources,
         }
+    }
+
+    fn held_by_policy(&mut self, job: &Job) -> Option<Reason> {
+        *self.held.get_or_insert_with(|| self.view.held_by_policy(job, self.now.wall.0).map(|(reason, _)| reason))
     }
 
     fn least_memory_for(&mut self, job: &'a Job) -> describe::LeastMemory {
@@ -177,28 +196,53 @@ impl<'a> Lister<'a> {
     fn unsatisfiable(&mut self, job: &'a Job) -> Option<Reason> {
         let may_compare = self.unsatisfiable.len() * self.agents.len() < COMPARISONS_MAX;
         *self.unsatisfiable.entry(&*job.shape).or_insert_with(|| {
-            if may_compare && job.unsatisfiable(self.agents.iter().copied()).is_some() {
-                return Some(Reason::PartitionConfig);
-            }
-            let is_blocked = may_compare && self.view.maintenance.blocks(job, self.agents, self.now.wall.0);
-            is_blocked.then_some(Reason::ReqNodeNotAvail)
+            may_compare.then(|| lacks_agents(self.view, job, self.agents, self.now.wall.0)).flatten()
         })
     }
 
     fn explain(&mut self, job: &'a Job, element: Option<&Element>, state: State) -> String {
         if state == State::Pending && self.explanation.is_none() {
-            let is_unsatisfiable = self.unsatisfiable(job) == Some(Reason::PartitionConfig);
-            let unsatisfiable = is_unsatisfiable.then(|| job.unsatisfiable(self.agents.iter().copied())).flatten();
+            let unsatisfiable = match self.held_by_policy(job).or_else(|| self.unsatisfiable(job)) {
+                Some(Reason::PartitionConfig) => self.view.unsatisfiable(job, self.agents.iter().copied()),
+                Some(Reason::UnavailableNodes) => {
+                    let (partitions, mut own) = (self.view.partitions_for(&job.spec), self.agents.to_vec());
+                    own.retain(|agent| partitions.iter().any(|name| self.view.is_among(&job.spec, *name, agent)));
+                    self.view.why_out_of_service(job, &own)
+                }
+                _ => None,
+            };
             self.explanation = unsatisfiable.or_else(|| self.view.why(job.id, self.now));
         }
         let text = match (state, element) {
             (State::Pending, _) => self.explanation.as_ref(),
-            (State::Running | State::Completing, _) => None,
+            (State::Running | State::Suspended | State::Completing, _) => None,
             (State::Ended(_), Some(element)) => element.end.as_ref().map(|end| &end.message),
             (State::Ended(_), None) => job.cancelled.as_ref().map(|cancelled| &cancelled.why),
         };
         text.cloned().unwrap_or_default()
     }
+}
+
+/// Why the agents could not take a job now even if they were empty.
+fn lacks_agents(view: &View, job: &Job, agents: &[&AgentInfo], now_ms: u64) -> Option<Reason> {
+    if view.unsatisfiable(job, agents.iter().copied()).is_some() {
+        return Some(Reason::PartitionConfig);
+    }
+    let in_partition = |partition: Option<&str>| {
+        let mut own = agents.to_vec();
+        own.retain(|agent| view.is_among(&job.spec, partition, agent));
+        if view.why_out_of_service(job, &own).is_some() {
+            return Some(Reason::UnavailableNodes);
+        }
+        if view.maintenance.blocks(job, &own, now_ms) {
+            return Some(Reason::ReqNodeNotAvail);
+        }
+        let all = own.len();
+        own.retain(|agent| view.policy.reservations_admit(&job.spec, agent, now_ms));
+        let is_blocked = own.len() < all && (own.is_empty() || job.unsatisfiable(own.iter().copied()).is_some());
+        is_blocked.then_some(Reason::ReqNodeReserved)
+    };
+    view.partitions_for(&job.spec).into_iter().map(in_partition).reduce(|one, other| other.and(one))?
 }
 
 /// The selected indices that never started, in ascending order.

@@ -1,6 +1,6 @@
 //! Which jobs a client wants to see.
 
-use super::State;
+use super::{State, describe::label};
 use crate::{Element, Job, JobId, slurm::PARTITION, spec::Array};
 use serde::{Deserialize, Serialize};
 use std::{
@@ -111,7 +111,7 @@ impl Selection {
     pub(super) fn admits_job(&self, job: &Job, now_ms: u64) -> bool {
         let has = |wanted: &BTreeSet<String>, value: &str| wanted.is_empty() || wanted.contains(value);
         let has_label = |(name, wanted): (&String, &BTreeSet<String>)| {
-            let value = || job.spec.label(name).or((name == "partition").then_some(PARTITION));
+            let value = || label(&job.spec, name).or((name == "partition").then_some(PARTITION));
             wanted.is_empty() || value().is_some_and(|value| value.split(',').any(|one| wanted.contains(one)))
         };
         job.ended_ms().is_none_or(|end| end >= self.bounds(now_ms).0)

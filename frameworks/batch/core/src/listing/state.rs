@@ -11,6 +11,8 @@ pub enum State {
     Pending,
     /// It has its agents.
     Running,
+    /// It keeps its agents, but its processes are paused.
+    Suspended,
     /// Its tasks are being stopped.
     Completing,
     Ended(Outcome),
@@ -18,7 +20,7 @@ pub enum State {
 
 impl State {
     /// The states of jobs that have not ended.
-    pub const LIVE: [Self; 3] = [Self::Pending, Self::Running, Self::Completing];
+    pub const LIVE: [Self; 4] = [Self::Pending, Self::Running, Self::Suspended, Self::Completing];
 
     pub fn all() -> impl Iterator<Item = Self> {
         Self::LIVE.into_iter().chain(Outcome::ALL.map(Self::Ended))
@@ -30,6 +32,7 @@ impl State {
             None if job.cancelled.is_some() => Self::Ended(Outcome::Cancelled),
             None | Some((Phase::Waiting { .. }, _)) => Self::Pending,
             Some((Phase::Active { ending: None }, _)) if element.is_some_and(Element::waits_on_agent) => Self::Pending,
+            Some(_) if element.is_some_and(Element::is_suspended) => Self::Suspended,
             Some((Phase::Active { ending: None }, _)) => Self::Running,
             Some((Phase::Active { .. }, _)) => Self::Completing,
             Some((Phase::Over, outcome)) => Self::Ended(outcome.unwrap_or(Outcome::Failed)),
@@ -42,6 +45,7 @@ impl State {
         match self {
             Self::Pending => "PENDING",
             Self::Running => "RUNNING",
+            Self::Suspended => "SUSPENDED",
             Self::Completing => "COMPLETING",
             Self::Ended(outcome) => outcome.name(),
         }
@@ -53,7 +57,9 @@ impl State {
         match self {
             Self::Pending => "PD",
             Self::Running => "R",
+            Self::Suspended => "S",
             Self::Completing => "CG",
+            Self::Ended(Outcome::Preempted) => "PR",
             Self::Ended(Outcome::Completed) => "CD",
             Self::Ended(Outcome::Cancelled) => "CA",
             Self::Ended(Outcome::NodeFail) => "NF",
@@ -82,7 +88,42 @@ pub enum Reason {
     PartitionConfig,
     /// It needs agents on which it would not end before their maintenance.
     ReqNodeNotAvail,
-    /// Another job has the reservation.
+    /// It needs agents that are in a reservation of others before it would end.
+    ReqNodeReserved,
+    /// It needs agents that are out of service.
+    UnavailableNodes,
+    /// Its reservation has not begun, or is not for its user.
+    Reservation,
+    /// Its reservation has ended or was removed.
+    ReservationDeleted,
+    PartitionDown,
+    PartitionInactive,
+    PartitionTimeLimit,
+    /// Its account no longer exists, or no longer has its user.
+    InvalidAccount,
+    InvalidQOS,
+    /// Its account may not use its partition.
+    AccountNotAllowed,
+    /// Its account may not use its QOS.
+    QOSNotAllowed,
+    Licenses,
+    AssocMaxJobsLimit,
+    AssocGrpJobsLimit,
+    AssocGrpCpuLimit,
+    AssocGrpGRES,
+    AssocMaxWallDurationPerJobLimit,
+    AssocMaxSubmitJobLimit,
+    AssocGrpSubmitJobsLimit,
+    QOSMaxJobsPerUserLimit,
+    QOSGrpJobsLimit,
+    QOSMaxCpuPerUserLimit,
+    QOSGrpCpuLimit,
+    QOSMaxGRESPerUser,
+    QOSGrpGRES,
+    QOSMaxWallDurationPerJobLimit,
+    QOSMaxSubmitJobPerUserLimit,
+    QOSGrpSubmitJobsLimit,
+    /// Another job of its partition goes first.
     Priority,
     /// It waits for free resources.
     Resources,
@@ -105,6 +146,8 @@ impl Reason {
     pub fn text(self) -> String {
         match self {
             Self::ReqNodeNotAvail => "ReqNodeNotAvail, Reserved for maintenance".to_owned(),
+            Self::ReqNodeReserved => "ReqNodeNotAvail, May be reserved for other job".to_owned(),
+            Self::UnavailableNodes => "ReqNodeNotAvail, UnavailableNodes".to_owned(),
             other => format!("{other:?}"),
         }
     }
@@ -125,7 +168,7 @@ impl Reason {
 
     pub(super) const fn of_end(end: &End) -> Self {
         match end.outcome {
-            Outcome::Completed | Outcome::Cancelled => Self::None,
+            Outcome::Completed | Outcome::Cancelled | Outcome::Preempted => Self::None,
             Outcome::NodeFail => Self::NodeDown,
             Outcome::Timeout => Self::TimeLimit,
             Outcome::OutOfMemory => Self::OutOfMemory,

@@ -22,6 +22,7 @@ struct RemainingAgent {
 struct Simulation<'a> {
     places: Vec<RemainingAgent>,
     unplaceable: BTreeSet<&'a Shape>,
+    view: &'a View,
     maintenance: Maintenance,
     now_ms: u64,
 }
@@ -40,7 +41,8 @@ impl View {
         let (offers, mut maintenance) = (scenario.offers(framework, role), Maintenance::default());
         offers.iter().for_each(|offer| maintenance.offered(offer));
         let places = offers.iter().map(RemainingAgent::of).collect();
-        let mut simulation = Simulation { places, unplaceable: BTreeSet::new(), maintenance, now_ms: now.0 };
+        let mut simulation =
+            Simulation { places, unplaceable: BTreeSet::new(), view: self, maintenance, now_ms: now.0 };
         let mut outcomes = TaskOutcomes::new();
         for (job, index, element) in hit {
             let ranks = (0_u32..).take(element.ranks.len());
@@ -130,7 +132,9 @@ impl<'a> Simulation<'a> {
         }
         let mut fits = Vec::new();
         for (at, RemainingAgent { agent, info, free, .. }) in self.places.iter().enumerate() {
-            let is_open = self.maintenance.admits(agent, &job.spec, self.now_ms);
+            let is_open = self.maintenance.admits(agent, &job.spec, self.now_ms)
+                && job.spec.partition().is_none_or(|name| self.view.in_partition(name, info))
+                && self.view.policy.reservations_admit(&job.spec, info, self.now_ms);
             let fit =
                 if is_open { demand.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) } else { 0 };
             fits.push((at, fit));

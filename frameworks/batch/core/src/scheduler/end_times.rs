@@ -6,8 +6,11 @@ use super::{
     placement::Demand,
 };
 use crate::{Batch, Element, ElementId, Rank, Spec};
-use proto_types::{AgentId, time::Monotonic};
-use std::{collections::BTreeMap, time::Duration};
+use proto_types::{AgentId, resources::Quantities, time::Monotonic};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The master offers free resources within this time, unless another framework has them.
 const OFFERED_WITHIN: Duration = Duration::from_secs(5);
@@ -26,8 +29,7 @@ pub(crate) struct EndTimes {
 /// Successors count too, although they share their resources: for a moment, a reservation may then expect too much. If they
 /// did not count, it would find nothing between two of them, and its job could wait for the whole array.
 fn entries(id: ElementId, spec: &Spec, element: &Element) -> impl Iterator<Item = ((u64, AgentId, ElementId), u32)> {
-    let begun = element.running_ms.unwrap_or(element.begun_ms);
-    let at_ms = spec.time_limit_seconds.map_or(NEVER, |seconds| begun.saturating_add(seconds.saturating_mul(1000)));
+    let at_ms = element.latest_end_ms(spec).unwrap_or(NEVER);
     let ranks: &[Rank] = if element.is_active() { &element.ranks } else { &[] };
     ranks.iter().filter_map(move |rank| Some(((at_ms, AgentId::new(&rank.agent).ok()?, id), spec.pieces_at(rank))))
 }
@@ -48,6 +50,16 @@ impl EndTimes {
         self.freed.remove(agent);
     }
 
+    /// The resources of ended tasks that have not been offered yet.
+    pub(super) fn freed(&self, agent: &AgentId) -> Option<&Quantities> {
+        self.freed.get(agent).map(|(_, end_time)| &end_time.amounts)
+    }
+
+    /// The agents that run something.
+    pub(crate) fn agents(&self) -> BTreeSet<&AgentId> {
+        self.running.keys().map(|(_, agent, _)| agent).collect()
+    }
+
     /// Stops expecting offers that are overdue.
     pub(crate) fn expire(&mut self, now: Monotonic) {
         self.freed.retain(|_, (since, _)| now < *since + OFFERED_WITHIN);
@@ -58,7 +70,12 @@ impl Batch {
     /// All resources that will be free again, the earliest first.
     pub(crate) fn end_times(&self) -> impl Iterator<Item = EndTime> {
         let running = self.end_times.running.iter().filter_map(|((at_ms, agent, id), slots)| {
-            Some(self.end_time(*at_ms, agent.clone(), &self.job(id.job)?.spec, *slots))
+            Some(self.end_time(
+                *at_ms,
+                agent.clone(),
+                &self.element(*id)?.spec_for_attempt(&self.job(id.job)?.spec),
+                *slots,
+            ))
         });
         self.end_times.freed.values().map(|(_, end_time)| end_time.clone()).chain(running)
     }
@@ -72,6 +89,14 @@ impl Batch {
             }
             self.end_times.freed.insert(agent, (self.now.monotonic, end_time));
         }
+    }
+
+    /// What an active element has on each of its agents.
+    pub(super) fn held_by(&self, id: ElementId, spec: &Spec, element: &Element) -> Vec<EndTime> {
+        let mut slots = BTreeMap::<(u64, AgentId), u32>::new();
+        entries(id, spec, element)
+            .for_each(|((at_ms, agent, _), count)| *slots.entry((at_ms, agent)).or_default() += count);
+        slots.into_iter().map(|((at_ms, agent), count)| self.end_time(at_ms, agent, spec, count)).collect()
     }
 
     fn end_time(&self, at_ms: u64, agent: AgentId, spec: &Spec, slots: u32) -> EndTime {

@@ -1,10 +1,14 @@
-//! Fair share: tracks each user's usage. Users with less usage go first.
+//! Fair share: tracks the usage of users and accounts. Whoever has used less for their shares goes first.
 
-use crate::View;
+use crate::{
+    Batch, Job, View,
+    policy::Policy,
+    store::{self, Key},
+};
 use imbl::OrdMap;
 use proto_types::{Now, ResourceName, Resources};
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::{borrow::Cow, collections::BTreeMap};
 
 /// After so long, use counts half. Slurm's default for fair share.
 const HALF_LIFE_SECONDS: f64 = 7.0 * 86_400.0;
@@ -27,11 +31,12 @@ pub(crate) struct Usage {
     pub(crate) at_ms: u64,
 }
 
-/// What all users used, and what they have.
+/// What everybody used, and what they have, by `USER`, `ACCOUNT/USER` or `ACCOUNT/`. The last is the sum of all below the
+/// account. It is not stored, because the tree may change.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Shares {
-    used: OrdMap<String, Usage>,
-    running: OrdMap<String, f64>,
+    pub(super) used: OrdMap<String, Usage>,
+    pub(super) running: OrdMap<String, f64>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -48,12 +53,16 @@ pub struct Share {
 }
 
 impl View {
-    /// The users who have usage or jobs that have not ended, in the order in which their jobs start.
+    /// The users who have usage or jobs that have not ended, those with the least usage in all accounts first.
     #[must_use]
     pub fn shares(&self, now: Now) -> Vec<Share> {
         let mut shares: BTreeMap<&str, Share> = BTreeMap::new();
-        for (user, usage) in &self.shares.used {
-            shares.entry(user).or_default().used_cpu_seconds = usage.at(now.wall.0);
+        let user = |key| Some(split_key(key).1).filter(|user: &&str| !user.is_empty());
+        for (user, usage) in self.shares.used.iter().filter_map(|(key, usage)| Some((user(key.as_str())?, usage))) {
+            shares.entry(user).or_default().used_cpu_seconds += usage.at(now.wall.0);
+        }
+        for (user, cost) in self.shares.running.iter().filter_map(|(key, cost)| Some((user(key.as_str())?, cost))) {
+            shares.entry(user).or_default().running_cpus += cost;
         }
         for job in self.unended() {
             let share = shares.entry(&job.user).or_default();
@@ -62,8 +71,7 @@ impl View {
         }
         let complete = |(user, share): (&str, Share)| Share {
             user: user.to_owned(),
-            score: self.shares.score(user, now.wall.0),
-            running_cpus: self.shares.running.get(user).copied().unwrap_or_default(),
+            score: share.used_cpu_seconds + share.running_cpus * AHEAD_SECONDS,
             ..share
         };
         let mut shares: Vec<Share> = shares.into_iter().map(complete).collect();
@@ -88,13 +96,71 @@ pub(crate) fn cost(resources: &Resources) -> f64 {
     amount(ResourceName::Cpus).max(amount(ResourceName::Mem) / MEM_PER_CPU).max(gpus)
 }
 
+/// The name under which a job's usage is kept.
+pub(super) fn key_of<'a>(policy: &Policy, job: &'a Job) -> Cow<'a, str> {
+    let account = job.spec.account().filter(|account| policy.accounts.contains_key(*account));
+    account.map_or(Cow::Borrowed(job.user.as_str()), |account| Cow::Owned(format!("{account}/{}", job.user)))
+}
+
+/// The account and the user of a key. Either may be empty. A user's name has no slash.
+pub(super) fn split_key(key: &str) -> (&str, &str) {
+    key.rsplit_once('/').unwrap_or(("", key))
+}
+
+/// The keys of the accounts above a user's key, the nearest first.
+pub(super) fn keys_above<'a>(policy: &'a Policy, key: &'a str) -> impl Iterator<Item = String> {
+    let account = Some(split_key(key).0).filter(|account| policy.accounts.contains_key(*account));
+    account.into_iter().flat_map(|account| policy.ancestors(account)).map(|account| format!("{account}/"))
+}
+
+/// The shares of a user or an account.
+pub(super) fn shares_of(policy: &Policy, key: &str) -> u32 {
+    let shares = match split_key(key) {
+        (account, "") => policy.accounts.get(account).and_then(|account| account.shares),
+        (_, user) => policy.users.get(user).and_then(|user| user.shares),
+    };
+    shares.unwrap_or(1)
+}
+
+impl Batch {
+    /// Charges and stores the usage of an attempt that ends now.
+    pub(crate) fn end_share(&mut self, job: &Job, cost: f64, since_ms: u64) {
+        let (key, now_ms) = (key_of(&self.view.policy, job), self.now.wall.0);
+        for account in keys_above(&self.view.policy, &key) {
+            self.view.shares.end(&account, cost, since_ms, now_ms);
+        }
+        let usage = self.view.shares.end(&key, cost, since_ms, now_ms);
+        self.outbox.put(&Key::Usage(key.into_owned()), store::usage(usage));
+    }
+}
+
 impl Shares {
+    /// Sums up the accounts anew, and forgets what runs.
+    pub(super) fn regroup(&mut self, policy: &Policy, now_ms: u64) {
+        let before = std::mem::take(self);
+        for (key, usage) in before.used.into_iter().filter(|(key, _)| !key.ends_with('/')) {
+            for account in keys_above(policy, &key) {
+                let sum = self.used.entry(account).or_insert(Usage { cpu_seconds: 0.0, at_ms: now_ms });
+                sum.cpu_seconds += usage.at(now_ms);
+            }
+            self.used.insert(key, usage);
+        }
+    }
+
+    /// Of those with the same parent, whoever has less of this goes first.
+    pub(super) fn score_per_share(&self, policy: &Policy, key: &str, now_ms: u64) -> f64 {
+        match shares_of(policy, key) {
+            0 => f64::INFINITY,
+            shares => self.score(key, now_ms) / f64::from(shares),
+        }
+    }
+
     /// What was stored of somebody.
     pub(crate) fn recover(&mut self, user: String, usage: Usage) {
         self.used.insert(user, usage);
     }
 
-    /// Whoever has less of this goes first.
+    /// The past and the running usage together.
     pub(crate) fn score(&self, user: &str, now_ms: u64) -> f64 {
         let used = self.used.get(user).map_or(0.0, |usage| usage.at(now_ms));
         used + self.running.get(user).map_or(0.0, |cost| cost * AHEAD_SECONDS)
@@ -110,13 +176,16 @@ impl Shares {
         faded
     }
 
-    /// Something of theirs was begun.
-    pub(crate) fn begin(&mut self, user: &str, cost: f64) {
-        *self.running.entry(user.to_owned()).or_default() += cost;
+    /// An attempt of this job has started.
+    pub(crate) fn begin(&mut self, policy: &Policy, job: &Job, cost: f64) {
+        let key = key_of(policy, job);
+        for key in keys_above(policy, &key).chain([key.to_string()]) {
+            *self.running.entry(key).or_default() += cost;
+        }
     }
 
     /// It is over; tells what they used in all.
-    pub(crate) fn end(&mut self, user: &str, cost: f64, since_ms: u64, now_ms: u64) -> Usage {
+    fn end(&mut self, user: &str, cost: f64, since_ms: u64, now_ms: u64) -> Usage {
         if let Some(running) = self.running.get_mut(user) {
             *running -= cost;
             // What is left of floating point arithmetic is nothing.
@@ -139,7 +208,8 @@ mod tests {
     #[test]
     fn use_fades_and_what_runs_counts_at_once() {
         let mut shares = Shares::default();
-        shares.begin("ann", 2.0);
+        let job = Job::new(crate::JobId(1), "ann".to_owned(), 0, crate::Spec::default());
+        shares.begin(&Policy::default(), &job, 2.0);
         assert!(shares.score("ann", 0) > shares.score("ben", 0));
         let usage = shares.end("ann", 2.0, 0, 100_000);
         assert_eq!(usage.cpu_seconds, 200.0);

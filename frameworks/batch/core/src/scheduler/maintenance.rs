@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, sync::Arc};
 const UNLIMITED_MS: u64 = 365 * 86_400_000;
 
 /// The time limit counts from the task's start, which follows the launch. A successor waits up to a second for it.
-const START_MS: u64 = 2000;
+pub(super) const START_MS: u64 = 2000;
 
 /// What the master has said about the agents' future. It is not stored: every session receives it again.
 #[derive(Debug, Clone, Default)]
@@ -124,7 +124,7 @@ impl Maintenance {
     }
 }
 
-fn overlaps(planned: Unavailability, spec: &Spec, start_ms: u64) -> bool {
+pub(super) fn overlaps(planned: Unavailability, spec: &Spec, start_ms: u64) -> bool {
     let runs_ms = spec.time_limit_seconds.map_or(UNLIMITED_MS, |seconds| seconds.saturating_mul(1000));
     let end_ms = start_ms.saturating_add(runs_ms).saturating_add(START_MS);
     end_ms > planned.start.0 && planned.end.is_none_or(|end| start_ms < end.0)

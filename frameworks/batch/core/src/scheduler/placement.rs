@@ -68,6 +68,8 @@ pub(crate) struct Shape {
     tasks_by_host: BTreeMap<String, u32>,
     matching: Vec<NodeConstraint>,
     counted: Vec<(NodeConstraint, u32)>,
+    partition: Option<String>,
+    reservation: Option<String>,
 }
 
 impl Shape {
@@ -76,6 +78,8 @@ impl Shape {
         Self {
             amounts: [spec.cpus, spec.mem, spec.disk, spec.gpus].map(f64::to_bits),
             gres: spec.gres.clone(),
+            partition: spec.partition().map(str::to_owned),
+            reservation: spec.reservation().map(str::to_owned),
             layout: (spec.tasks(), spec.nodes, spec.tasks_per_node, spec.exclusive, spec.has_launcher()),
             time_limit_seconds: spec.time_limit_seconds,
             constraints: spec.constraints.clone(),

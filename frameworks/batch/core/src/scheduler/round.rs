@@ -2,30 +2,32 @@
 
 use super::{
     backfill::{NEVER, Reservation},
-    maintenance::Maintenance,
+    limits::Size,
     nodes::Node,
+    order::Order,
     placement::{Demand, NodeResources, Shape},
+    queue::{Group, GroupId, Level},
 };
 use crate::{
-    Batch, Body, ElementId, Job, JobId,
+    Batch, Body, ElementId, Job, JobId, Spec, View,
     tasks::{launch::Gang, successors::ChainHead},
 };
 use proto_types::{
     AgentId, Filters, ResourceName, Scalar, resources::Quantities, scheduling::Acceptance, task::Launch,
 };
 use std::{
-    cmp::Reverse,
-    collections::{BTreeSet, BinaryHeap},
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::Duration,
 };
 
-/// A round must not take long: so many different needs that have no place are looked at, and so many jobs at all.
+/// A round must not take long: so many different needs that have no place are looked at in each partition, and so
+/// many jobs at all.
 const BLOCKED_MAX: usize = 500;
 pub(crate) const TURNS_MAX: u32 = 50_000;
 
-/// For so many jobs it is tried to keep a place.
-const RESERVATIONS_TRIED: u32 = 10;
+/// For so many jobs of a partition it is tried to keep a place.
+pub(super) const RESERVATIONS_TRIED: u32 = 10;
 
 /// For so long offers are held that the first job needs together with others.
 const HOLD: Duration = Duration::from_secs(15);
@@ -44,23 +46,49 @@ pub(crate) struct Round {
     pub(crate) nodes: Vec<Node>,
     /// What each of them has free.
     pub(crate) free: Vec<Quantities>,
-    maintenance: Maintenance,
     now_ms: u64,
     pub(crate) gangs: Vec<Gang>,
-    /// What is kept for the first job that has no place.
-    pub(crate) reservation: Option<Reservation>,
-    /// The job that has the reservation.
-    pub(crate) reserved_for: Option<JobId>,
+    /// What is kept for the first job of each partition that has no place.
+    pub(crate) kept: Vec<Kept>,
     /// The launched tasks that may get successors.
     pub(crate) chain_heads: Vec<ChainHead>,
-    /// The shapes that have no place.
-    blocked: BTreeSet<Arc<Shape>>,
+    partitions: BTreeMap<Option<Arc<str>>, Blocked>,
     pub(crate) turns: u32,
-    tried: u32,
-    /// Single tasks of the same shape, and the first node where another may fit.
-    searches: Vec<(Arc<Shape>, usize)>,
+    /// Single tasks of the same partition and shape, and the first node where another may fit.
+    searches: Vec<(Option<Arc<str>>, Arc<Shape>, usize)>,
     /// Whether a gang has no place because agents were used for others in this round.
     is_gang_blocked: bool,
+}
+
+/// The backfill reservation of one partition.
+pub(crate) struct Kept {
+    pub(crate) job: JobId,
+    pub(crate) partition: Option<Arc<str>>,
+    pub(crate) reservation: Reservation,
+}
+
+/// What has no place in one partition.
+#[derive(Default)]
+struct Blocked {
+    shapes: BTreeSet<Arc<Shape>>,
+    /// For so many jobs it was tried to keep a place.
+    tried: u32,
+}
+
+/// The turn of a job in one of its groups.
+struct Turn {
+    id: GroupId,
+    group: Arc<Group>,
+    job: JobId,
+    shape: Arc<Shape>,
+}
+
+/// An element that looks for a place.
+struct Search<'a> {
+    spec: &'a Spec,
+    demand: &'a Demand<'a>,
+    turn: &'a Turn,
+    ends_ms: u64,
 }
 
 /// What became of the turn of a job.
@@ -69,6 +97,8 @@ enum StartResult {
     /// Nothing more of it may begin now.
     Done,
     Blocked,
+    /// Nothing of its group may begin now.
+    GroupDone,
 }
 
 impl Batch {
@@ -77,96 +107,156 @@ impl Batch {
         if self.nodes.is_empty() || !self.view.subscribed {
             return;
         }
-        let mut round = Round::new(self.nodes.take(), self.view.maintenance.clone(), self.now.wall.0);
-        let mut level = self.queue.priority_below(None);
-        while level.is_some_and(|priority| self.begin_level(&mut round, priority)) {
-            level = self.queue.priority_below(level);
+        let mut round = Round::new(self.nodes.take(), self.now.wall.0);
+        let reserved_before = self.view.reserved.clone();
+        self.begin_preemptors(&mut round);
+        let mut next = self.queue.level_below(None);
+        while next.is_some_and(|level| self.begin_level(&mut round, level)) {
+            next = self.queue.level_below(next);
+        }
+        // A job without the reservation may never get a place, so it must not keep limits from others.
+        for (job, _) in reserved_before.values() {
+            if self.view.reserved.values().all(|(now, _)| now != job) && self.queue.groups_of(*job).next().is_some() {
+                self.keep_claims(*job, Vec::new());
+            }
         }
         self.add_successors(&mut round);
+        self.note_leftovers(&round.nodes);
         self.use_offers(round);
     }
 
-    /// Begins jobs of one priority: whoever used least has the next turn. False: nothing is left to be given.
-    fn begin_level(&mut self, round: &mut Round, priority: i32) -> bool {
-        let now = self.now.wall.0;
-        // Scores are not negative, and the bits of such numbers are in the order of the numbers.
-        let score = |batch: &Self, user: &str| batch.view.shares.score(user, now).to_bits();
-        let mut turns: BinaryHeap<_> =
-            self.queue.users(priority).map(|user| Reverse((score(self, user), Arc::clone(user), None))).collect();
-        while let Some(Reverse((_, user, after))) = turns.pop() {
-            let Some(job) = self.queue.next(priority, &user, after).and_then(|id| self.job(id).cloned()) else {
+    /// Jobs for which others were preempted go first, and nobody gets the agents that they still wait for.
+    fn begin_preemptors(&mut self, round: &mut Round) {
+        for job in self.preemptors() {
+            let turn = |(id, group, shape): (GroupId, &Arc<Group>, &Arc<Shape>)| Turn {
+                id,
+                group: Arc::clone(group),
+                job,
+                shape: Arc::clone(shape),
+            };
+            let turns: Vec<Turn> = self.queue.groups_of(job).map(turn).collect();
+            for turn in turns {
+                if matches!(self.try_start(round, &turn), StartResult::Begun) {
+                    break;
+                }
+            }
+        }
+        self.keep_for_preemptors(&mut round.nodes, &mut round.free);
+    }
+
+    /// Begins jobs of one level: whoever used least has the next turn. False: nothing is left to be given.
+    fn begin_level(&mut self, round: &mut Round, level: Level) -> bool {
+        let mut order = Order::new(&self.view, &self.queue, level, self.now.wall.0);
+        while let Some((id, from)) = order.first() {
+            let Some((group, job, shape)) = self.queue.next(id, from) else {
+                order.advance(None);
                 continue;
             };
-            let after = match self.try_start(round, &job) {
-                StartResult::Begun => after,
-                StartResult::Done => Some(job.id),
-                StartResult::Blocked if round.blocked.len() == self.queue.shapes() || round.is_over() => return false,
-                StartResult::Blocked => Some(job.id),
+            let turn = Turn { id, group: Arc::clone(group), job, shape: Arc::clone(shape) };
+            let result = self.try_start(round, &turn);
+            let from = match result {
+                StartResult::Begun => Some(job),
+                StartResult::Blocked if !self.config.backfill || round.is_over(self.queue.shapes()) => return false,
+                StartResult::Done | StartResult::Blocked => Some(JobId(job.0 + 1)),
+                StartResult::GroupDone => None,
             };
-            turns.push(Reverse((score(self, &user), user, after)));
+            order.advance(from.and_then(|from| self.queue.next(id, from)).map(|(_, job, _)| job));
+            if matches!(result, StartResult::Begun) {
+                order.rescore(&self.view);
+            }
         }
         true
     }
 
-    fn try_start(&mut self, round: &mut Round, job: &Job) -> StartResult {
+    fn try_start(&mut self, round: &mut Round, turn: &Turn) -> StartResult {
+        round.turns += 1;
+        let Group { partition, level, needs, .. } = &*turn.group;
+        let blocked = round.blocked_in(partition.as_ref());
+        if blocked.shapes.contains(&turn.shape) {
+            return StartResult::Blocked;
+        }
+        if blocked.shapes.len() >= BLOCKED_MAX {
+            return StartResult::GroupDone;
+        }
+        if self.hold_if_limited(turn.id, &turn.group, turn.job) {
+            return StartResult::Done;
+        }
+        let Some(job) = self.job(turn.job).cloned() else { return StartResult::Done };
         let Some(index) = job.ready.get_min().copied().filter(|_| job.free_array_slots() > 0) else {
             return StartResult::Done;
         };
-        round.turns += 1;
-        if round.blocked.contains(&job.shape) {
-            return StartResult::Blocked;
-        }
-        let demand = Demand::of(&job.spec);
-        let ends_ms = job.spec.time_limit().map_or(NEVER, |limit| {
-            self.now.wall.0.saturating_add(u64::try_from(limit.as_millis()).unwrap_or(u64::MAX))
-        });
-        if let Some(places) = round.find(&demand, job, ends_ms) {
-            self.view.expected.take_if(|(id, _)| *id == job.id);
-            self.view.reserved_for.take_if(|id| *id == job.id);
-            self.launch(round, job, ElementId { job: job.id, index }, &demand, &places, ends_ms);
+        let spec = job.spec_of(index);
+        let demand = Demand::of(&spec);
+        let ends_ms =
+            spec.time_limit_seconds.map_or(NEVER, |limit| round.now_ms.saturating_add(limit.saturating_mul(1000)));
+        if let Some(places) = round.find(&self.view, &Search { spec: &spec, demand: &demand, turn, ends_ms }) {
+            if self.is_oversized(round, (&job, &demand), &turn.group, &places) {
+                return StartResult::Done;
+            }
+            self.end_waiting(job.id);
+            if self.choose_partition(&job, partition.as_deref()) {
+                round.kept.retain(|kept| kept.job != job.id);
+                round.partitions.values_mut().for_each(|blocked| _ = blocked.shapes.remove(&turn.shape));
+            }
+            self.launch(round, &job, ElementId { job: job.id, index }, &demand, &places, ends_ms);
             return StartResult::Begun;
         }
-        round.blocked.insert(Arc::clone(&job.shape));
-        if round.reservation.is_none() && round.tried < RESERVATIONS_TRIED {
-            round.tried += 1;
-            round.reservation = self.reserve(job, &demand, &round.nodes);
-            round.reserved_for = round.reservation.as_ref().map(|_| job.id);
-            self.view.reserved_for = round.reserved_for;
-            self.view.expected =
-                round.reservation.as_ref().map(|one| (job.id, one.at_ms)).filter(|(_, at)| *at != NEVER);
+        if self.view.counts.shortage_if_placed(job.id, *level).is_some() {
+            return StartResult::Done;
+        }
+        round.blocked_in(partition.as_ref()).shapes.insert(Arc::clone(&turn.shape));
+        let may_keep = round.kept.iter().all(|kept| kept.partition != *partition && kept.job != job.id);
+        if may_keep && round.blocked_in(partition.as_ref()).tried < RESERVATIONS_TRIED {
+            round.blocked_in(partition.as_ref()).tried += 1;
+            if self.keep_place(round, job.id, (&spec, &demand), partition.as_ref()) {
+                self.claim(&job, *level, needs);
+            }
         }
         StartResult::Blocked
     }
 
-    /// Finds a reservation on agents where the job would end before their maintenance.
-    fn reserve(&self, job: &Job, demand: &Demand<'_>, nodes: &[Node]) -> Option<Reservation> {
-        let (maintenance, now_ms) = (&self.view.maintenance, self.now.wall.0);
-        let mut closed = maintenance.closed(&job.spec, now_ms);
-        for _ in 0..RESERVATIONS_TRIED {
-            let found = if closed.is_empty() {
-                Reservation::find(demand, nodes, &self.known, self.end_times())
-            } else {
-                let nodes: Vec<Node> = nodes.iter().filter(|node| !closed.contains(&node.agent)).cloned().collect();
-                let mut known = self.known.clone();
-                known.retain(|agent, _| !closed.contains(agent));
-                Reservation::find(demand, &nodes, &known, self.end_times())
-            }?;
-            // By the time that the reservation starts, it may be too late for more agents.
-            let start_ms = if found.at_ms == NEVER { now_ms } else { found.at_ms.max(now_ms) };
-            let too_late = maintenance.closed(&job.spec, start_ms);
-            if !too_late.iter().any(|agent| found.needs(agent)) {
-                return Some(found);
-            }
-            closed.extend(too_late);
+    /// Whether an element would exceed a limit at these places, where it may get more than its least size.
+    fn is_oversized(
+        &mut self,
+        round: &Round,
+        (job, demand): (&Job, &Demand<'_>),
+        group: &Group,
+        places: &[(usize, u32)],
+    ) -> bool {
+        if demand.tasks == 1 && !demand.exclusive {
+            return false;
         }
-        None
+        let amounts = places.iter().map(|(index, tasks)| match demand.exclusive {
+            true => round.free[*index].clone(),
+            false => demand.amounts_on(&round.nodes[*index].info, *tasks),
+        });
+        let size = || Size::of_amounts(amounts);
+        let needs = self.view.policy.running_needs(&job.user, &job.spec, group.partition.as_deref(), size);
+        let Some(shortage) = self.view.counts.shortage(job.id, group.level, &needs) else { return false };
+        self.give_up_reservation(job.id);
+        self.claim_against(job, group.level, &shortage);
+        self.view.counts.oversized.insert(job.id, shortage.need);
+        true
+    }
+
+    /// A job with several partitions stays in the one in which it first starts. Returns whether it had several.
+    fn choose_partition(&mut self, job: &Job, partition: Option<&str>) -> bool {
+        let Some(name) = partition.filter(|name| job.spec.partition() != Some(*name)) else { return false };
+        self.change_job(job.id, |job| {
+            Arc::make_mut(&mut job.spec).set_name("partition", name.to_owned());
+            job.shape = Arc::new(Shape::of(&job.spec));
+        });
+        true
     }
 
     /// Tells the master what is done with all offers of a round.
     fn use_offers(&mut self, round: Round) {
-        let Round { nodes, gangs, reservation, is_gang_blocked, .. } = round;
-        let needs = |agent: &AgentId| reservation.as_ref().is_some_and(|one| one.needs(agent));
-        let refusal = |agent: &AgentId| if needs(agent) { REFUSE_NEEDED } else { REFUSE };
+        let Round { nodes, gangs, kept, is_gang_blocked, now_ms, .. } = round;
+        let needs = |agent: &AgentId| kept.iter().any(|one| one.reservation.needs(agent));
+        // The end of a reservation of the policy opens its agents.
+        let ends = self.view.policy.reservations.values().filter_map(|one| one.end.0.checked_sub(now_ms + 1));
+        let longest = ends.map(|left| Duration::from_millis(left + 1)).fold(REFUSE, Duration::min);
+        let refusal = |agent: &AgentId| if needs(agent) { REFUSE_NEEDED } else { longest };
         let accept = |node: Node| {
             // Jobs that only had to stand back because of this round's messages take the rest in the next round.
             let wants_rest = is_gang_blocked || !node.is_open();
@@ -179,7 +269,7 @@ impl Batch {
             let acceptances = indices.into_iter().filter_map(|index| nodes[index].take()).map(accept).collect();
             self.outbox.push(Body::Accept { acceptances, all_or_nothing: true });
         }
-        for node in nodes.into_iter().flatten() {
+        for node in nodes.into_iter().flatten().filter(|node| !node.offers.is_empty()) {
             if !node.launched.is_empty() {
                 self.outbox.push(Body::Accept { acceptances: vec![accept(node)], all_or_nothing: false });
             } else if needs(&node.agent) && (self.holds_from..node.since + HOLD).contains(&self.now.monotonic) {
@@ -195,43 +285,48 @@ impl Batch {
 }
 
 impl Round {
-    fn new(mut nodes: Vec<Node>, maintenance: Maintenance, now_ms: u64) -> Self {
+    fn new(mut nodes: Vec<Node>, now_ms: u64) -> Self {
         nodes.sort_by_cached_key(|node| (node.packing.left().scalar(&ResourceName::Cpus), node.agent.clone()));
         let free = nodes.iter().map(|node| node.packing.left().quantities()).collect();
         Self {
             nodes,
             free,
-            maintenance,
             now_ms,
             gangs: Vec::new(),
-            reservation: None,
-            reserved_for: None,
+            kept: Vec::new(),
             chain_heads: Vec::new(),
-            blocked: BTreeSet::new(),
+            partitions: BTreeMap::new(),
             turns: 0,
-            tried: 0,
             searches: Vec::new(),
             is_gang_blocked: false,
         }
     }
 
-    /// Whether it is not worth going on: nobody has a processor or memory to give, or it took long enough.
-    fn is_over(&self) -> bool {
-        if self.blocked.len() >= BLOCKED_MAX || self.turns >= TURNS_MAX {
+    fn blocked_in(&mut self, partition: Option<&Arc<str>>) -> &mut Blocked {
+        self.partitions.entry(partition.cloned()).or_default()
+    }
+
+    /// Whether it is not worth going on: none of the queue's shapes has a place, nobody has a processor or memory to
+    /// give, or it took long enough.
+    fn is_over(&self, shapes: usize) -> bool {
+        let blocked: usize = self.partitions.values().map(|blocked| blocked.shapes.len()).sum();
+        if blocked == shapes || self.turns >= TURNS_MAX {
             return true;
         }
         let has = |free: &Quantities, name| free.get(&name) > Scalar::ZERO;
-        !self.free.iter().any(|free| has(free, ResourceName::Cpus) || has(free, ResourceName::Mem))
+        // The nodes are filled from the front.
+        !self.free.iter().rev().any(|free| has(free, ResourceName::Cpus) || has(free, ResourceName::Mem))
     }
 
     /// Where the tasks of an element have their place, and how many of them at each; none: not all have one.
-    fn find(&mut self, demand: &Demand<'_>, job: &Job, ends_ms: u64) -> Option<Vec<(usize, u32)>> {
+    fn find(&mut self, view: &View, search: &Search<'_>) -> Option<Vec<(usize, u32)>> {
+        let demand = search.demand;
         if demand.tasks == 1 && !demand.exclusive {
-            return self.find_one(demand, job, ends_ms).map(|index| vec![(index, 1)]);
+            return self.find_one(view, search).map(|index| vec![(index, 1)]);
         }
         // All or nothing is said of whole offers, so those that others use already will not do.
         let is_free = |index: usize| self.nodes[index].launched.is_empty();
-        let fit = |index| if is_free(index) { self.fit(index, demand, job, ends_ms) } else { 0 };
+        let fit = |index| if is_free(index) { self.fit(view, index, search) } else { 0 };
         let fits: Vec<_> = (0..self.nodes.len()).map(|index| (index, fit(index))).collect();
         let found = demand.place(&fits, self.nodes.iter().map(|node| &*node.info));
         self.is_gang_blocked |= found.is_none() && !(0..self.nodes.len()).all(is_free);
@@ -239,26 +334,26 @@ impl Round {
     }
 
     /// Where a single task has its place. What had no room for one like it has none later in the round.
-    fn find_one(&mut self, demand: &Demand<'_>, job: &Job, ends_ms: u64) -> Option<usize> {
-        let known = self.searches.iter().position(|(shape, _)| *shape == job.shape);
-        let from = known.map_or(0, |known| self.searches.swap_remove(known).1);
-        let has_room = |index: &usize| self.nodes[*index].is_open() && self.fit(*index, demand, job, ends_ms) > 0;
+    fn find_one(&mut self, view: &View, search: &Search<'_>) -> Option<usize> {
+        let (partition, shape) = (&search.turn.group.partition, &search.turn.shape);
+        let known = self.searches.iter().position(|known| known.1 == *shape && known.0 == *partition);
+        let from = known.map_or(0, |known| self.searches.swap_remove(known).2);
+        let has_room = |index: &usize| self.nodes[*index].is_open() && self.fit(view, *index, search) > 0;
         let found = (from..self.nodes.len()).find(has_room);
         self.searches.truncate(SEARCHES_MAX);
-        self.searches.insert(0, (Arc::clone(&job.shape), found.unwrap_or(self.nodes.len())));
+        self.searches.insert(0, (partition.clone(), Arc::clone(shape), found.unwrap_or(self.nodes.len())));
         found
     }
 
-    /// How many tasks fit at a node without being in the way of the job for which something is kept there.
-    fn fit(&self, index: usize, demand: &Demand<'_>, job: &Job, ends_ms: u64) -> u32 {
-        let node = &self.nodes[index];
+    /// How many tasks fit at a node without being in the way of a job for which something is kept there.
+    fn fit(&self, view: &View, index: usize, search: &Search<'_>) -> u32 {
+        let (node, Search { spec, demand, turn, ends_ms }) = (&self.nodes[index], search);
         let lacks_port = demand.needs_port && node.packing.left().ports().is_empty();
-        if lacks_port || !self.maintenance.admits(&node.agent, &job.spec, self.now_ms) {
+        if lacks_port || !view.may_use(spec, turn.group.partition.as_deref(), &node.agent, &node.info, self.now_ms) {
             return 0;
         }
         let room = |free| demand.fits(&NodeResources { info: &node.info, free, is_whole: node.is_whole });
-        let spare = self.reservation.as_ref().and_then(|kept| kept.spare(&node.agent, ends_ms));
-        let fits = room(&self.free[index]);
-        spare.map_or(fits, |spare| fits.min(room(spare)))
+        let spares = self.kept.iter().filter_map(|kept| kept.reservation.spare(&node.agent, *ends_ms));
+        spares.fold(room(&self.free[index]), |fits, spare| fits.min(room(spare)))
     }
 }

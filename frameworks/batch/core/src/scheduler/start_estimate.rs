@@ -1,4 +1,4 @@
-//! Estimates when and where a job would start, for `--test-only`. Pending jobs are left out.
+//! Estimates when and where a job would start, for `--test-only`. Pending jobs, and what others use of limits, are left out.
 
 use super::{
     backfill::NEVER,
@@ -45,34 +45,46 @@ impl View {
     #[must_use]
     pub fn estimate_start(
         &self,
-        id: JobId,
+        (id, user): (JobId, &str),
         mut spec: Spec,
         cluster: &Cluster,
         agents: &[FreeAgent<'_>],
         now: Wall,
     ) -> StartEstimate {
         spec.admit_further_hosts();
-        let job = Job::new(id, String::new(), now.0, spec);
+        if let Err(refused) = self.complete(user, &mut spec, now.0) {
+            return StartEstimate::Never { why: refused.to_string() };
+        }
+        let job = Job::new(id, user.to_owned(), now.0, spec);
         let is_empty = cluster.agents.is_empty();
-        if let Some(why) = cluster.why_never(&job).or_else(|| is_empty.then(|| "The cluster has no agents.".to_owned()))
+        if let Some(why) =
+            self.why_never(cluster, &job, now.0).or_else(|| is_empty.then(|| "The cluster has no agents.".to_owned()))
         {
             return StartEstimate::Never { why };
         }
         let (demand, ends) = (Demand::of(&job.spec), self.ends(agents));
+        let partitions = self.partitions_for(&job.spec);
         let place_at = |at_ms: u64| {
-            let open = agents.iter().filter(|agent| self.maintenance.admits(&agent.id, &job.spec, at_ms));
-            place(&demand, open.map(|agent| (agent.info, free_at(agent, &ends, at_ms))).collect())
+            partitions.iter().find_map(|partition| {
+                let open = agents.iter().filter(|one| self.may_use(&job.spec, *partition, &one.id, one.info, at_ms));
+                place(&demand, open.map(|agent| (agent.info, free_at(agent, &ends, at_ms))).collect())
+            })
         };
         let scheduled = job.spec.schedule.as_ref().and_then(|schedule| schedule.next(now.0));
-        let earliest = job.spec.begin_ms.max(scheduled).unwrap_or(0).max(now.0);
+        let reserved = self.policy.own_reservation(&job.spec).map(|own| own.start.0);
+        let earliest = job.spec.begin_ms.max(scheduled).max(reserved).unwrap_or(0).max(now.0);
         let times = ends.values().flatten().map(|(at_ms, _)| *at_ms).chain(self.maintenance.ends());
+        let times = times.chain(self.policy.reservations.values().map(|one| one.end.0));
         let mut times: Vec<u64> = times.filter(|at_ms| (earliest..NEVER).contains(at_ms)).collect();
         times.sort_unstable();
         let starting = |at_ms: u64| Some((Some(at_ms), place_at(at_ms)?));
         let later = || starting(*times.get(times.partition_point(|at_ms| place_at(*at_ms).is_none()))?);
         let (start_ms, (hosts, cpus)) = starting(earliest).or_else(later).unwrap_or_else(|| {
-            let empty = cluster.agents.iter().map(|info| (info, info.resources.quantities()));
-            (None, place(&demand, empty.collect()).unwrap_or_default())
+            let on_empty = |partition: &Option<&str>| {
+                let own = cluster.agents.iter().filter(|info| self.is_among(&job.spec, *partition, info));
+                place(&demand, own.map(|info| (info, info.resources.quantities())).collect())
+            };
+            (None, partitions.iter().find_map(on_empty).unwrap_or_default())
         });
         StartEstimate::Starts { id, start_ms, hosts, cpus }
     }

@@ -55,7 +55,7 @@ impl Job {
             ("SLURM_JOBID", number),
             ("SLURM_JOB_NODELIST", hosts),
             ("SLURM_CLUSTER_NAME", CLUSTER.to_owned()),
-            ("SLURM_JOB_PARTITION", self.spec.label("partition").unwrap_or(PARTITION).to_owned()),
+            ("SLURM_JOB_PARTITION", self.spec.partition().unwrap_or(PARTITION).to_owned()),
             ("SLURM_JOB_CPUS_PER_NODE", repeated(ranks.iter().map(|rank| rank.capacity().cpus))),
             ("SLURM_TASKS_PER_NODE", repeated(ranks.iter().map(|rank| self.tasks_at(rank)))),
             ("SLURM_JOB_START_TIME", (element.begun_ms / 1000).to_string()),
@@ -66,8 +66,9 @@ impl Job {
         ];
         let address = |rank: &Rank| format!("{}:{}:{}", rank.host, rank.port.unwrap_or_default(), self.tasks_at(rank));
         own.push((STEP_HOSTS, ranks.iter().map(address).collect::<Vec<_>>().join(",")));
+        own.extend(self.policy_variables());
         own.extend(self.spec.kill_grace_seconds.map(|seconds| (STEP_GRACE, seconds.to_string())));
-        let end = self.spec.time_limit_seconds.map(|limit| limit.saturating_add(element.begun_ms / 1000));
+        let end = element.time_limit_seconds(&self.spec).map(|limit| limit.saturating_add(element.begun_ms / 1000));
         own.extend(end.map(|end| ("SLURM_JOB_END_TIME", end.to_string())));
         own.extend((element.restarts() > 0).then(|| ("SLURM_RESTART_COUNT", element.restarts().to_string())));
         own.extend((self.spec.cpus >= 1.0).then(|| ("PROFFER_CPUS_PER_TASK", self.spec.cpus.floor().to_string())));
@@ -82,6 +83,19 @@ impl Job {
             .flat_map(twice)
             .chain(own.into_iter().map(|(name, value)| (name.to_owned(), value)))
             .collect()
+    }
+
+    /// The variables with the job's account, QOS, reservation and licences, if it has them.
+    fn policy_variables(&self) -> impl Iterator<Item = (&'static str, String)> {
+        let spec = &self.spec;
+        let licenses: Vec<String> = spec.licenses.iter().map(|(name, count)| format!("{name}:{count}")).collect();
+        let all = [
+            ("SLURM_JOB_ACCOUNT", spec.account().map(str::to_owned)),
+            ("SLURM_JOB_QOS", spec.qos().map(str::to_owned)),
+            ("SLURM_JOB_RESERVATION", spec.reservation().map(str::to_owned)),
+            ("SLURM_JOB_LICENSES", (!licenses.is_empty()).then(|| licenses.join(","))),
+        ];
+        all.into_iter().filter_map(|(name, value)| Some((name, value?)))
     }
 
     /// The tasks on an agent. An exclusive job that names no number of tasks fills its cpus, as in Slurm.

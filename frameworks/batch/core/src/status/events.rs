@@ -48,6 +48,7 @@ impl Batch {
 
     /// Records that all tasks of a job without an array run.
     pub(crate) fn record_start(&mut self, id: ElementId, element: &Element) {
+        self.notify_start(id);
         let Some(job) = self.job(id.job).filter(|job| job.spec.array.is_none()) else { return };
         let mut hosts: Vec<&str> = element.ranks.iter().map(|rank| rank.host.as_str()).collect();
         hosts.dedup();
@@ -73,7 +74,7 @@ impl Batch {
         }
         let part = if job.spec.array.is_some() { format!("element {} ", id.index) } else { String::new() };
         let (kind, next) = match end.outcome {
-            Outcome::NodeFail => ("job_requeued", "is requeued".to_owned()),
+            Outcome::NodeFail | Outcome::Preempted => ("job_requeued", "is requeued".to_owned()),
             _ => ("job_retried", format!("is retried in {}", span(wait))),
         };
         let what = format!("{part}ended as {} and {next}: {:.300}", end.outcome.name(), end.describe());
@@ -90,7 +91,9 @@ impl Batch {
 
     /// Records that a job has ended.
     pub(crate) fn record_end(&mut self, job: &Job) {
+        self.notify_end(job);
         self.retries_recorded.remove(&job.id);
+        self.account_unstarted(job);
         let (Some(outcome), Some(ended_ms)) = (job.outcome(), job.ended_ms()) else { return };
         let took = job.begun_ms.map(|begun| format!(" after {}", between(begun, ended_ms))).unwrap_or_default();
         let why = job.why_ended().map(|why| format!(": {why}")).unwrap_or_default();

@@ -51,8 +51,14 @@ impl View {
         if let Some(why) = self.restore.why() {
             return Some(why.to_owned());
         }
-        let room = match self.expected {
-            Some((first, at)) if first == id && at > now.wall.0 => format!(
+        if let Some((_, why)) = self.held_by_policy(job, now.wall.0) {
+            return Some(why);
+        }
+        let next = Job { spec: job.next_spec(), ..Job::clone(job) };
+        let (job, partition) = (&next, next.spec.partition().filter(|_| self.has_partitions()));
+        let needs = |job| needs(job) + &partition.map(|name| format!(" in the partition {name}")).unwrap_or_default();
+        let room = match self.expected(id) {
+            Some(at) if at > now.wall.0 => format!(
                 "{}; it will start in {} at the latest, based on the time limits of running jobs",
                 needs(job),
                 upper_bound(at - now.wall.0)
@@ -60,13 +66,74 @@ impl View {
             _ => needs(job),
         };
         let maintenance = self.maintenance.explain(job, now.wall.0);
-        Some(maintenance.into_iter().chain([room]).collect::<Vec<_>>().join("; "))
+        let reservation = self.reservation_in_the_way(&job.spec, now.wall.0);
+        Some(
+            maintenance
+                .into_iter()
+                .chain(reservation)
+                .chain([room])
+                .chain(self.outage_note())
+                .collect::<Vec<_>>()
+                .join("; "),
+        )
     }
 
     /// The other job for which room is reserved, if this one only waits for room.
     #[must_use]
     pub fn reservation_holder(&self, job: &Job, now: Now) -> Option<JobId> {
-        self.reserved_for.filter(|first| *first != job.id && self.subscribed && job.may_start(now.wall.0))
+        let only_lacks_room =
+            || self.subscribed && job.may_start(now.wall.0) && self.held_by_policy(job, now.wall.0).is_none();
+        self.reserved_in_partition_of(job).map(|(first, _)| first).filter(|first| *first != job.id && only_lacks_room())
+    }
+
+    /// The latest start of a job that has a backfill reservation, by the time limits of others, in milliseconds since 1970.
+    #[must_use]
+    pub fn expected(&self, id: JobId) -> Option<u64> {
+        self.reserved.values().find(|(job, _)| *job == id)?.1
+    }
+
+    fn reserved_in_partition_of(&self, job: &Job) -> Option<(JobId, Option<u64>)> {
+        let partitions = self.partitions_for(&job.spec).into_iter();
+        let reserved = partitions.filter_map(|name| self.reserved.get(name.unwrap_or_default()).copied());
+        reserved.min_by_key(|(first, _)| *first != job.id)
+    }
+
+    /// Whether another job goes first in each of the job's partitions.
+    pub(crate) fn is_behind_others(&self, job: &Job) -> bool {
+        let reserved = self.reserved_in_partition_of(job);
+        if self.first_waiting.is_empty() || reserved.is_some_and(|(first, _)| first == job.id) {
+            return reserved.is_some_and(|(first, at)| first != job.id && at.is_some());
+        }
+        let is_behind =
+            |name: Option<&str>| self.first_waiting.get(name.unwrap_or_default()).is_some_and(|first| *first != job.id);
+        self.partitions_for(&job.spec).into_iter().all(is_behind)
+    }
+
+    /// As [`Job::unsatisfiable`], within each of the job's partitions and its reservation.
+    #[must_use]
+    pub fn unsatisfiable<'a>(&self, job: &Job, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
+        agents.clone().next()?;
+        let in_partition = |partition: Option<&str>| {
+            let own = agents.clone().filter(|agent| self.is_among(&job.spec, partition, agent));
+            let Some(area) = self.area(job, partition) else { return job.unsatisfiable(own) };
+            match own.clone().next() {
+                Some(_) => job.unsatisfiable(own).map(|why| format!("in {area}: {why}")),
+                None => Some(format!("there is no agent in {area}")),
+            }
+        };
+        self.partitions_for(&job.spec)
+            .into_iter()
+            .map(in_partition)
+            .collect::<Option<Vec<_>>>()
+            .map(|all| all.join("; "))
+    }
+
+    /// Names the part of the cluster to which a job is bound. None if it is all of it.
+    pub(super) fn area(&self, job: &Job, partition: Option<&str>) -> Option<String> {
+        let reservation = self.policy.own_reservation(&job.spec).and(job.spec.reservation());
+        let parts = [("partition", partition), ("reservation", reservation)];
+        let parts = parts.into_iter().filter_map(|(kind, name)| Some(format!("the {kind} {}", name?)));
+        parts.reduce(|one, other| format!("{one} and {other}"))
     }
 
     fn describe(&self, dependency: Dependency) -> String {

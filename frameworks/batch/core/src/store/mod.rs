@@ -19,6 +19,8 @@ pub(crate) enum Key {
     Last,
     Restored,
     Restore,
+    Policy,
+    AgentPartitions,
     /// A job, without its elements.
     Job(JobId),
     /// The script of a job, if it is long. It is written once.
@@ -26,6 +28,10 @@ pub(crate) enum Key {
     /// An element that was begun or is over.
     Element(ElementId),
     Usage(String),
+    /// An agent that is out of service, by its hostname.
+    Node(String),
+    /// The record of an attempt that its element no longer describes.
+    Record(crate::accounting::RecordKey),
 }
 
 /// A job as it is stored.
@@ -55,6 +61,8 @@ impl Key {
         match text.split_once('/') {
             None => match text {
                 "framework" => Some(Self::Framework),
+                "policy" => Some(Self::Policy),
+                "agent-partitions" => Some(Self::AgentPartitions),
                 "last" => Some(Self::Last),
                 RESTORED_KEY => Some(Self::Restored),
                 "last-restore" => Some(Self::Restore),
@@ -62,6 +70,8 @@ impl Key {
             },
             Some(("jobs", id)) => Some(Self::Job(id.parse().ok()?)),
             Some(("scripts", id)) => Some(Self::Script(id.parse().ok()?)),
+            Some(("records", key)) => Some(Self::Record(crate::accounting::RecordKey::parse(key)?)),
+            Some(("nodes", host)) => Some(Self::Node(host.to_owned())),
             Some(("usage", user)) => Some(Self::Usage(user.to_owned())),
             Some(("elements", rest)) => {
                 let (job, index) = rest.split_once('/')?;
@@ -76,12 +86,16 @@ impl fmt::Display for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Framework => f.write_str("framework"),
+            Self::Policy => f.write_str("policy"),
+            Self::AgentPartitions => f.write_str("agent-partitions"),
             Self::Last => f.write_str("last"),
             Self::Restored => f.write_str(RESTORED_KEY),
             Self::Restore => f.write_str("last-restore"),
             Self::Job(id) => write!(f, "jobs/{id}"),
             Self::Script(id) => write!(f, "scripts/{id}"),
             Self::Element(ElementId { job, index }) => write!(f, "elements/{job}/{index}"),
+            Self::Record(key) => write!(f, "records/{key}"),
+            Self::Node(host) => write!(f, "nodes/{host}"),
             Self::Usage(user) => write!(f, "usage/{user}"),
         }
     }

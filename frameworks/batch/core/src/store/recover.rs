@@ -66,6 +66,8 @@ impl Batch {
             batch.recover_job(id);
             batch.dependencies.touch(id);
         }
+        batch.account_recovered();
+        batch.on_policy_change();
         batch.propagate_changes();
         batch.check.last_recovered = Some(batch.last);
         if is_restored {
@@ -103,6 +105,8 @@ impl Batch {
             }
             Key::Last => self.last = text()?.parse()?,
             Key::Restored => {}
+            Key::AgentPartitions => self.view.agent_partitions = Arc::new(from_slice(bytes)?),
+            Key::Policy => self.set_policy(from_slice(bytes)?),
             Key::Restore => self.recover_restore(from_slice(bytes)?),
             Key::Job(id) => {
                 let stored: StoredJob<'_> = from_slice(bytes)?;
@@ -117,8 +121,10 @@ impl Batch {
                 }
                 self.view.jobs.insert(id, Arc::new(job));
             }
+            Key::Record(key) => self.recover_record(key, from_slice(bytes)?),
             Key::Script(id) => parts.scripts.push((id, text()?.to_owned())),
             Key::Element(id) => parts.elements.push((id, from_slice(bytes)?)),
+            Key::Node(host) => drop(self.view.outages.insert(host, from_slice(bytes)?)),
             Key::Usage(user) => self.view.shares.recover(user, from_slice(bytes)?),
         }
         Ok(())
@@ -134,9 +140,6 @@ impl Batch {
                 attempt.ranks.fill(RankState::Unknown(self.now.monotonic));
                 // Whoever was asked to end may not have received the kill.
                 attempt.killed = ending.map(|_| self.now.monotonic);
-                if !element.waits_on_agent() {
-                    self.view.shares.begin(&job.user, attempt.cost);
-                }
                 self.attempts.insert(id, attempt);
             }
             Phase::Over => {}

@@ -14,6 +14,7 @@ impl Batch {
     /// Forgets jobs that were over long ago, and the oldest of those whose elements are too many; none for which another
     /// waits.
     pub(crate) fn forget_old(&mut self) {
+        self.forget_records();
         let keep = u64::try_from(self.config.keep.as_millis()).unwrap_or(u64::MAX);
         let ended = |job: &Arc<Job>| {
             Some((
@@ -27,7 +28,7 @@ impl Batch {
         let mut kept: usize = over.iter().map(|(_, _, size)| size).sum();
         for (ended_ms, id, size) in over {
             let is_old = kept > self.config.keep_max || ended_ms.saturating_add(keep) <= self.now.wall.0;
-            if is_old && !self.dependencies.is_awaited(id) {
+            if is_old && !self.dependencies.is_awaited(id) && !self.view.backlog.has_job(id) {
                 self.forget(id);
                 kept -= size;
             }

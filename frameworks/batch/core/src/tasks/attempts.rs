@@ -19,6 +19,8 @@ pub(crate) struct Attempt {
     pub(crate) is_done: bool,
     /// When its tasks were asked to end last.
     pub(crate) killed: Option<Monotonic>,
+    /// When its executors were last told what has changed since its launch. None: nothing has.
+    pub(crate) controlled: Option<Monotonic>,
     /// What it costs while it runs, in processors.
     pub(crate) cost: f64,
     /// When its first task started, by the clock of that task's agent.
@@ -75,6 +77,7 @@ impl Attempt {
             cause: None,
             is_done: false,
             killed: None,
+            controlled: None,
             cost,
             started: None,
             ends_chain: None,

@@ -36,15 +36,16 @@ impl Batch {
             placements.extend(place_tasks(node, number, *tasks, demand, &key));
             at.resize(placements.len(), *index);
             round.free[*index] = node.packing.left().quantities();
-            if let Some(kept) = &mut round.reservation {
-                kept.use_up(&node.agent, &demand.amounts_on(&node.info, *tasks), ends_ms);
+            for kept in &mut round.kept {
+                kept.reservation.use_up(&node.agent, &demand.amounts_on(&node.info, *tasks), ends_ms);
             }
         }
+        let may_have_successors = job.successors() > 0 && !job.has_grown(id.index);
         let task = self.begin_attempt(round, id, (&placements, &at), key, None);
         if demand.tasks > 1 || job.spec.exclusive {
             places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);
             round.gangs.push(Gang(places.iter().map(|(index, _)| *index).collect()));
-        } else if let Some((task, placement)) = task.zip(placements.pop()).filter(|_| job.successors() > 0) {
+        } else if let Some((task, placement)) = task.zip(placements.pop()).filter(|_| may_have_successors) {
             round.chain_heads.push(ChainHead { element: id, task, node: at[0], placement });
         }
     }
@@ -54,17 +55,19 @@ impl Batch {
         if self.job(job).is_some_and(|job| job.spec.has_launcher()) { (self.config.key)() } else { String::new() }
     }
 
-    /// Stores a new attempt and adds its tasks to the round, as successors if `first` names a task. `at` has the node of each
-    /// placement. Returns the id of its last task.
+    /// Stores a new attempt and adds its tasks to the round, as successors if `chain` names the first task and the
+    /// last element of one. `at` has the node of each placement. Returns the id of its last task.
     pub(crate) fn begin_attempt(
         &mut self,
         round: &mut Round,
         id: ElementId,
         (placements, at): (&[Placement], &[usize]),
         key: String,
-        first: Option<&TaskId>,
+        chain: Option<(&TaskId, ElementId)>,
     ) -> Option<TaskId> {
-        let job = self.view.jobs.get(&id.job)?;
+        let (job, first) = (self.view.jobs.get(&id.job)?, chain.map(|(first, _)| first));
+        let grown = job.has_grown(id.index).then(|| Job { spec: job.spec_of(id.index), ..Job::clone(job) });
+        let job = grown.as_ref().unwrap_or(job);
         let fresh = Element::new(self.now.wall.0);
         let before = self.element(id).unwrap_or(&fresh);
         let element = Element {
@@ -90,12 +93,10 @@ impl Batch {
             round.nodes[*index].launched.push(task);
         }
         let attempt = attempts::Attempt { ends_chain: Some(1), ..attempts::Attempt::of(&element, &job.spec) };
-        if first.is_none() {
-            self.view.shares.begin(&job.user, attempt.cost);
-        }
         self.record_array_start(id.job);
         self.attempts.insert(id, attempt);
         self.put_element(id, element);
+        self.count_begin(id, chain.map(|(_, last)| last));
         // The round goes on with the jobs that may begin now.
         self.update_queue(id.job);
         last

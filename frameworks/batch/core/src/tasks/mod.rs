@@ -2,6 +2,7 @@
 
 pub(crate) mod attempts;
 mod command_line;
+pub(crate) mod control;
 mod environment;
 mod hostnames;
 pub(crate) mod launch;
@@ -99,7 +100,8 @@ impl Attempt<'_> {
 
     fn labels(&self) -> BTreeMap<String, String> {
         let owner = (self.job.user != ANONYMOUS).then(|| (OWNER_LABEL.to_owned(), self.job.user.clone()));
-        owner.into_iter().chain(["job", JOB_LABEL].map(|label| (label.to_owned(), self.job.id.to_string()))).collect()
+        let job = ["job", JOB_LABEL].map(|label| (label.to_owned(), self.job.id.to_string()));
+        owner.into_iter().chain(job).chain(self.job.script_labels(self.id.index)).collect()
     }
 
     /// The variables that hold the script, or say where to download it.

@@ -1,10 +1,11 @@
 //! Handles the status updates of tasks: reconciles, kills, retries and ends elements.
 
-use super::attempts::{Attempt, RankState, TaskEnd, Verdict};
+use super::{
+    attempts::{Attempt, RankState, TaskEnd, Verdict},
+    control::REPEAT_EVERY,
+};
 use crate::{
-    Batch, Body, Element, ElementId, End, Ending, Outcome, Phase, RankId,
-    scheduler::fair_share,
-    store::{self, Key},
+    Batch, Body, Element, ElementId, End, Ending, Grown, Job, Outcome, Phase, RankId, scheduler::fair_share, store::Key,
 };
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query,
@@ -118,6 +119,10 @@ impl Batch {
             *rank = state;
         }
         let runs = attempt.runs();
+        if state == RankState::Running && runs && attempt.controlled.is_some() {
+            // Its executors may not have had the tasks when they were told.
+            self.send_control(id.element);
+        }
         if let Some(element) = self.element(id.element).filter(|element| runs && element.running_ms.is_none()).cloned()
         {
             if element.is_successor {
@@ -170,21 +175,25 @@ impl Batch {
 
     /// Asks the tasks of an element to end that are not over.
     pub(crate) fn kill(&mut self, id: ElementId) {
-        let tasks = self.tasks_of(id);
+        let (tasks, policy) = (self.tasks_of(id), self.kill_policy(id));
         let Some(attempt) = self.attempts.get_mut(&id) else { return };
         attempt.killed = Some(self.now.monotonic);
         let left = tasks.into_iter().zip(&attempt.ranks).filter(|(_, rank)| **rank != RankState::Over);
         let left: Vec<TaskId> = left.map(|(task, _)| task).collect();
-        self.outbox.push(Body::Kill(left, KillPolicy::default()));
+        self.outbox.push(Body::Kill(left, policy));
     }
 
-    /// Kills again what should have ended by now.
+    /// Kills again what should have ended by now, and repeats the changes of running attempts.
     pub(crate) fn kill_again(&mut self) {
         let before = self.now.monotonic;
         let is_due = |attempt: &Attempt| attempt.killed.is_some_and(|killed| before >= killed + KILL_EVERY);
-        let due: Vec<ElementId> = self.attempts.iter().filter(|(_, one)| is_due(one)).map(|(id, _)| *id).collect();
-        for id in due {
-            self.kill(id);
+        let repeats = |attempt: &Attempt| attempt.controlled.is_some_and(|sent| before >= sent + REPEAT_EVERY);
+        let due = self.attempts.iter().filter(|(_, one)| is_due(one) || repeats(one));
+        for (id, kills) in due.map(|(id, one)| (*id, is_due(one))).collect::<Vec<_>>() {
+            self.send_control(id);
+            if kills {
+                self.kill(id);
+            }
         }
     }
 
@@ -218,48 +227,35 @@ impl Batch {
         let chain_started = self.leave_chain(id.job, &attempt);
         self.update_chain_length(id, &mut element, &attempt, chain_started);
         let Some(job) = self.job(id.job).cloned() else { return };
-        let ending = match element.phase {
-            Phase::Active { ending } => ending,
-            Phase::Waiting { .. } | Phase::Over => None,
-        };
+        let is_unasked = element.phase == Phase::Active { ending: None } || element.preemption().is_some();
         let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
         let is_unstarted = verdict == Verdict::NeverRan || (element.is_successor && attempt.was_killed_unstarted());
         let is_unstarted = is_unstarted && element.running_ms.is_none();
         element.unstarted += u32::from(is_unstarted);
-        let (outcome, wait) = match (ending, verdict) {
-            (Some(Ending::Cancelled), _) => (Outcome::Cancelled, None),
-            (Some(Ending::Requeued), _) => (Outcome::Cancelled, Some(Duration::ZERO)),
-            (_, Verdict::Succeeded) => (Outcome::Completed, None),
-            (_, Verdict::NeverRan) => (Outcome::NodeFail, Some(Duration::ZERO)),
-            (_, Verdict::Lost) => (Outcome::NodeFail, job.spec.requeue.then_some(Duration::ZERO)),
-            (_, Verdict::Impossible) => (Outcome::Failed, None),
-            (_, Verdict::Ended(Outcome::Timeout)) => (Outcome::Timeout, None),
-            (_, Verdict::Ended(outcome)) => {
-                element.failures += 1;
-                let again = element.failures <= job.spec.retries;
-                (outcome, again.then(|| job.spec.retry_delay(element.failures)))
-            }
-        };
+        let (outcome, wait, grown) = self.next_step(&job, &mut element, verdict);
         let cause =
             attempt.cause.unwrap_or(TaskEnd { verdict, exit_code: Some(0), signal: None, message: String::new() });
         let (exit_code, signal, message) = (cause.exit_code, cause.signal, cause.message);
         let hint = exit_code.and_then(|code| crate::tasks::explain_exit(&job.spec, code));
         let message = attempt.start_failure.or_else(|| Some(format!("{message}; {}", hint?))).unwrap_or(message);
+        let by = element.preemption().filter(|_| outcome == Outcome::Preempted).map(|preempted| preempted.by);
+        let message = by.map_or(message, |by| format!("preempted by job {by}"));
         element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
         element.consumed = crate::ResourceUsage::of(attempt.terminal_updates.iter());
         if !attempt.is_followed {
-            self.free(id, &job.spec, &element);
+            self.free(id, &element.spec_for_attempt(&job.spec), &element);
         }
+        element.grown = grown.or(element.grown);
         if is_unstarted && element.is_successor {
             element.ranks.clear();
         }
-        let usage = self.view.shares.end(&job.user, attempt.cost, element.begun_ms, now);
-        self.outbox.put(&Key::Usage(job.user.clone()), store::usage(usage));
+        self.end_share(&job, attempt.cost, element.begun_ms);
+        self.count_end(id);
         // While it is shared, changing the job would copy it.
         drop(job);
         match wait {
             Some(wait) => {
-                if ending.is_none() && !is_unstarted {
+                if is_unasked && !is_unstarted {
                     self.record_retry(id, &element, wait);
                 }
                 let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
@@ -268,6 +264,40 @@ impl Batch {
             None => self.put_element(id, Element { phase: Phase::Over, ..element }),
         }
         attempt.terminal_updates.into_iter().for_each(|status| self.acknowledge(status));
+    }
+
+    /// The outcome of an attempt that is over, the time until the next one if there is one, and its larger request.
+    fn next_step(
+        &self,
+        job: &Job,
+        element: &mut Element,
+        verdict: Verdict,
+    ) -> (Outcome, Option<Duration>, Option<Grown>) {
+        let ending = match element.phase {
+            Phase::Active { ending } => ending,
+            Phase::Waiting { .. } | Phase::Over => None,
+        };
+        // A task only succeeds before its signal arrives. With several, the signal to another may have ended it.
+        let was_done = verdict == Verdict::Succeeded && element.ranks.len() == 1;
+        let stopped = if element.preemption().is_some() { Outcome::Preempted } else { Outcome::Cancelled };
+        let (outcome, wait) = match (ending.filter(|_| stopped == Outcome::Cancelled || !was_done), verdict) {
+            (Some(Ending::Cancelled), _) => (stopped, None),
+            (Some(Ending::Requeued), _) => (stopped, Some(Duration::ZERO)),
+            (_, Verdict::Succeeded) => (Outcome::Completed, None),
+            (_, Verdict::NeverRan) => (Outcome::NodeFail, Some(Duration::ZERO)),
+            (_, Verdict::Lost) => (Outcome::NodeFail, job.spec.requeue.then_some(Duration::ZERO)),
+            (_, Verdict::Impossible) => (Outcome::Failed, None),
+            (_, Verdict::Ended(outcome)) => {
+                let grown = self.grow(job, element, outcome);
+                if outcome == Outcome::Timeout && grown.is_none() {
+                    return (outcome, None, None);
+                }
+                element.failures += 1;
+                let again = grown.is_some() || element.failures <= job.spec.retries;
+                return (outcome, again.then(|| job.spec.retry_delay(element.failures)), grown);
+            }
+        };
+        (outcome, wait, None)
     }
 
     /// What reconciliation answers has no number, and nobody waits for its acknowledgement.
@@ -284,6 +314,7 @@ impl Attempt {
         let (each, per_node) = spec.needs();
         let (each, per_node) = (fair_share::cost(&each), fair_share::cost(&per_node));
         let cost = |rank: &crate::Rank| (each * f64::from(spec.pieces_at(rank))).max(per_node).max(rank.cpus.into());
-        Self::new(element.ranks.len(), element.ranks.iter().map(cost).sum())
+        let controlled = element.control.as_ref().map(|_| proto_types::time::Monotonic::default());
+        Self { controlled, ..Self::new(element.ranks.len(), element.ranks.iter().map(cost).sum()) }
     }
 }

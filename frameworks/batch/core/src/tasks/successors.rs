@@ -4,7 +4,7 @@
 use super::attempts::Attempt;
 use crate::{
     Batch, Element, ElementId, Job, JobId,
-    scheduler::round::{Round, TURNS_MAX},
+    scheduler::round::{Kept, Round, TURNS_MAX},
     tasks::Placement,
 };
 use proto_types::{TaskId, time::Wall};
@@ -83,10 +83,18 @@ impl Job {
 
 impl Batch {
     /// Puts elements that could not start behind those that did, in turns. Nothing is put in the way of another job that has
-    /// the reservation.
+    /// the reservation. A chain counts once for limits. Its agent drops a successor that has waited for a second, which the
+    /// check of its first task against reservations and maintenance allows for.
     pub(crate) fn add_successors(&mut self, round: &mut Round) {
         let mut chain_heads = std::mem::take(&mut round.chain_heads);
-        chain_heads.retain(|first| round.reserved_for.is_none_or(|job| job == first.element.job));
+        chain_heads.retain(|first| {
+            let partition = self.job(first.element.job).and_then(|job| job.spec.partition());
+            let is_in_the_way = |kept: &Kept| {
+                kept.partition.as_deref().is_none_or(|name| Some(name) == partition)
+                    || kept.reservation.needs(&round.nodes[first.node].agent)
+            };
+            !round.kept.iter().any(|kept| kept.job != first.element.job && is_in_the_way(kept))
+        });
         let count = chain_heads.len() as u64;
         // Chains of different lengths end at different times, so the others work while one waits for its next offer.
         let chain = |(number, first): (u64, ChainHead)| {
@@ -105,11 +113,20 @@ impl Batch {
     fn add_successor(&mut self, round: &mut Round, chain: &mut Chain) -> bool {
         let ChainHead { element: ElementId { job, .. }, task, node, placement } = &chain.first;
         let has_room = round.nodes[*node].is_open() && round.turns < TURNS_MAX;
-        let next = self.job(*job).and_then(|job| job.ready.get_min()).filter(|_| has_room);
-        let Some(id) = next.map(|index| ElementId { job: *job, index: *index }) else { return false };
+        // A retry that needs more does not fit into the resources of the chain.
+        let next = self.job(*job).and_then(|job| job.ready.get_min().filter(|index| !job.has_grown(**index)));
+        let Some(id) = next.filter(|_| has_room).map(|index| ElementId { job: *job, index: *index }) else {
+            return false;
+        };
         self.chains.entry(task.clone()).or_default().others += 1;
         self.view.job_mut(*job).into_iter().for_each(|job| job.chained += 1);
-        self.begin_attempt(round, id, (std::slice::from_ref(placement), &[*node]), self.key_for(*job), Some(task));
+        self.begin_attempt(
+            round,
+            id,
+            (std::slice::from_ref(placement), &[*node]),
+            self.key_for(*job),
+            Some((task, chain.last)),
+        );
         round.turns += 1;
         let before = self.attempts.get_mut(&chain.last).and_then(|attempt| {
             attempt.is_followed = true;
@@ -127,7 +144,7 @@ impl Batch {
     /// A successor has started or is ending. From now on it counts for its user's share.
     pub(crate) fn on_successor_start(&mut self, id: ElementId) {
         if let Some((job, attempt)) = self.view.jobs.get(&id.job).zip(self.attempts.get(&id)) {
-            self.view.shares.begin(&job.user, attempt.cost);
+            self.view.shares.begin(&self.view.policy, job, attempt.cost);
         }
         self.dependencies.touch_element(id);
     }

@@ -87,7 +87,7 @@ fn no_room_is_reserved_where_the_job_could_not_start() {
             plan(&mut world, "a", 250);
         }
         let large = submit(&mut world, r#""cpus": 2, "time_limit_seconds": 200"#);
-        assert_eq!(world.view().expected, Some((large, world.now.wall.0 + 300_000)));
+        assert_eq!(world.view().expected(large), Some(world.now.wall.0 + 300_000));
         let later = submit(&mut world, r#""cpus": 1, "time_limit_seconds": 1000"#);
         assert_eq!(world.job(later).tally.active, 0, "it would delay the large job");
     }

@@ -122,7 +122,7 @@ fn updates_change_what_jobs_wait_for() {
     assert!(!update(&mut world, held, json!({"dependency": "afterok:3"})), "a cycle");
     assert!(update(&mut world, namesake, json!({"name": "other"})));
     assert!(update(&mut world, follower, json!({"dependency": "afterok:5", "time_limit_seconds": 9})));
-    assert!(!update(&mut world, namesake, json!({"time_limit_seconds": 9})), "it runs");
+    assert!(!update(&mut world, namesake, json!({"resources": {"tasks": 2}})), "it runs");
     world.crash_after = Some(0);
     assert!(update(&mut world, held, json!({"requeue": false})));
     assert_eq!(world.running(), ["5_1.1.0"]);

@@ -16,7 +16,7 @@ fn estimate(world: &mut World, spec: &str) -> String {
         info,
         free: free.quantities(),
     });
-    match world.view().estimate_start(JobId(3), spec, &cluster, &agents.collect::<Vec<_>>(), world.now.wall) {
+    match world.view().estimate_start((JobId(3), "ann"), spec, &cluster, &agents.collect::<Vec<_>>(), world.now.wall) {
         StartEstimate::Starts { start_ms, hosts, .. } => {
             format!("{:?} {}", start_ms.map(|at| (at - world.now.wall.0) / 1000), hosts.join(","))
         }

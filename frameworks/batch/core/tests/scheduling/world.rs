@@ -69,10 +69,17 @@ pub(crate) struct Task {
 /// The framework, the cluster that it runs on, and what it stored.
 pub(crate) struct World {
     pub(crate) batch: Batch,
+    /// The settings of the next leader.
+    pub(crate) config: Config,
     pub(crate) tasks: BTreeMap<TaskId, Task>,
     pub(crate) now: Now,
     /// What was recorded for the history.
     pub(crate) events: Vec<Event>,
+    pub(crate) mail: Vec<batch_core::MailMessage>,
+    /// What was sent to executors.
+    pub(crate) controls: Vec<batch_core::TaskControl>,
+    /// How many offers were made.
+    pub(crate) offered: usize,
     agents: BTreeMap<String, Agent>,
     pub(crate) store: BTreeMap<String, Vec<u8>>,
     committed: CommitNumber,
@@ -82,7 +89,7 @@ pub(crate) struct World {
     told: VecDeque<Input>,
     answers: BTreeMap<RequestId, Result<Answer, Refused>>,
     numbers: u64,
-    suppressed: bool,
+    pub(crate) suppressed: bool,
     /// After so many effects the leader dies; none: never.
     pub(crate) crash_after: Option<u32>,
     /// Whether the master knows successors.
@@ -99,9 +106,13 @@ impl World {
         let now = Now { monotonic: Monotonic(Duration::from_secs(1)), wall: Wall(1_000_000) };
         let mut world = Self {
             batch: Batch::new(Config::default(), now),
+            config: Config::default(),
             tasks: BTreeMap::new(),
             now,
             events: Vec::new(),
+            mail: Vec::new(),
+            controls: Vec::new(),
+            offered: 0,
             agents: agents.iter().map(|(name, resources)| ((*name).to_owned(), Agent::new(name, resources))).collect(),
             store: BTreeMap::new(),
             committed: CommitNumber(0),
@@ -142,7 +153,7 @@ impl World {
     pub(crate) fn crash(&mut self) {
         self.effects.clear();
         self.committed = CommitNumber(0);
-        self.batch = Batch::recover(Config::default(), &self.store, self.now).expect("what was stored");
+        self.batch = Batch::recover(self.config.clone(), &self.store, self.now).expect("what was stored");
         self.subscribe();
     }
 
@@ -199,6 +210,9 @@ impl World {
                     }
                 }
             }
+            // Tasks with so much time are ended by the tests.
+            Body::Kill(_, policy) if policy.drain.or(policy.grace).is_some_and(|time| time.as_secs() >= 60) => {}
+            Body::Control(_, control) => self.controls.push(control),
             Body::Kill(tasks, _) => tasks.iter().for_each(|task| self.end(task.as_str(), TaskState::Killed, None)),
             Body::Acknowledge(status) => drop(self.updates.remove(&status.task)),
             Body::Suppress => self.suppressed = true,
@@ -226,6 +240,7 @@ impl World {
                     }
                 }
             }
+            Body::Mail(message) => self.mail.push(*message),
             Body::Record(event) => self.events.push(*event),
             Body::Reply(request, answer) => drop(self.answers.insert(request, answer)),
         }
@@ -381,6 +396,7 @@ impl World {
                 unavailability: agent.maintenance,
             });
         }
+        self.offered += offers.len();
         let any = !offers.is_empty();
         if any {
             self.told.push_back(Input::Scheduler(SchedulerEvent::Offers(offers)));
@@ -394,7 +410,10 @@ impl World {
             self.now.monotonic = self.now.monotonic + Duration::from_secs(1);
             self.now.wall.0 += 1000;
             let late = |task: &Task| {
-                let limit = task.info.max_completion_time.filter(|_| !task.state.is_terminal());
+                let control = self.controls.iter().rev().find(|control| control.task == task.info.id);
+                let limit = control
+                    .map_or(task.info.max_completion_time, |one| one.time_limit_seconds.map(Duration::from_secs));
+                let limit = limit.filter(|_| !task.state.is_terminal());
                 limit.is_some_and(|limit| task.began + limit.as_millis() as u64 <= self.now.wall.0)
             };
             let late: Vec<TaskId> =

@@ -82,7 +82,7 @@ async fn why(context: &PageContext, job: &Job) -> Option<String> {
     // Problems name only the first jobs.
     let description = context.console.descriptions.borrow().clone();
     let is_judged = job.tally.active == 0 && description.is_recent(now()) && description.at.0 >= job.submitted_ms;
-    if let Some(reason) = is_judged.then(|| description.cluster.why_never(job)).flatten() {
+    if let Some(reason) = is_judged.then(|| context.view.why_never(&description.cluster, job, now().wall.0)).flatten() {
         return Some(format!("It can never start. {reason}"));
     }
     let why = context.view.why(job.id, now())?;

@@ -7,6 +7,7 @@ mod fair_share;
 mod job;
 mod output;
 mod queue;
+mod usage;
 
 use super::{Api, Failure, caller::Identified, jobs::LeaderTerm};
 use crate::{problem_detector::Description, term::Term};
@@ -27,17 +28,23 @@ use tokio::sync::watch;
 use web_console::{Area, Body, Cluster, Frame, Page, PageRequest, Section, places::BATCH};
 
 /// The pages that list jobs, with their paths.
-const TABS: [(&str, &str); 4] =
-    [("Queue", "/ui"), ("Arrays", "/ui/arrays"), ("Ended", "/ui/jobs"), ("Fair shares", "/ui/shares")];
+const TABS: [(&str, &str); 5] = [
+    ("Queue", "/ui"),
+    ("Arrays", "/ui/arrays"),
+    ("Ended", "/ui/jobs"),
+    ("Fair shares", "/ui/shares"),
+    ("Usage", "/ui/usage"),
+];
 
 /// The routes of [`router`]. The core decides which jobs a caller may see and change.
-pub(super) const ROUTES: [Route; 11] = [
+pub(super) const ROUTES: [Route; 12] = [
     Route::new("GET", "/", Need::Caller),
     Route::new("GET", "/ui", Need::Caller),
     Route::new("GET", "/ui/arrays", Need::Caller),
     Route::new("GET", "/ui/jobs", Need::Caller),
     Route::new("GET", "/ui/jobs/{id}", Need::Caller),
     Route::new("GET", "/ui/shares", Need::Caller),
+    Route::new("GET", "/ui/usage", Need::Caller),
     Route::new("GET", "/ui/output", Need::Caller).stream(),
     Route::new("POST", actions::CANCEL, Need::Caller).changes("cancel job"),
     Route::new("POST", actions::HOLD, Need::Caller).changes("hold job"),
@@ -77,6 +84,7 @@ pub(super) fn router() -> Router<Api> {
         .route("/ui/jobs", get(queue::ended))
         .route("/ui/jobs/{id}", get(job::show))
         .route("/ui/shares", get(fair_share::list))
+        .route("/ui/usage", get(usage::show))
         .route("/ui/output", get(output::follow))
         .route("/ui/changes", get(changes))
         .route(actions::CANCEL, post(actions::cancel))

@@ -15,6 +15,7 @@ use crate::{
         messages::Stream,
         wire::{Frame, Kind},
     },
+    supervisor::time_limit::is_preempted,
 };
 use batch_core::{
     ResourceUsage,
@@ -150,6 +151,11 @@ impl<'a> Running<'a> {
                 }
                 () = sleep(STALL), if self.is_interrupted && self.writer.is_busy() => self.writer.abandon(),
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => {
+                    if self.is_ending && is_preempted(self.layout.step.variable("PROFFER_SANDBOX").as_ref()) {
+                        // The agent kills the tasks after the preemption's own grace period.
+                        self.deadline = None;
+                        continue;
+                    }
                     if self.is_ending {
                         self.fatal_signals.insert(libc::SIGKILL);
                         return Ok(self.result(128 + libc::SIGKILL));

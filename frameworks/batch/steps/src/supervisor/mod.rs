@@ -10,6 +10,7 @@ mod server;
 mod slots;
 mod streams;
 mod task;
+pub(crate) mod time_limit;
 mod usage;
 
 pub(crate) use process::open_output;
@@ -23,7 +24,7 @@ use crate::{
         messages::SignalScope,
     },
 };
-use batch_core::slurm::{SUPERVISOR_CONFIG, SupervisorConfig, Variables};
+use batch_core::slurm::{SUPERVISOR_CONFIG, SupervisorConfig, Variables, Warning};
 use environment::NodeEnvironment;
 use forked::Started;
 use nix::{
@@ -40,6 +41,7 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::{Duration, Instant},
 };
+use time_limit::TimeLimit;
 use tokio::{
     signal::unix::{SignalKind, signal},
     sync::Notify,
@@ -52,6 +54,12 @@ const END_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The agent signals a job's processes one by one, so the script may end this long before the supervisor's SIGTERM arrives.
 const SIGNAL_SPREAD: Duration = Duration::from_millis(100);
+
+/// The time between two looks for a new time limit, while a signal has to announce it.
+const LIMIT_POLL: Duration = Duration::from_secs(1);
+
+/// The signals with which a preemption may begin, besides SIGTERM. All processes get them, but they are meant for the job's own.
+const PREEMPTION_SIGNALS: [i32; 4] = [libc::SIGHUP, libc::SIGINT, libc::SIGUSR1, libc::SIGUSR2];
 
 struct Supervisor {
     key: String,
@@ -100,7 +108,7 @@ pub async fn supervise() -> Result<i32, Error> {
     // A framework on loopback has no users on other machines.
     let is_alone = config.capacities.len() == 1 && supervisor.node_env.variable("PROFFER_BATCH").starts_with("127.");
     tokio::spawn(server::listen_on_port(Arc::clone(&supervisor), is_alone));
-    let limit = config.time_limit_seconds.and_then(|seconds| started.checked_add(Duration::from_secs(seconds)));
+    let limit = TimeLimit { started, launch_seconds: config.time_limit_seconds };
     let work = async {
         match (&config.script, running) {
             (Some(_), Some(running)) => script::take_over(&supervisor, limit, running).await,
@@ -110,7 +118,7 @@ pub async fn supervise() -> Result<i32, Error> {
     };
     let status = tokio::select! {
         status = work => status,
-        never = supervisor.warn(&config, started) => match never {},
+        never = supervisor.warn(config.warning, limit) => match never {},
         never = Box::pin(supervisor.report_changes()) => match never {},
     };
     if let Err(error) = &status {
@@ -162,6 +170,9 @@ impl Supervisor {
 
     fn start(node_env: NodeEnvironment) -> Result<Arc<Self>, Error> {
         let mut terminate = signal(SignalKind::terminate()).map_err(Error::here("cannot listen for signals"))?;
+        for number in PREEMPTION_SIGNALS {
+            drop(signal(SignalKind::from_raw(number)).map_err(Error::here("cannot listen for signals"))?);
+        }
         let (key, ending) = (allocation::key(&node_env.own)?, CancellationToken::new());
         let cancel = ending.clone();
         tokio::spawn(async move { terminate.recv().await.map(|()| cancel.cancel()) });
@@ -218,15 +229,22 @@ impl Supervisor {
         }
     }
 
-    /// Sends the signal that announces the time limit.
-    async fn warn(&self, config: &SupervisorConfig, started: Instant) -> std::convert::Infallible {
-        if let (Some(warning), Some(limit)) = (config.warning, config.time_limit_seconds) {
+    /// Sends the signal that announces the time limit. It is sent again before a new limit.
+    async fn warn(&self, warning: Option<Warning>, limit: TimeLimit) -> std::convert::Infallible {
+        let Some(warning) = warning else { return pending().await };
+        let mut is_sent = false;
+        loop {
             // A signal at the very start would kill the job before it has installed its handler.
-            let seconds = if warning.seconds < limit { limit - warning.seconds } else { (limit / 2).min(30) };
-            sleep(Duration::from_secs(seconds).saturating_sub(started.elapsed())).await;
-            self.signal(warning.signal, if warning.to_script { SignalScope::Script } else { SignalScope::Steps });
+            let due = |limit: u64| if warning.seconds < limit { limit - warning.seconds } else { (limit / 2).min(30) };
+            let due = limit.seconds(self.node_env.sandbox()).map(due).map(Duration::from_secs);
+            let left = due.map(|due| due.saturating_sub(limit.started.elapsed()));
+            let was_sent = is_sent;
+            is_sent = left.map_or(was_sent, |left| left.is_zero());
+            if is_sent && !was_sent {
+                self.signal(warning.signal, if warning.to_script { SignalScope::Script } else { SignalScope::Steps });
+            }
+            sleep(left.filter(|left| !left.is_zero()).map_or(LIMIT_POLL, |left| left.min(LIMIT_POLL))).await;
         }
-        pending().await
     }
 
     fn signal(&self, signal: i32, scope: SignalScope) {

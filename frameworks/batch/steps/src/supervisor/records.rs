@@ -27,6 +27,9 @@ use tokio::time::{sleep, timeout};
 /// The least time between two reports, and before the first one, so that a short job only sends its last.
 const PAUSE: Duration = Duration::from_millis(200);
 
+/// The time before a report that was not answered is sent again.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
+
 /// The longest time that the end of a job waits for its last report.
 const TIMEOUT: Duration = Duration::from_secs(1);
 
@@ -92,12 +95,16 @@ impl Records {
 }
 
 impl Supervisor {
-    /// Reports the steps whenever they have changed.
+    /// Reports the steps whenever they have changed, until the framework has them.
     pub(super) async fn report_changes(&self) -> Infallible {
         loop {
             sleep(PAUSE).await;
             self.until(|state| state.records.has_changes.then_some(())).await;
             self.report_steps().await;
+            while !self.state().records.is_answered {
+                sleep(RETRY_PAUSE).await;
+                self.report_steps().await;
+            }
         }
     }
 

@@ -7,6 +7,7 @@ use super::{
     mirror::{Files, Mirror},
     process::{self, about, open_output},
     records::now_ms,
+    time_limit::TimeLimit,
 };
 use crate::{Error, forked::handover::Handover, process::child, protocol::messages::Task, script_download};
 use batch_core::slurm::{SCRIPT, SCRIPT_JOB, Script};
@@ -24,17 +25,13 @@ use std::{
     },
     path::Path,
     process::ExitStatus,
-    time::{Duration, Instant},
 };
-
-/// The agent's clock for the time limit starts at most this much earlier than the supervisor's.
-const START_DELAY: Duration = Duration::from_secs(1);
 
 /// The name of the script in the sandbox.
 pub(super) const FILE: &str = "slurm_script";
 
-/// Runs the script to its end. `limit` is when the agent will end the job.
-pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<Instant>) -> Result<ExitStatus, Error> {
+/// Runs the script to its end.
+pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: TimeLimit) -> Result<ExitStatus, Error> {
     enter(script)?;
     let (mut output, mut errors) = outputs(script).map_err(Error::here("cannot open the job's output"))?;
     let sandbox = supervisor.node_env.sandbox();
@@ -55,7 +52,7 @@ pub(super) async fn run(supervisor: &Supervisor, script: &Script, limit: Option<
 /// The same for a script that the fork has started.
 pub(super) async fn take_over(
     supervisor: &Supervisor,
-    limit: Option<Instant>,
+    limit: TimeLimit,
     Handover { child, relay, errors, state }: Handover<Started>,
 ) -> Result<ExitStatus, Error> {
     let _mirror = Mirror::start(Files::adopt(state.mirrored), supervisor.node_env.sandbox());
@@ -91,12 +88,7 @@ async fn finish(
 }
 
 /// Waits for the script, and tells its standard error if it was cancelled or ran out of memory.
-async fn wait(
-    supervisor: &Supervisor,
-    script: Pid,
-    limit: Option<Instant>,
-    mut errors: File,
-) -> Result<ExitStatus, Error> {
+async fn wait(supervisor: &Supervisor, script: Pid, limit: TimeLimit, mut errors: File) -> Result<ExitStatus, Error> {
     supervisor.state().script = Some(script.as_raw());
     let ended = supervisor.ending.run_until_cancelled(child::wait(script)).await;
     if matches!(&ended, Some(Ok(status)) if status.signal().is_some()) {
@@ -104,8 +96,7 @@ async fn wait(
     }
     if supervisor.ending.is_cancelled() {
         let (job, host) = (supervisor.node_env.variable("SLURM_JOB_ID"), supervisor.node_env.host());
-        let why =
-            if limit.is_some_and(|limit| Instant::now() + START_DELAY >= limit) { " DUE TO TIME LIMIT" } else { "" };
+        let why = limit.cause(supervisor.node_env.sandbox());
         let now = proffer_client::datetime::show(now_ms());
         let line = format!("slurmstepd: error: *** JOB {job} ON {host} CANCELLED AT {now:.19}{why} ***\n");
         let _ = errors.write_all(line.as_bytes());

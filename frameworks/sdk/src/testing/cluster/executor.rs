@@ -99,7 +99,7 @@ impl Executor {
                 let result = if is_healthy { Ok(()) } else { Err("the test made it fail".to_owned()) };
                 self.push(Input::Probed { task, result });
             }
-            Effect::Abandon(_) | Effect::Release(_) => {}
+            Effect::Abandon(_) | Effect::Control(..) | Effect::Release(_) | Effect::RunScript(..) => {}
             Effect::Exit => self.has_exited = true,
         }
         None

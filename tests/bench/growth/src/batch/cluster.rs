@@ -1,7 +1,10 @@
 //! The batch framework's core with one agent.
 
 use anyhow::{Context, Result, ensure};
-use batch_core::{Batch, Body, Command, Config, Input, RequestId, Spec};
+use batch_core::{
+    Batch, Body, Command, Config, Input, RequestId, Spec,
+    policy::{Policy, PolicyChange},
+};
 use durable_core::{Effect, Machine};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Resources, Role, SchedulerEvent, TaskId, TaskState,
@@ -54,6 +57,21 @@ impl Cluster {
         })
     }
 
+    /// Applies a policy, and submits the jobs of these users. Nothing is offered meanwhile.
+    pub(super) fn fill(&mut self, policy: Policy, jobs: impl Iterator<Item = (String, Spec)>) -> Result<()> {
+        let apply = Command::ApplyPolicy(Box::new(PolicyChange { policy, ..PolicyChange::default() }));
+        let submissions = jobs.map(|(user, spec)| Command::Submit { user, spec: Box::new(spec) });
+        let mut commands = std::iter::once(apply).chain(submissions);
+        commands.try_for_each(|command| self.handle(Input::Command { request: RequestId(0), command }))
+    }
+
+    /// Offers what is free, even if it was refused.
+    pub(super) fn offer(&mut self) -> Result<()> {
+        let offer = self.offer.clone();
+        self.held.add(&std::mem::take(&mut self.offer.resources));
+        self.handle(Input::Scheduler(SchedulerEvent::Offers(vec![offer])))
+    }
+
     /// Lets tasks succeed, one after the other. Fails if none runs.
     pub(super) fn finish(&mut self, count: usize) -> Result<()> {
         (0..count).try_for_each(|_| {
@@ -72,9 +90,7 @@ impl Cluster {
     fn input(&mut self, input: Input) -> Result<()> {
         self.handle(input)?;
         while !self.is_suppressed && !self.is_refused && !self.offer.resources.is_empty() {
-            let offer = self.offer.clone();
-            self.held.add(&std::mem::take(&mut self.offer.resources));
-            self.handle(Input::Scheduler(SchedulerEvent::Offers(vec![offer])))?;
+            self.offer()?;
         }
         Ok(())
     }

@@ -4,7 +4,10 @@ mod cluster;
 
 use crate::{Cost, Operation};
 use anyhow::{Result, ensure};
-use batch_core::Spec;
+use batch_core::{
+    Spec,
+    policy::{Account, Limits, Policy},
+};
 use cluster::Cluster;
 
 pub(crate) fn operations() -> Vec<Operation> {
@@ -15,6 +18,8 @@ pub(crate) fn operations() -> Vec<Operation> {
         Operation { name: "batch-backlog", size_of: "waiting jobs", usual: 2000, run: backlog },
         Operation { name: "batch-ends-on-a-full-cluster", size_of: "running tasks", usual: 100, run: full_cluster },
         Operation { name: "batch-long-scripts", size_of: "elements", usual: 50, run: long_scripts },
+        Operation { name: "batch-pass-at-limits", size_of: "waiting jobs", usual: 10_000, run: pass_at_limits },
+        Operation { name: "batch-pass-starts-jobs", size_of: "waiting jobs", usual: 10_000, run: pass_starts_jobs },
     ]
 }
 
@@ -80,6 +85,42 @@ fn full_cluster(size: usize) -> Result<Cost> {
     let mut cluster = Cluster::new(size)?;
     cluster.submit(1, &array(3 * size)?)?;
     measure(cluster, size, |cluster| cluster.finish(size))
+}
+
+/// A cluster with room, on which each user has 100 waiting jobs of different sizes and may run one of them. Returns the
+/// number of users too.
+fn queue_with_limits(size: usize) -> Result<(Cluster, usize)> {
+    let users = size.div_ceil(100);
+    let per_user = Limits { cpus: Some(5), waiting_jobs: Some(100), ..Limits::default() };
+    let mut policy = Policy { per_user, ..Policy::default() };
+    for user in 0..users {
+        let limits = Limits { running_jobs: Some(1000), ..Limits::default() };
+        let parent = format!("faculty{}", user / 100);
+        policy.accounts.insert(parent.clone(), Account { limits, ..Account::default() });
+        let lab = Account { parent: Some(parent), limits, ..Account::default() };
+        policy.accounts.entry(format!("lab{}", user / 10)).or_insert(lab).users.push(format!("user{user}"));
+    }
+    let jobs = (0..size).map(|number| {
+        let (user, turn) = (number % users, number / users);
+        let spec = Spec { cpus: (3 + turn % 3) as f64, time_limit_seconds: Some(600 + 60 * turn as u64), ..job() };
+        (format!("user{user}"), spec)
+    });
+    let mut cluster = Cluster::new(10 * users)?;
+    cluster.fill(policy, jobs)?;
+    Ok((cluster, users))
+}
+
+/// One scheduling pass, which starts a job of every user.
+fn pass_starts_jobs(size: usize) -> Result<Cost> {
+    let (cluster, users) = queue_with_limits(size)?;
+    measure(cluster, users, Cluster::offer)
+}
+
+/// One scheduling pass, in which limits hold every job.
+fn pass_at_limits(size: usize) -> Result<Cost> {
+    let (mut cluster, users) = queue_with_limits(size)?;
+    cluster.offer()?;
+    measure(cluster, users, Cluster::offer)
 }
 
 /// Starts an array whose script has 110 kB.

@@ -6,9 +6,9 @@ use e2e::ports::own_port;
 use regex::Regex;
 
 /// The programs that a page may start, besides `proffer`.
-const PROGRAMS: [&str; 20] = [
-    "cat", "curl", "dig", "echo", "export", "grep", "ls", "mkdir", "printf", "sacct", "salloc", "sbatch", "sbcast",
-    "scancel", "scontrol", "seff", "sinfo", "squeue", "srun", "sstat",
+const PROGRAMS: [&str; 24] = [
+    "cat", "curl", "dig", "echo", "export", "grep", "ls", "mkdir", "printf", "sacct", "sacctmgr", "salloc", "sbatch",
+    "sbcast", "scancel", "scontrol", "seff", "sinfo", "sprio", "squeue", "sreport", "srun", "sshare", "sstat",
 ];
 
 /// Commands that start servers or choose their own cluster.

@@ -1,7 +1,6 @@
 //! Marked secrets are given to a cluster that logs everything, and turn up nowhere.
 
 mod places;
-mod postgres;
 mod search;
 
 use crate::{
@@ -13,11 +12,10 @@ use access::token::{SECRET_DIGITS, Token};
 use anyhow::{Result, ensure};
 use e2e::{
     cluster::manual::{ManualCluster, address},
-    external::zookeeper::Ensemble,
+    external::{postgres::Postgres, zookeeper::Ensemble},
     process::Process,
     wait::until,
 };
-use postgres::Postgres;
 use search::{LANDMARK, Piece, Secret, faults, read};
 use serde_json::{Value, json};
 use std::{fs, path::Path};

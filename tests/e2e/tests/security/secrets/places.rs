@@ -1,16 +1,13 @@
 //! Reads the places where a secret must not be.
 
-use super::{
-    postgres::Postgres,
-    search::{LANDMARK, Piece, read},
-};
+use super::search::{LANDMARK, Piece, read};
 use crate::{
     client::Client,
     cluster::{Cluster, Role},
     support::files_below,
 };
 use anyhow::{Result, ensure};
-use e2e::wait::until;
+use e2e::{external::postgres::Postgres, wait::until};
 use serde_json::Value;
 use std::{
     fs,

@@ -1,11 +1,12 @@
-//! A user who submits, cancels and requeues jobs, and releases the queue after a restore.
+//! A user who submits, cancels and requeues jobs, applies the policy, and releases the queue after a restore.
 
+use super::policy::{self, WIDE_CPUS};
 use crate::{
     agents::executors::PLAN_VARIABLE,
     kernel::{Event, rng::SeededRng},
     world::World,
 };
-use batch_core::{ANONYMOUS, Command, JobId, RequestId, Spec};
+use batch_core::{ANONYMOUS, Command, JobId, RequestId, Spec, policy::PolicyChange};
 
 /// The user submits nothing while so many jobs have not ended.
 const UNENDED_MAX: usize = 12;
@@ -15,6 +16,9 @@ impl World {
         self.plan_request(Event::JobUserActs);
         let Some((_, view)) = self.batch() else { return };
         let (unended, is_held): (Vec<JobId>, _) = (view.unended().map(|job| job.id).collect(), view.restore.is_held());
+        let lacks_policy = self.settings.job_policy && view.policy.is_empty();
+        // A second wide job would take a place of the small ones, which must keep coming.
+        let may_be_wide = view.unended().all(|job| job.spec.cpus < WIDE_CPUS);
         let request = self.next_request();
         let rng = &mut self.kernel.rngs.users;
         let command = match (rng.pick(&unended).copied(), rng.below(8)) {
@@ -23,6 +27,14 @@ impl World {
                 Command::ReleaseQueue
             }
             _ if self.faults_over => return,
+            _ if lacks_policy => {
+                self.kernel.note(format_args!("request {request}: apply the policy"));
+                let policy = policy::policy(self.settings.seed);
+                self.checker.policy_applied(policy.clone(), self.settings.jobs_have_the_agents());
+                Command::ApplyPolicy(Box::new(PolicyChange { policy, ..PolicyChange::default() }))
+            }
+            // Under a policy, most jobs are left alone, so that a job that starves is not cancelled first.
+            (Some(job), 0 | 1) if self.settings.job_policy && !job.0.is_multiple_of(4) => return,
             (Some(job), 0) => {
                 self.kernel.note(format_args!("request {request}: cancel job {job}"));
                 Command::Cancel { job, elements: None }
@@ -33,9 +45,13 @@ impl World {
             }
             _ if unended.len() >= UNENDED_MAX => return,
             (other, _) => {
-                let spec = Box::new(random_job(request, other, rng));
+                let (user, spec) = if self.settings.job_policy {
+                    policy::random_job(request, may_be_wide, rng)
+                } else {
+                    (ANONYMOUS.to_owned(), random_job(request, other, rng))
+                };
                 self.kernel.note(format_args!("request {request}: submit {}", spec.name));
-                Command::Submit { user: ANONYMOUS.to_owned(), spec }
+                Command::Submit { user, spec: Box::new(spec) }
             }
         };
         self.checker.job_requested(RequestId(request), &command);

@@ -2,6 +2,7 @@
 
 mod apps;
 mod jobs;
+pub(crate) mod policy;
 
 pub use apps::Definition;
 

@@ -7,7 +7,7 @@ use crate::{
 };
 use batch_core::{
     listing::{Amounts, Node},
-    slurm::{CLUSTER, PARTITION},
+    slurm::CLUSTER,
 };
 use serde_json::{Value, json};
 
@@ -61,6 +61,7 @@ pub(crate) fn job(job: &Entry) -> Value {
         ("job_id", json!(job.number())),
         ("job_resources", if row.run.is_some() { resources } else { json!({}) }),
         ("job_state", json!(row.state.name())),
+        ("licenses", json!(job.label("licenses"))),
         ("memory_per_cpu", json!(request.mem_per_cpu.then(|| job.least_memory()))),
         ("memory_per_node", json!((!request.mem_per_cpu).then(|| job.least_memory()))),
         ("name", json!(row.name)),
@@ -73,6 +74,7 @@ pub(crate) fn job(job: &Entry) -> Value {
         ("requeue", json!(request.requeue)),
         ("required_nodes", json!(details.required)),
         ("restart_cnt", json!(row.restarts)),
+        ("resv_name", json!(job.label("reservation"))),
         ("standard_error", json!(details.error)),
         ("standard_input", json!(details.input)),
         ("standard_output", json!(details.output)),
@@ -98,8 +100,8 @@ pub(crate) fn node(node: &Node) -> Value {
     let (states, features) = (nodes::states(node), nodes::features(node));
     let flags: Vec<String> = states[1..].iter().map(|flag| flag.to_ascii_uppercase()).collect();
     json!({
-        "name": node.name, "hostname": node.name, "address": node.name, "partitions": [PARTITION],
-        "state": states[0], "state_flags": flags, "reason": node.state.reason().unwrap_or_default(),
+        "name": node.name, "hostname": node.name, "address": node.name, "partitions": node.partitions,
+        "state": states[0], "state_flags": flags, "reason": node.reason_text().unwrap_or_default(),
         "cpus": node.total.cpus, "alloc_cpus": node.used.cpus, "idle_cpus": nodes::free_cpus(node),
         "sockets": node.total.cpus, "cores": 1, "threads": 1, "temporary_disk": node.disk,
         "real_memory": node.total.mem, "alloc_memory": node.used.mem,

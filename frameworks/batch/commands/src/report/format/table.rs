@@ -1,4 +1,4 @@
-//! The tables of `sacct` and `sstat`.
+//! The tables of `sacct`, `sstat`, `sshare` and `sacctmgr`.
 
 use super::{
     layout::Width,
@@ -74,6 +74,11 @@ pub(crate) struct Table<'a, T> {
 impl Style {
     pub(crate) fn units(&self) -> Units {
         self.units.map_or(Units::of(self.noconvert), Units::Fixed)
+    }
+
+    /// A table of fields that the caller has chosen.
+    pub(crate) const fn of_fields<T>(&self, fields: Vec<Field<T>>) -> Table<'_, T> {
+        Table { fields, style: self }
     }
 
     /// Chooses among fields in alphabetical order, by default the `usual` ones. `--helpformat` lists them and ends the command.

@@ -68,6 +68,7 @@ pub(crate) const FIELDS: &[Field<Record>] = &[
     ("ReqMem", 10, |line| line.of_job(line.job.units.mib(line.job.requested().mem))),
     ("ReqNodes", 8, |line| if line.is_step() { line.job.nodes() } else { line.job.request.nodes.into() }.to_string()),
     ("ReqTRES", 10, |line| line.of_job(line.tres(line.job.requested()))),
+    ("Reservation", 20, |line| line.of_job(line.job.label("reservation"))),
     ("Reserved", 10, |line| line.of_job(clock(line.job.waited()))),
     ("Restarts", 8, |line| line.of_job(line.job.row.restarts)),
     ("Start", 19, |line| moment(line.job.started_ms().or(line.job.row.end_ms), "Unknown")),
@@ -76,7 +77,7 @@ pub(crate) const FIELDS: &[Field<Record>] = &[
     ("StdIn", 20, |line| line.of_job(&line.job.details().input)),
     ("StdOut", 20, |line| line.of_job(&line.job.details().output)),
     ("Submit", 19, |line| moment(Some(line.job.row.submitted_ms), "Unknown")),
-    ("Suspended", 10, |_| clock(0)),
+    ("Suspended", 10, |line| clock(line.job.suspended_ms() / 1000)),
     ("SystemComment", 15, |line| line.of_job(&line.job.details().explanation)),
     ("SystemCPU", 10, |line| cpu_clock(line.job.consumed().map_or(0, |used| used.system_ms))),
     ("Timelimit", 10, |line| line.of_job(limit(line.job.request.time_limit_seconds, clock))),
@@ -94,7 +95,7 @@ pub(crate) const FIELDS: &[Field<Record>] = &[
 
 /// Slurm's fields for facts about jobs that Proffer does not record. They stay empty.
 pub(crate) const UNRECORDED: &str = "AdminComment,AssocID,BlockID,ConsumedEnergyRaw,Container,DBIndex,Flags,Layout,\
-    McsLabel,QOSRAW,ReqCPUFreq,Reservation,ReservationId,ResvCPU,ResvCPURAW,SubmitLine,WCKeyID";
+    McsLabel,QOSRAW,ReqCPUFreq,ReservationId,ResvCPU,ResvCPURAW,SubmitLine,WCKeyID";
 
 fn minutes(seconds: u64) -> String {
     seconds.div_ceil(60).to_string()
@@ -115,7 +116,7 @@ impl Record {
         match (self.job.row.state, self.job.row.run.as_ref().and_then(|run| run.ending)) {
             (State::Completing, Some(Ending::Cancelled)) => State::Ended(Outcome::Cancelled),
             (State::Completing, _) => State::Running,
-            (State::Ended(Outcome::Timeout | Outcome::NodeFail), _) if self.is_step() => {
+            (State::Ended(Outcome::Timeout | Outcome::NodeFail | Outcome::Preempted), _) if self.is_step() => {
                 State::Ended(Outcome::Cancelled)
             }
             (state, _) => state,
@@ -124,6 +125,10 @@ impl Record {
 
     fn state_text(&self) -> String {
         let state = self.state();
+        let is_requeued = self.job.row.run.as_ref().is_some_and(|run| run.ending == Some(Ending::Requeued));
+        if is_requeued && !self.is_step() && state == State::Ended(Outcome::Cancelled) {
+            return "REQUEUED".to_owned();
+        }
         match self.job.request.cancelled_by.filter(|_| !self.is_step() && state == State::Ended(Outcome::Cancelled)) {
             Some(uid) => format!("{} by {uid}", state.name()),
             None => state.name().to_owned(),
@@ -132,7 +137,8 @@ impl Record {
 
     /// The exit code and the signal. If the job was stopped, only its step shows them.
     pub(crate) fn exit(&self) -> (i32, i32) {
-        let was_stopped = matches!(self.state(), State::Ended(Outcome::Cancelled | Outcome::Timeout));
+        let was_stopped =
+            matches!(self.state(), State::Ended(Outcome::Cancelled | Outcome::Timeout | Outcome::Preempted));
         if was_stopped && !self.is_step() { (0, 0) } else { self.job.exit() }
     }
 

@@ -1,5 +1,6 @@
 //! `sacct`.
 
+pub(super) mod fetch;
 pub(crate) mod fields;
 
 use super::{
@@ -59,7 +60,7 @@ struct Options {
     /// Only jobs of these accounts
     #[arg(short = 'A', long)]
     accounts: Vec<String>,
-    /// Only jobs with these QOS labels
+    /// Only jobs with these QOS
     #[arg(short, long)]
     qos: Vec<String>,
     /// Only jobs with these wckeys
@@ -74,6 +75,9 @@ struct Options {
     /// Print a line for each element of an array
     #[arg(long)]
     array: bool,
+    /// Also show the attempts that were retried, requeued or preempted
+    #[arg(short = 'D', long)]
+    duplicates: bool,
     /// Show ids, states and exit codes
     #[arg(short, long)]
     brief: bool,
@@ -87,9 +91,9 @@ struct Options {
     style: Style,
     #[arg(short = 'M', long = "clusters", hide = true)]
     _clusters: Option<String>,
-    // These change nothing in one cluster with one record per job.
-    #[arg(short = 'L', long = "allclusters", hide = true, short_alias = 'D')]
-    #[arg(aliases = ["duplicates", "local", "federation"])]
+    // These change nothing in one cluster.
+    #[arg(short = 'L', long = "allclusters", hide = true)]
+    #[arg(aliases = ["local", "federation"])]
     _without_effect: bool,
 }
 
@@ -132,7 +136,7 @@ impl Options {
 
 /// Reads a moment, or none for `now`, which the framework's clock decides. Unlike in `--begin`, a time without a date is
 /// today, and a date without a year is in this year.
-fn moment(text: &str) -> Result<Option<u64>, Failure> {
+pub(super) fn moment(text: &str) -> Result<Option<u64>, Failure> {
     if text.eq_ignore_ascii_case("now") {
         return Ok(None);
     }
@@ -155,8 +159,8 @@ pub(crate) async fn sacct(arguments: &[String]) -> Result<i32, Failure> {
     let ids = arguments::ids(&options.jobs)?;
     let selection =
         options.selection(&ids, options.json || table.fields.iter().any(|(name, ..)| DETAILED.contains(name)))?;
-    let jobs =
-        entry::entries(entry::listing(&BatchClient::from_environment()?, &selection).await?, options.style.units());
+    let listing = fetch::listing("sacct", &BatchClient::from_environment()?, &selection, options.duplicates).await?;
+    let jobs = entry::entries(listing, options.style.units());
     let named = Named::by(&ids);
     let records = jobs.into_iter().map(|job: Entry| {
         let steps = if options.allocations { Vec::new() } else { named.steps_of(&job) };

@@ -52,9 +52,12 @@ struct Options {
     /// Only jobs of these accounts
     #[arg(short = 'A', long, env = "SQUEUE_ACCOUNT")]
     accounts: Vec<String>,
-    /// Only jobs with these QOS labels
+    /// Only jobs with these QOS
     #[arg(short, long, env = "SQUEUE_QOS")]
     qos: Vec<String>,
+    /// Only jobs in these reservations
+    #[arg(short = 'R', long)]
+    reservation: Vec<String>,
     /// Only jobs on these agents
     #[arg(short = 'w', long, alias = "nodes")]
     nodelist: Option<String>,
@@ -96,7 +99,7 @@ struct Options {
     /// List running steps instead of jobs. You can name the steps: 12.0
     #[arg(short, long, num_args = 0..=1, default_missing_value = "")]
     steps: Option<String>,
-    // These change nothing in one cluster with one partition.
+    // These change nothing in one cluster without hidden partitions.
     #[arg(short = 'a', long = "all", hide = true, short_aliases = ['P', 'v'])]
     #[arg(aliases = ["hide", "local", "federation", "sibling", "priority", "verbose", "array-unique"])]
     _without_effect: bool,
@@ -128,6 +131,7 @@ impl Options {
                 ("partition", &self.partitions),
                 ("account", &self.accounts),
                 ("qos", &self.qos),
+                ("reservation", &self.reservation),
             ]),
             hosts: arguments::hosts(self.nodelist.as_deref())?,
             states: arguments::states(&self.states)?.or((!self.json).then_some(usual)),

@@ -1,7 +1,7 @@
 //! Why a job can never start, and what to do about it.
 
 use crate::{
-    Job, JobId,
+    Job, JobId, View,
     scheduler::placement::{Demand, NodeResources},
 };
 use proto_types::{
@@ -24,6 +24,8 @@ pub struct Cluster {
 pub(super) enum Cause {
     /// The agents cannot hold it even if they are empty, as these sentences say.
     Unsatisfiable(String),
+    /// The policy does not allow it, for this reason.
+    Policy(String),
     /// It needs more of a resource than a role may have.
     Limit { role: Role, limits: Limits, name: ResourceName, needed: Scalar },
     /// It waits for the success of this scheduled job.
@@ -32,32 +34,45 @@ pub(super) enum Cause {
     Unmet(JobId),
 }
 
-impl Cluster {
+impl View {
     /// Why the job can never start on this cluster, in whole sentences. None: it can, or that is not known.
     #[must_use]
-    pub fn why_never(&self, job: &Job) -> Option<String> {
-        self.cause(job).as_ref().map(Cause::reason)
+    pub fn why_never(&self, cluster: &Cluster, job: &Job, now_ms: u64) -> Option<String> {
+        let barred = self.barred_by_policy(job, now_ms).map(Cause::Policy);
+        barred.or_else(|| cluster.cause(self, job)).as_ref().map(Cause::reason)
+    }
+}
+
+impl Cluster {
+    pub(super) fn cause(&self, view: &View, job: &Job) -> Option<Cause> {
+        let in_partition = |partition: Option<&str>| {
+            let Some(area) = view.area(job, partition).filter(|_| !self.agents.is_empty()) else {
+                return self.unsatisfiable(job, "The cluster", self.agents.iter().collect());
+            };
+            let own: Vec<_> = self.agents.iter().filter(|agent| view.is_among(&job.spec, partition, agent)).collect();
+            if own.is_empty() {
+                return Some(format!("There is no agent in {area}."));
+            }
+            self.unsatisfiable(job, "That", own).map(|why| format!("It is bound to {area}. {why}"))
+        };
+        let all: Option<Vec<String>> = view.partitions_for(&job.spec).into_iter().map(in_partition).collect();
+        all.map(|all| Cause::Unsatisfiable(all.join(" "))).or_else(|| self.excess(job))
     }
 
-    pub(super) fn cause(&self, job: &Job) -> Option<Cause> {
-        self.unsatisfiable(job).map(Cause::Unsatisfiable).or_else(|| self.excess(job))
-    }
-
-    fn unsatisfiable(&self, job: &Job) -> Option<String> {
+    /// `whole` is the subject of the sentences that count these agents.
+    fn unsatisfiable(&self, job: &Job, whole: &str, agents: Vec<&AgentInfo>) -> Option<String> {
         // A master of an earlier release hides the sizes of agents.
         if self.agents.iter().any(|agent| agent.resources.is_empty()) {
             return None;
         }
-        job.unsatisfiable(self.agents.iter())?;
+        job.unsatisfiable(agents.iter().copied())?;
+        let all = count(agents.len() as u64, "agent");
         let demand = Demand::of(&job.spec);
         let admits = |agent: &&AgentInfo| job.spec.constraints.iter().all(|constraint| constraint.admits(agent));
-        let admitted: Vec<&AgentInfo> = self.agents.iter().filter(admits).collect();
+        let admitted: Vec<&AgentInfo> = agents.into_iter().filter(admits).collect();
         let constraints = job.spec.constraints.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ");
-        let all = count(self.agents.len() as u64, "agent");
         if admitted.is_empty() {
-            return Some(format!(
-                "It needs an agent with {constraints:.200}. The cluster has {all}, and none matches."
-            ));
+            return Some(format!("It needs an agent with {constraints:.200}. {whole} has {all}, and none matches."));
         }
         let like = if constraints.is_empty() { String::new() } else { format!(" with {constraints:.200}") };
         if admitted.iter().all(|agent| demand.needs_upgrade(agent)) {
@@ -76,7 +91,7 @@ impl Cluster {
         if let Some(nodes) = job.spec.nodes.filter(|nodes| *nodes as usize > fits.len()) {
             let (needed, suitable) = (count(nodes.into(), "agent"), fits.len());
             return Some(format!(
-                "It needs {needed}{like}. The cluster has {all}, and {suitable} can run one of its tasks."
+                "It needs {needed}{like}. {whole} has {all}, and {suitable} can run one of its tasks."
             ));
         }
         Some(format!(
@@ -107,6 +122,7 @@ impl Cause {
     pub(super) fn reason(&self) -> String {
         match self {
             Self::Unsatisfiable(reason) => reason.clone(),
+            Self::Policy(why) => format!("The policy holds it: {why}."),
             Self::Limit { role, limits, name, needed } => {
                 let (needed, limit) = (amount(name, *needed), amount(name, limits.get(name).unwrap_or_default()));
                 format!("It needs {needed} at once, but the role {role} is limited to {limit}.")
@@ -123,8 +139,8 @@ impl Cause {
     /// The command that fixes it for these jobs.
     pub(super) fn remedy(&self, jobs: &[String]) -> String {
         match self {
-            // The size and the constraints of a job cannot be changed.
             Self::Unsatisfiable(_) => format!("proffer job cancel {}", jobs.join(" ")),
+            Self::Policy(_) => "proffer job policy show".to_owned(),
             Self::Limit { role, limits, name, needed } => {
                 let mut raised = limits.clone();
                 raised.get_mut(name).into_iter().for_each(|limit| *limit = *needed);

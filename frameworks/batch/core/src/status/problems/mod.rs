@@ -38,6 +38,8 @@ pub struct ProblemChecker {
     cluster: Arc<Cluster>,
     /// Counts changes of the cluster.
     generation: u64,
+    /// The policy's version, and whether there were partitions.
+    policy: (u64, bool),
     verdicts: BTreeMap<Arc<Shape>, Verdict>,
     stalled_queue: Option<stuck::StalledQueue>,
 }
@@ -77,9 +79,11 @@ impl ProblemChecker {
             self.generation += u64::from(self.cluster != *cluster);
             self.cluster = Arc::clone(cluster);
         }
+        let policy = (view.policy_version, view.has_partitions());
+        self.generation += u64::from(std::mem::replace(&mut self.policy, policy) != policy);
         let waiting: Vec<&Job> = view.unended().filter(|job| job.tally.active == 0).collect();
         let candidates = || waiting.iter().copied().filter(|job| !job.spec.held && job.spec.schedule.is_none());
-        self.update_verdicts(candidates(), described);
+        self.update_verdicts(view, candidates(), described);
         let mut findings = Findings { needs_cluster: candidates().next().is_some(), ..Findings::default() };
         let mut groups: BTreeMap<(&str, &Shape, Option<JobId>), Group<'_>> = BTreeMap::new();
         for job in candidates() {
@@ -95,7 +99,10 @@ impl ProblemChecker {
                     (None, Some(other)) => (Cause::WaitsForSchedule(other), Wall(0), Some(other)),
                     (None, None) => match job.unmet_dependency() {
                         Some((DependencyState::Never, one)) => (Cause::Unmet(one.job), Wall(0), Some(one.job)),
-                        _ => continue,
+                        _ => match view.barred_by_policy(job, described.0) {
+                            Some(why) => (Cause::Policy(why), Wall(0), None),
+                            None => continue,
+                        },
                     },
                 };
             let new = || Group { jobs: Vec::new(), cause, since: since.max(Wall(job.submitted_ms)), dependents: 0 };
@@ -110,7 +117,7 @@ impl ProblemChecker {
     }
 
     /// Brings the verdicts on these jobs up to date, and forgets all others.
-    fn update_verdicts<'a>(&mut self, jobs: impl Iterator<Item = &'a Job>, described: Wall) {
+    fn update_verdicts<'a>(&mut self, view: &View, jobs: impl Iterator<Item = &'a Job>, described: Wall) {
         let mut earlier = std::mem::take(&mut self.verdicts);
         let mut comparisons = 0;
         for job in jobs {
@@ -122,7 +129,7 @@ impl ProblemChecker {
             if !is_current && comparisons < COMPARISONS_MAX && !self.cluster.agents.is_empty() {
                 comparisons += self.cluster.agents.len();
                 let since = verdict.map_or(Wall(0), |before| before.cause.map_or(described, |_| before.since));
-                verdict = Some(Verdict { generation: self.generation, cause: self.cluster.cause(job), since });
+                verdict = Some(Verdict { generation: self.generation, cause: self.cluster.cause(view, job), since });
             }
             let verdict = verdict.filter(|_| !self.cluster.agents.is_empty());
             self.verdicts.extend(verdict.map(|verdict| (Arc::clone(&job.shape), verdict)));

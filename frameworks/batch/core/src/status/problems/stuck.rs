@@ -87,7 +87,8 @@ impl ProblemChecker {
             return None;
         }
         let is_possible = |job: &Job| self.verdicts.get(&job.shape).is_none_or(|verdict| verdict.cause.is_none());
-        let ready: Vec<&Job> = view.unended().filter(|job| job.may_start(now.wall.0) && is_possible(job)).collect();
+        let may_start = |job: &Job| job.may_start(now.wall.0) && view.held_by_policy(job, now.wall.0).is_none();
+        let ready: Vec<&Job> = view.unended().filter(|job| may_start(job) && is_possible(job)).collect();
         let oldest = ready.first()?;
         let first = (oldest.id, oldest.tally.waiting());
         let since = earlier.filter(|earlier| earlier.first == first).map_or(now, |earlier| earlier.since);

@@ -66,9 +66,9 @@ impl Batch {
             ..before.next_attempt(number, self.now.wall.0)
         };
         let attempt = Attempt::of(&element, &job.spec);
-        self.view.shares.begin(&job.user, attempt.cost);
         self.attempts.insert(id, attempt);
         self.put_element(id, element);
+        self.count_begin(id, None);
         for task in ranks.values() {
             self.take_update(TaskStatus { sequence: 0, ..task.status.clone() });
         }

@@ -1,0 +1,84 @@
+//! Runs the operator's prolog before a task of a job, and the epilog after it.
+//!
+//! A task holds its resources until its epilog has ended. Neither script is interrupted by a kill, so that nothing which a
+//! job's owner does can make them fail.
+
+use crate::{Effect, Executor, status_updates::status, task::Phase};
+use proto_types::{TaskId, TaskState, TaskStatus, executor_messages::TaskLaunch, status::Reason};
+use script_labels::NODE_FAILURE;
+use std::sync::Arc;
+
+/// The labels through which the batch framework and the executor tell each other about scripts.
+pub mod script_labels {
+    /// Of a terminal update: why a script has failed. A job decides on its exit code and on parts of the message, but
+    /// never on these labels.
+    pub const NODE_FAILURE: &str = "node_failure";
+    /// Of a task: the number of its array element, if that has its own.
+    pub const NUMBER: &str = "job_number";
+    /// Of a task: the index of its array element.
+    pub const INDEX: &str = "job_index";
+    pub const PARTITION: &str = "job_partition";
+    pub const ACCOUNT: &str = "job_account";
+    pub const QOS: &str = "job_qos";
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Script {
+    Prolog,
+    Epilog,
+}
+
+/// Why a script did not succeed, for people.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ScriptError {
+    /// The machine is at fault.
+    Failed(String),
+    /// The script was not run, because the job names a user whom this machine does not have.
+    UnknownUser(String),
+}
+
+impl Executor {
+    /// Sets which scripts the agent has.
+    pub fn set_scripts(&mut self, scripts: Vec<Script>) {
+        self.scripts = scripts;
+    }
+
+    pub(crate) fn needs(&self, script: Script, launch: &TaskLaunch) -> bool {
+        self.scripts.contains(&script) && launch.task.job_id().is_some()
+    }
+
+    /// Starts the epilog of a task that ends with this status. Returns the status if there is no epilog to wait for.
+    pub(crate) fn start_epilog(&mut self, id: &TaskId, status: TaskStatus) -> Option<TaskStatus> {
+        if !self.tasks.get(id).is_some_and(|task| self.needs(Script::Epilog, &task.launch)) {
+            return Some(status);
+        }
+        let task = self.tasks.get_mut(id)?;
+        task.phase = Phase::Epilog(Box::new(status));
+        self.effects.push(Effect::RunScript(Script::Epilog, Arc::clone(&task.launch)));
+        None
+    }
+
+    pub(crate) fn on_script_ended(&mut self, id: &TaskId, result: Result<(), ScriptError>) {
+        let Some(task) = self.tasks.get(id) else { return };
+        match (&task.phase, result) {
+            (Phase::Prolog, Err(ScriptError::Failed(why))) => {
+                let why = format!("Prolog error: {why}");
+                let dropped = status(task, TaskState::Dropped, self.now.wall);
+                let mut status = dropped.because(Reason::ContainerLaunchFailed, why.clone());
+                status.labels.insert(NODE_FAILURE.to_owned(), why);
+                self.end(id, status);
+            }
+            (Phase::Prolog, _) if task.kill.is_some() => self.end_killed(id, None),
+            (Phase::Prolog, Err(ScriptError::UnknownUser(why))) => self.fail(id, Reason::ContainerLaunchFailed, why),
+            (Phase::Prolog, Ok(())) => self.begin(id),
+            (Phase::Epilog(status), result) => {
+                let mut status = TaskStatus::clone(status);
+                if let Err(ScriptError::Failed(why)) = result {
+                    status.labels.entry(NODE_FAILURE.to_owned()).or_insert_with(|| format!("Epilog error: {why}"));
+                }
+                self.report_end(id, status);
+            }
+            _ => {}
+        }
+    }
+}

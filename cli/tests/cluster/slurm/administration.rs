@@ -1,0 +1,112 @@
+//! The commands with which an administrator changes and reads the policy.
+
+use super::reports::check;
+
+#[test]
+fn scontrol_changes_partitions_reservations_and_licences() {
+    check(
+        r#"scontrol create PartitionName=cpu Nodes=127.0.0.[1-2] Default=YES MaxTime=60
+        scontrol create partition=accelerated Nodes=127.0.0.[2-3] PriorityTier=2
+        scontrol update PartitionName=accelerated State=DOWN Nodes+=127.0.0.1
+        sinfo | tr -s ' '
+        sinfo -h -o '%D %N'
+        sinfo -hN -n 127.0.0.1 -o '%N %P'
+        sinfo -h -p cpu -t drain -o '%R %D'
+        scontrol show partition cpu | grep -o 'MaxTime=[^ ]*'
+        scontrol show node 127.0.0.3 | grep Partitions
+        scontrol update PartitionName=cpu DefaultTime=90 2>&1 | grep -c 'longer than'
+        scontrol update PartitionName=none State=UP 2>&1
+        scontrol create LicenseName=matlab Total=3
+        reserve() { scontrol create reservation StartTime=now Duration=600 Users=$(id -un) "$@" 2>&1; }
+        reserve ReservationName=course Nodes=127.0.0.1
+        reserve ReservationName=exam Nodes=ALL | grep course | grep -c exam
+        sbatch -Q --reservation course -L matlab:2 --wrap 'sleep 300'
+        await 'R cpu course matlab:2 127.0.0.1' squeue -h -R course -o '%t %P %v %W %N'
+        scontrol show lic -o
+        scontrol show res course | grep -o 'State=[A-Z]*'
+        scontrol delete PartitionName=cpu 2>&1
+        scancel 1
+        await '' squeue -h
+        scontrol delete ReservationName=course
+        scontrol delete PartitionName=accelerated
+        scontrol show reservation
+        sinfo -h -o %P"#,
+        "PARTITION AVAIL TIMELIMIT NODES STATE NODELIST
+        cpu* up 1:00:00 2 idle 127.0.0.[1-2]
+        accelerated down infinite 3 idle 127.0.0.[1-3]
+        3 127.0.0.[1-3]
+        127.0.0.1 cpu*
+        127.0.0.1 accelerated
+        cpu 0
+        MaxTime=01:00:00
+        Partitions=accelerated
+        1
+        scontrol: error: Invalid partition name specified: none
+        Reservation created: course
+        1
+        LicenseName=matlab Total=3 Used=2 Free=1 Reserved=0 Remote=no
+        State=ACTIVE
+        scontrol: error: partition cpu is in use by job 1; move or cancel its jobs first
+        No reservations in the system
+        cpu*",
+    );
+}
+
+#[test]
+fn sacctmgr_sets_the_limits_and_shares_that_jobs_get() {
+    check(
+        r#"me=$(id -un)
+        sbatch -Q -W -A anything --wrap true
+        sshare -U --format Account%256 --noheader | wc -c
+        sacctmgr -iQ add account science Fairshare=3
+        sacctmgr -iQ add account lab Parent=science MaxJobs=1
+        echo n | sacctmgr add qos low | tail -n 1 | grep -c Discarded
+        echo y | sacctmgr add qos high Priority=9 >/dev/null
+        for user in $me u{1..6}; do sacctmgr -iQ add user $user Account=lab & done; wait
+        sacctmgr -nP list user format=user | wc -l
+        sacctmgr -nP -s list user $me format=account,maxjobs,qos
+        sacctmgr -nP show assoc tree account=science format=account,parent,share
+        sacctmgr -P show qos format=name,priority
+        sacctmgr -i delete account science 2>&1 | grep lab | grep -c science
+        sbatch -Q --wrap 'sleep 300'
+        await R squeue -h -j 2 -o %t
+        sbatch -Q --wrap 'sleep 300'
+        sbatch -Q --qos high --wrap 'sleep 300'
+        await AssocMaxJobsLimit squeue -h -j 4 -o %r
+        sprio -h -S -Y -o '%i %Y %o %Q'
+        sshare -nP -o account,user,rawshares -A science,lab | sed "s/|$me|/|me|/"
+        sacctmgr -iQ modify account lab set MaxJobs=2
+        await R squeue -h -j 4 -o %t
+        squeue -h -j 3 -o %t
+        sacctmgr -i delete qos high 2>&1 | grep -o 'in use by job 4'"#,
+        "0
+        1
+        7
+        lab|1|high,normal
+        science|root|3
+        Name|Priority
+        normal|0
+        high|9
+        1
+        4 2 lab 9
+        3 1 lab 0
+        science||3
+        lab||1
+        lab|me|1
+        PD
+        in use by job 4",
+    );
+}
+
+#[test]
+fn an_imported_configuration_can_be_applied() {
+    check(
+        "echo 'SlurmctldPort=6817
+        PartitionName=short Nodes=127.0.0.2 Default=YES DefaultTime=5' >slurm.conf
+        proffer slurm import slurm.conf 2>&1 >policy.toml
+        proffer job policy apply policy.toml >/dev/null
+        srun sh -c 'squeue -h -o \"%P %l %N\"'",
+        "left out: slurm.conf:1: SlurmctldPort: the policy has no such setting
+        short 5:00 127.0.0.2",
+    );
+}

@@ -1,0 +1,247 @@
+//! Converts `slurm.conf` into a policy.
+
+mod lines;
+
+use crate::{
+    Failure,
+    policy::{
+        partition,
+        setting::{Operator, Rejected, Setting, items},
+    },
+};
+use batch_core::{
+    policy::{Partition, Policy},
+    slurm::hostlist,
+};
+use lines::Line;
+use std::{collections::BTreeMap, path::Path};
+
+/// The name of the lines that hold the defaults for later ones.
+const DEFAULT: &str = "DEFAULT";
+
+/// The beginnings of settings that have their counterpart elsewhere.
+const ELSEWHERE: [(&str, &str); 7] = [
+    ("AccountingStorage", "the history's database keeps the records, and sacctmgr adds accounts"),
+    ("DownNodes", "use scontrol update NodeName"),
+    ("Epilog", "agents run epilogs from their own configuration"),
+    ("MailProg", "the batch framework has an option for the mail command"),
+    ("Priority", "jobs are ordered by partition, QOS, own priority, fair share and age"),
+    ("Prolog", "agents run prologs from their own configuration"),
+    ("SelectType", "jobs always reserve CPUs and memory"),
+];
+
+/// The result of a conversion.
+#[derive(Debug, Default)]
+pub struct Import {
+    pub policy: Policy,
+    /// One line for each setting that the policy lacks, with its place and the reason.
+    pub left_out: Vec<String>,
+}
+
+/// Converts a `slurm.conf` with the files that it includes.
+///
+/// # Errors
+/// A file cannot be read, a value is invalid, or the result contradicts itself.
+pub fn import(path: &Path) -> Result<Import, Failure> {
+    let mut conversion = Conversion::default();
+    let lines = lines::read(path).map_err(Failure::Other)?;
+    // Settings of the whole cluster also apply to the partitions above them.
+    let (partitions, others): (Vec<&Line>, Vec<&Line>) = lines.iter().partition(|line| line.first.is("PartitionName"));
+    for line in others.into_iter().chain(partitions) {
+        conversion.read(line).map_err(|why| Failure::Other(format!("{}: {why}", line.place)))?;
+    }
+    let mut import = conversion.import;
+    // The priority only means something in comparison.
+    if import.policy.partitions.values().all(|partition| partition.priority == 1) {
+        import.policy.partitions.values_mut().for_each(|partition| partition.priority = 0);
+    }
+    import.policy.check().map_err(|why| Failure::Other(format!("{}: {why}", path.display())))?;
+    Ok(import)
+}
+
+#[derive(Debug, Default)]
+struct Conversion {
+    import: Import,
+    /// The settings that each further partition starts with.
+    defaults: Vec<Setting>,
+    preempts_by_partition: bool,
+    /// The features that each further node starts with.
+    default_features: String,
+    /// The host lists with each feature.
+    features: BTreeMap<String, Vec<String>>,
+    node_sets: BTreeMap<String, Vec<Setting>>,
+}
+
+impl Conversion {
+    fn leave_out(&mut self, line: &Line, what: &str, why: &str) {
+        self.import.left_out.push(format!("{}: {what}: {why}", line.place));
+    }
+
+    fn read(&mut self, line: &Line) -> Result<(), Rejected> {
+        let Line { first, rest, .. } = line;
+        match first.name.to_ascii_lowercase().as_str() {
+            "partitionname" if first.has_value(DEFAULT) => inherit(&mut self.defaults, rest),
+            "partitionname" => self.read_partition(line)?,
+            "nodename" => self.read_nodes(line),
+            "nodeset" => drop(self.node_sets.insert(first.value.clone(), rest.clone())),
+            "downnodes" => self.read_general(line, first)?,
+            _ => std::iter::once(first).chain(rest).try_for_each(|setting| self.read_general(line, setting))?,
+        }
+        Ok(())
+    }
+
+    fn read_general(&mut self, line: &Line, setting: &Setting) -> Result<(), Rejected> {
+        match setting.name.to_ascii_lowercase().as_str() {
+            "licenses" => {
+                for item in items(&setting.value) {
+                    let (name, count) = item.split_once([':', '*']).unwrap_or((item, "1"));
+                    let count = count.parse().map_err(|_| setting.invalid("write NAME:COUNT,NAME:COUNT"))?;
+                    self.import.policy.licenses.insert(name.to_owned(), count);
+                }
+            }
+            "defmempercpu" | "preemptmode" => inherit(&mut self.defaults, std::slice::from_ref(setting)),
+            "preempttype" if setting.has_value("preempt/partition_prio") => self.preempts_by_partition = true,
+            "preempttype" if setting.has_value("preempt/none") => {}
+            "preempttype" => self.leave_out(line, &setting.name, "add the QOS with sacctmgr, or in the policy"),
+            // Values may be passwords, so only names are shown.
+            name => {
+                let found = ELSEWHERE.iter().find(|(start, _)| name.starts_with(&start.to_ascii_lowercase()));
+                self.leave_out(line, &setting.name, found.map_or("the policy has no such setting", |(_, why)| why));
+            }
+        }
+        Ok(())
+    }
+
+    fn read_nodes(&mut self, line: &Line) {
+        let own = line.rest.iter().find(|setting| setting.is("Feature") || setting.is("Features"));
+        let features = own.map_or(&self.default_features, |setting| &setting.value).clone();
+        if line.first.has_value(DEFAULT) {
+            self.default_features = features;
+            return;
+        }
+        for feature in items(&features) {
+            self.features.entry(feature.to_owned()).or_default().push(line.first.value.clone());
+        }
+        let attributes = items(&features).map(|feature| format!("{feature}:yes")).collect::<Vec<_>>().join(";");
+        let flag = if attributes.is_empty() { attributes } else { format!("; give them --attributes '{attributes}'") };
+        self.leave_out(line, &line.first.to_string(), &format!("agents report their own resources{flag}"));
+    }
+
+    /// A host list in which the names of node sets are replaced by their hosts.
+    fn hosts(&self, setting: &Setting) -> Result<String, Rejected> {
+        let expand = |list: &str| hostlist::expand(list).map_err(|why| setting.invalid(why));
+        let mut lists = Vec::new();
+        for name in expand(&setting.value)? {
+            let Some(parts) = self.node_sets.get(&name) else {
+                lists.push(name);
+                continue;
+            };
+            lists.extend(parts.iter().filter(|part| part.is("Nodes")).map(|part| part.value.clone()));
+            let featured = parts.iter().filter(|part| part.is("Feature"));
+            lists.extend(featured.filter_map(|part| self.features.get(&part.value)).flatten().cloned());
+        }
+        Ok(lists.join(","))
+    }
+
+    fn read_partition(&mut self, line: &Line) -> Result<(), Rejected> {
+        let (name, mut settings) = (&line.first.value, self.defaults.clone());
+        let what = format!("partition {name}");
+        inherit(&mut settings, &line.rest);
+        for setting in settings.iter_mut().filter(|setting| setting.is("Nodes")) {
+            (setting.value, setting.operator) = (self.hosts(setting)?, Operator::Set);
+        }
+        if !self.preempts_by_partition {
+            let is_preemption = |setting: &&Setting| setting.is("PreemptMode") || setting.is("GraceTime");
+            for setting in settings.iter().filter(is_preemption).filter(|one| !one.has_value("OFF") && one.value != "0")
+            {
+                self.leave_out(line, &what, &format!("{setting} needs PreemptType=preempt/partition_prio"));
+            }
+            settings.retain(|setting| !is_preemption(&setting));
+        }
+        let mut one = Partition { priority: 1, ..Partition::default() };
+        for rejected in partition::set_all(&mut one, &settings) {
+            match rejected {
+                Rejected::Unsupported { setting, .. } => {
+                    self.leave_out(line, &what, &format!("{setting} is not supported"))
+                }
+                invalid @ Rejected::Invalid { .. } => return Err(invalid),
+            }
+        }
+        for account in &one.allowed_accounts {
+            if self.import.policy.accounts.insert(account.clone(), Default::default()).is_none() {
+                let why = "Slurm keeps them in its database; add them to the policy, or they cannot use the account";
+                self.leave_out(line, &format!("the users of account {account}"), why);
+            }
+        }
+        // In Slurm, the last default wins.
+        let partitions = &mut self.import.policy.partitions;
+        partitions.values_mut().for_each(|other| other.default &= !one.default);
+        partitions
+            .insert(name.clone(), one)
+            .map_or(Ok(()), |_| Err(line.first.invalid("an earlier line has this name")))
+    }
+}
+
+/// Adds settings, which replace those of the same name.
+fn inherit(settings: &mut Vec<Setting>, newer: &[Setting]) {
+    settings.retain(|old| !newer.iter().any(|new| new.is(&old.name)));
+    settings.extend_from_slice(newer);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    fn convert(files: &[(&str, &str)]) -> Result<Import, String> {
+        let directory = tempfile::tempdir().unwrap();
+        files.iter().for_each(|(name, text)| std::fs::write(directory.path().join(name), text).unwrap());
+        let shorten = |text: &str| text.replace(&format!("{}/", directory.path().display()), "");
+        let Import { policy, left_out } =
+            import(&directory.path().join(files[0].0)).map_err(|why| shorten(&why.to_string()))?;
+        Ok(Import { policy, left_out: left_out.iter().map(|line| shorten(line)).collect() })
+    }
+
+    #[test]
+    fn partitions_inherit_defaults_and_the_rest_is_listed() {
+        let main = "\u{feff}AccountingStoragePass=secret # no\r\n\r\ninclude nodes*.conf\r\n\
+            PartitionName=DEFAULT MaxTime=2-0 OverSubscribe=NO\r\n\
+            partitionname=low Nodes=ALL Default=YES GraceTime=60 \\\r\n  DefaultTime=30 MaxNodes=2\r\n\
+            PartitionName=gpu Nodes=cards,n1 PriorityTier=5 PreemptMode=off AllowAccounts=lab MaxTime=INFINITE\r\n\
+            PreemptType = preempt/partition_prio\r\nPreemptMode=CANCEL\r\nLicenses=matlab:2,ansys\r\nDefMemPerCPU=500";
+        let nodes = "NodeName=g[1-2] CPUs=8 Features=a100\nNodeSet=cards Feature=a100";
+        let Import { policy, left_out } = convert(&[("slurm.conf", main), ("nodes-gpu.conf", nodes)]).unwrap();
+        let low = json!({
+            "agents": "ALL", "default": true, "default_time": "00:30:00", "max_time": "2-00:00:00", "priority": 1,
+            "default_mem_per_cpu": 500, "preemption": {"mode": "cancel", "grace_time": "00:01:00"},
+        });
+        let gpu =
+            json!({"agents": "g[1-2],n1", "priority": 5, "default_mem_per_cpu": 500, "allowed_accounts": ["lab"]});
+        let wanted = json!({"partitions": {"low": low, "gpu": gpu}, "accounts": {"lab": {}}, "licenses": {"ansys": 1, "matlab": 2}});
+        assert_eq!(json!(policy), wanted);
+        let starts = [
+            "slurm.conf:1: AccountingStoragePass: the",
+            "nodes-gpu.conf:1: NodeName=g[1-2]: agents report their own resources; give them --attributes 'a100:yes'",
+            "slurm.conf:5: partition low: MaxNodes=2 is not supported",
+            "slurm.conf:7: the users of account lab",
+        ];
+        assert_eq!(left_out.len(), starts.len(), "{left_out:?}");
+        assert!(left_out.iter().zip(starts).all(|(line, start)| line.starts_with(start)), "{left_out:?}");
+    }
+
+    #[test]
+    fn mistakes_are_refused_with_their_place() {
+        let cases = [
+            ("\nPartitionName=a MaxTime=soon", "a.conf:2: MaxTime=soon is invalid"),
+            ("PartitionName=a\nPartitionName=a", "a.conf:2: PartitionName=a is invalid"),
+            ("PartitionName=a DefaultTime=60 MaxTime=5", "partitions.a.default_time"),
+            ("PartitionName=a Default", "a.conf:1: Default has no value"),
+            ("Include a.conf", "includes itself"),
+            ("Include b.conf", "cannot read b.conf"),
+        ];
+        for (text, wanted) in cases {
+            let said = convert(&[("a.conf", text)]).unwrap_err();
+            assert!(said.contains(wanted), "{text}: {said}");
+        }
+    }
+}

@@ -1,0 +1,15 @@
+//! The permanent records of jobs: one for each attempt, and one for elements that ended without starting.
+//!
+//! A record is derived from the stored job, so the end of an element costs no further write. Only an attempt that its
+//! element no longer describes gets a stored object of its own. Nothing is forgotten before the database has confirmed
+//! its record. A new leader sends all records again, and the database ignores the keys that it has.
+
+mod backlog;
+mod record;
+mod select;
+mod usage;
+
+pub(crate) use backlog::Backlog;
+pub use record::{Record, RecordKey};
+pub use select::AccountingListing;
+pub use usage::{UsageSum, months};

@@ -1,0 +1,107 @@
+//! A record and its key.
+
+use crate::{
+    Caller, Element, Job, JobId, Phase, View,
+    listing::{Listing, Request, Row, Selection, Target, ranges},
+    spec::Array,
+};
+use imbl::OrdMap;
+use proto_types::Now;
+use serde::{Deserialize, Serialize};
+use std::{fmt, sync::Arc};
+
+/// Names a record. Every leader derives the same key, because all its parts are stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct RecordKey {
+    pub job: JobId,
+    /// The element's index. None: all elements that never started.
+    pub index: Option<u32>,
+    pub attempt: u32,
+    /// In milliseconds since 1970. It tells jobs apart whose number was used again after a restore.
+    pub end_ms: u64,
+}
+
+/// An ended row of a listing, with its details and steps. Later releases must be able to read it.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct Record {
+    pub request: Request,
+    pub row: Row,
+}
+
+impl RecordKey {
+    /// The key of an element's last attempt. None: it has not ended.
+    pub(super) fn of_element(job: JobId, index: u32, element: &Element) -> Option<Self> {
+        Some(Self { job, index: Some(index), attempt: element.attempt, end_ms: element.end.as_ref()?.at_ms })
+    }
+
+    /// The key of the elements that were cancelled with their job before they started.
+    pub(super) fn of_unstarted(job: &Job) -> Option<Self> {
+        let cancelled = job.cancelled.as_ref().filter(|_| job.elements.len() < job.tally.total as usize)?;
+        Some(Self { job: job.id, index: None, attempt: 0, end_ms: cancelled.at_ms })
+    }
+
+    pub(crate) fn parse(text: &str) -> Option<Self> {
+        let [job, index, attempt, end_ms] = text.split('/').collect::<Vec<_>>()[..] else { return None };
+        let index = if index.is_empty() { None } else { Some(index.parse().ok()?) };
+        Some(Self { job: job.parse().ok()?, index, attempt: attempt.parse().ok()?, end_ms: end_ms.parse().ok()? })
+    }
+}
+
+impl fmt::Display for RecordKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let index = self.index.map(|index| index.to_string()).unwrap_or_default();
+        write!(f, "{}/{index}/{}/{}", self.job, self.attempt, self.end_ms)
+    }
+}
+
+impl Record {
+    /// The record that the view has for a key.
+    pub(super) fn derive(view: &View, key: RecordKey, now: Now) -> Option<Self> {
+        let job = view.jobs.get(&key.job)?;
+        let unstarted: Vec<u32> = match key.index {
+            Some(_) => Vec::new(),
+            None => job.indices().filter(|index| !job.elements.contains_key(index)).collect(),
+        };
+        let elements = match key.index {
+            _ if job.spec.array.is_none() => None,
+            Some(index) => Some(Array::from(index)),
+            None => Some(ranges(&unstarted).parse().ok()?),
+        };
+        let jobs = vec![Target { number: key.job, elements }];
+        let selection = Selection { jobs, details: true, steps: true, ..Selection::default() };
+        let Listing { requests, rows, .. } = view.list(&Caller::Unknown, &selection, &[], now).ok()?;
+        let mut row = rows.into_iter().next()?;
+        if unstarted.len() > 1 {
+            // A listing has another row for the held ones.
+            row.part = crate::listing::Part::Rest(ranges(&unstarted));
+        }
+        Some(Self { request: requests.into_iter().next()?, row })
+    }
+
+    /// The record that a job would have if this were the last attempt of its element.
+    pub(super) fn of_attempt(job: &Job, key: RecordKey, element: Element, now: Now) -> Option<Self> {
+        let mut job = job.clone();
+        job.put(key.index?, Element { phase: Phase::Over, ..element });
+        Self::derive(&View { jobs: OrdMap::unit(job.id, Arc::new(job)), ..View::default() }, key, now)
+    }
+
+    /// The value of a label such as `account`, or an empty text.
+    #[must_use]
+    pub fn label(&self, name: &str) -> &str {
+        super::usage::label(&self.request, name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn keys_are_read_as_they_are_written(job: u64, index: Option<u32>, attempt: u32, end_ms: u64) {
+            let key = RecordKey { job: JobId(job), index, attempt, end_ms };
+            assert_eq!(RecordKey::parse(&key.to_string()), Some(key));
+            assert_eq!(RecordKey::parse(&format!("{key}/1")), None);
+        }
+    }
+}

@@ -1,0 +1,87 @@
+//! Sums of the resources that jobs have held.
+
+use crate::{
+    Caller, View,
+    listing::{Amounts, Request, Row, Selection, State, TooManyRows},
+    slurm::PARTITION,
+};
+use jiff::{Timestamp, ToSpan, civil::Date, tz::TimeZone};
+use proto_types::Now;
+use serde::{Deserialize, Serialize};
+use std::{collections::BTreeMap, ops::Range};
+use utoipa::ToSchema;
+
+/// What the jobs of one user, account and partition have held in a period.
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct UsageSum {
+    pub user: String,
+    /// Empty for jobs without an account.
+    pub account: String,
+    pub partition: String,
+    /// The attempts that have started in the period.
+    pub jobs: u64,
+    pub cpu_seconds: f64,
+    /// Memory in MiB, times seconds.
+    pub mem_seconds: f64,
+    pub gpu_seconds: f64,
+}
+
+pub(super) fn label<'a>(request: &'a Request, name: &str) -> &'a str {
+    request.labels.get(name).map_or(if name == "partition" { PARTITION } else { "" }, String::as_str)
+}
+
+impl UsageSum {
+    /// Adds the amounts of another sum.
+    pub fn add(&mut self, other: &Self) {
+        self.jobs += other.jobs;
+        self.cpu_seconds += other.cpu_seconds;
+        self.mem_seconds += other.mem_seconds;
+        self.gpu_seconds += other.gpu_seconds;
+    }
+
+    /// Adds up the sums with the same key. Each result has the names of the first one.
+    pub fn by<'a, K: Ord>(sums: impl IntoIterator<Item = &'a Self>, key: impl Fn(&'a Self) -> K) -> BTreeMap<K, Self> {
+        let mut groups = BTreeMap::<K, Self>::new();
+        for sum in sums {
+            groups.entry(key(sum)).and_modify(|group| group.add(sum)).or_insert_with(|| sum.clone());
+        }
+        groups
+    }
+}
+
+impl View {
+    /// What each running attempt has held so far in each period, in milliseconds since 1970.
+    pub fn running_usage(&self, periods: &[Range<u64>], now: Now) -> Result<Vec<Vec<UsageSum>>, TooManyRows> {
+        let states = Some(State::all().filter(|state| !matches!(state, State::Pending | State::Ended(_))).collect());
+        let listing = self.list(&Caller::Unknown, &Selection { states, ..Selection::default() }, &[], now)?;
+        let sum = |row: &Row, period: &Range<u64>| {
+            let (start_ms, request) = (row.start_ms?, listing.requests.get(row.request)?);
+            let held: Amounts = row.run.as_ref()?.hosts.iter().map(|(_, held)| *held).sum();
+            let held_ms = period.end.min(now.wall.0).checked_sub(period.start.max(start_ms))?;
+            let times = |amount: u64| amount as f64 * held_ms as f64 / 1000.0;
+            Some(UsageSum {
+                user: request.user.clone(),
+                account: label(request, "account").to_owned(),
+                partition: label(request, "partition").to_owned(),
+                jobs: period.contains(&start_ms).into(),
+                cpu_seconds: times(held.cpus),
+                mem_seconds: times(held.mem),
+                gpu_seconds: times(held.gpus),
+            })
+        };
+        Ok(periods.iter().map(|period| listing.rows.iter().filter_map(|row| sum(row, period)).collect()).collect())
+    }
+}
+
+/// The last months in UTC, the current one first. Each has a name such as `2030-12`, and its milliseconds since 1970.
+#[must_use]
+pub fn months(now_ms: u64, count: usize) -> Vec<(String, Range<u64>)> {
+    let now = Timestamp::from_millisecond(now_ms.cast_signed()).unwrap_or_default();
+    let start_ms =
+        |day: Date| u64::try_from(day.to_zoned_datetime(TimeZone::UTC).ok()?.timestamp().as_millisecond()).ok();
+    let month = |first: Date| {
+        Some((first.strftime("%Y-%m").to_string(), start_ms(first)?..start_ms(first.saturating_add(1.month()))?))
+    };
+    TimeZone::UTC.to_datetime(now).date().first_of_month().series((-1).month()).take(count).map_while(month).collect()
+}

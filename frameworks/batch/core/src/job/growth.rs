@@ -1,0 +1,95 @@
+//! Retries that learn: an element that ran out of memory or time asks for more in its next attempt.
+
+use crate::{Batch, Element, Job, Outcome, Spec, scheduler::placement::Shape, slurm::Memory, spec::RetryGrowth};
+use proto_types::ResourceName;
+use serde::{Deserialize, Serialize};
+use std::{borrow::Cow, sync::Arc};
+
+/// How often a request may grow if the job names no number of retries.
+const GROWTHS_DEFAULT: u32 = 3;
+
+/// What an element requests instead of what its job does.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Grown {
+    /// MiB for each task, or for each agent if the job requests its memory like that.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub mem: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub time_limit_seconds: Option<u64>,
+}
+
+impl Element {
+    /// The description of its present attempt, or of the next one if it waits. It is the same `Arc` if nothing has grown.
+    #[must_use]
+    pub fn spec_for_attempt(&self, spec: &Arc<Spec>) -> Arc<Spec> {
+        let Some(grown) = self.grown else { return Arc::clone(spec) };
+        let mut spec = Spec { time_limit_seconds: self.time_limit_seconds(spec), ..Spec::clone(spec) };
+        match (grown.mem, spec.slurm.as_ref().map(|slurm| slurm.memory)) {
+            (Some(mem), Some(Memory::PerNode(_))) => spec.set_memory(Memory::PerNode(mem), spec.mem),
+            (Some(mem), _) => spec.set_memory(Memory::PerTask, mem as f64),
+            (None, _) => {}
+        }
+        Arc::new(spec)
+    }
+
+    /// Its time limit, without the time that it was suspended.
+    #[must_use]
+    pub fn time_limit_seconds(&self, spec: &Spec) -> Option<u64> {
+        self.grown.and_then(|grown| grown.time_limit_seconds).or(spec.time_limit_seconds)
+    }
+}
+
+impl Job {
+    /// The job with what this element requests.
+    #[must_use]
+    pub fn for_element(&self, element: Option<&Element>) -> Cow<'_, Self> {
+        let Some(element) = element.filter(|element| element.grown.is_some()) else { return Cow::Borrowed(self) };
+        let spec = element.spec_for_attempt(&self.spec);
+        Cow::Owned(Self { shape: Arc::new(Shape::of(&spec)), spec, ..self.clone() })
+    }
+}
+
+impl Batch {
+    /// What the next attempt requests after this outcome. None if the job has not asked for that, or is at its limit.
+    pub(crate) fn grow(&self, job: &Job, element: &Element, outcome: Outcome) -> Option<Grown> {
+        let retries = if job.spec.retries > 0 { job.spec.retries } else { GROWTHS_DEFAULT };
+        let (spec, before) = (element.spec_for_attempt(&job.spec), element.grown.unwrap_or_default());
+        match outcome {
+            _ if element.failures >= retries => None,
+            Outcome::OutOfMemory => {
+                Some(Grown { mem: Some(self.more_memory(&spec, element, spec.retry_mem?)?), ..before })
+            }
+            Outcome::Timeout => {
+                let most = self.view.policy.max_time(&job.user, &spec).map_or(u32::MAX.into(), |time| time.0);
+                let seconds = spec.retry_time?.after(spec.time_limit_seconds?, most)?;
+                Some(Grown { time_limit_seconds: Some(seconds), ..before })
+            }
+            _ => None,
+        }
+    }
+
+    /// It grows no further than the largest suitable agent allows, or the job would wait for ever.
+    fn more_memory(&self, spec: &Spec, element: &Element, growth: RetryGrowth) -> Option<u64> {
+        let fullest = element.ranks.iter().max_by_key(|rank| rank.mem)?;
+        let same_agent = element.ranks.iter().filter(|rank| rank.agent == fullest.agent);
+        let tasks = u64::from(same_agent.map(|rank| rank.slots).sum::<u32>().max(1));
+        let (before, sharing) = match spec.slurm.as_ref().map(|slurm| slurm.memory) {
+            Some(Memory::All) => return None,
+            Some(Memory::PerNode(each)) => (each, 1),
+            Some(Memory::Share) => (u64::from(fullest.mem) / tasks, tasks),
+            Some(Memory::PerTask) | None => (spec.mem.ceil() as u64, tasks),
+        };
+        let suitable = self.known.values().filter(|agent| {
+            let is_inside =
+                spec.partition().is_none() || spec.partitions().any(|name| self.view.in_partition(name, agent));
+            is_inside && spec.constraints.iter().all(|constraint| constraint.admits(agent))
+        });
+        let mut sizes: Vec<u64> =
+            suitable.map(|agent| agent.resources.scalar(&ResourceName::Mem).milli() / 1000).collect();
+        sizes.sort_unstable_by(|one, other| other.cmp(one));
+        // A job on several agents needs that much on each.
+        let agents = element.ranks.chunk_by(|one, next| one.agent == next.agent).count();
+        let most = sizes.get(agents - 1).filter(|size| **size > 0).map_or(u32::MAX.into(), |size| size / sharing);
+        growth.after(before, most)
+    }
+}

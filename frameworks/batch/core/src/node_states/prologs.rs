@@ -1,0 +1,46 @@
+//! What the agents' prologs and epilogs learn about a job, and what follows when they fail.
+
+use super::{Outage, one_line};
+use crate::{Batch, Job, RankId, listing::NodeReason};
+use executor_core::script_labels;
+use proto_types::TaskStatus;
+
+impl Job {
+    /// The labels from which the executor makes a prolog's variables. A task's variables are the owner's to choose.
+    pub(crate) fn script_labels(&self, index: u32) -> impl Iterator<Item = (String, String)> {
+        let (spec, number) = (&self.spec, self.number(index));
+        let labels = [
+            (script_labels::NUMBER, (number != self.id.0).then(|| number.to_string())),
+            (script_labels::INDEX, spec.array.as_ref().map(|_| index.to_string())),
+            (script_labels::PARTITION, spec.partition().map(|name| one_line(name, 128))),
+            (script_labels::ACCOUNT, spec.account().map(|name| one_line(name, 128))),
+            (script_labels::QOS, spec.qos().map(|name| one_line(name, 128))),
+        ];
+        labels.into_iter().filter_map(|(name, value)| value.map(|value| (name.to_owned(), value)))
+    }
+}
+
+impl Batch {
+    /// Drains the agent if this update says that a prolog or an epilog has failed there. An earlier reason stays.
+    pub(crate) fn note_node_failure(&mut self, status: &TaskStatus) {
+        let Some(why) = status.labels.get(script_labels::NODE_FAILURE) else { return };
+        let Some((agent, host)) = self.place_of(status).filter(|(_, host)| self.view.is_in_service(host)) else {
+            return;
+        };
+        let reason = NodeReason { text: one_line(why, 500), user: "root".to_owned(), since_ms: self.now.wall.0 };
+        self.put_outage(&host, Outage { agent, is_down: false, reason, has_jobs: true });
+        self.withdraw_agents();
+    }
+
+    /// The id and hostname of a task's agent. Its job may have gone on without it.
+    fn place_of(&self, status: &TaskStatus) -> Option<(String, String)> {
+        let of_attempt = RankId::of(&status.task).and_then(|id| {
+            let element = self.element(id.element).filter(|element| element.attempt == id.attempt)?;
+            element.ranks.get(id.rank as usize).map(|rank| (rank.agent.clone(), rank.host.clone()))
+        });
+        of_attempt.or_else(|| {
+            let (agent, info) = self.known.get_key_value(status.agent.as_ref()?)?;
+            Some((agent.to_string(), info.hostname.clone()))
+        })
+    }
+}

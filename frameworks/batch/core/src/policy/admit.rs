@@ -1,0 +1,256 @@
+//! Checks a job against the policy, and fills in its defaults. The first words of each refusal are Slurm's.
+
+use super::{
+    NORMAL_QOS, Partition, Policy, Time,
+    check::{listed, missing},
+};
+use crate::{
+    Batch, Job, Refused, Spec, View,
+    commands::invalid,
+    slurm::{Memory, PARTITION},
+};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+const WRONG_ACCOUNT: &str = "Invalid account or account/partition combination specified";
+
+impl Batch {
+    /// Admits a new job.
+    pub(crate) fn admit(&self, user: &str, spec: &mut Spec) -> Result<(), Refused> {
+        self.view.complete(user, spec, self.now.wall.0)?;
+        self.view.policy.require_time(user, spec)?;
+        self.check_waiting_limit(user, spec)
+    }
+
+    /// Admits the new description of a job. What stays as it was is not checked, because the policy may have changed.
+    pub(crate) fn admit_change(&self, job: &Job, spec: &mut Spec) -> Result<(), Refused> {
+        let (view, user, before) = (&self.view, job.user.as_str(), &*job.spec);
+        let names = |spec: &Spec| {
+            [spec.partition(), spec.account(), spec.qos(), spec.reservation()].map(|name| name.map(str::to_owned))
+        };
+        let is_moved = names(spec) != names(before) || spec.licenses != before.licenses;
+        if is_moved {
+            view.complete(user, spec, self.now.wall.0)?;
+            self.check_waiting_move(job, spec)?;
+        }
+        // Only operators can give a running job more time, and they may exceed the maximum.
+        let has_new_limit = spec.time_limit_seconds != before.time_limit_seconds && job.tally.active == 0;
+        if is_moved || has_new_limit { view.policy.require_time(user, spec) } else { Ok(()) }
+    }
+}
+
+impl View {
+    /// Checks the names in a job, and gives it the defaults of the policy.
+    pub(crate) fn complete(&self, user: &str, spec: &mut Spec, now_ms: u64) -> Result<(), Refused> {
+        let policy = &*self.policy;
+        policy.choose_account(user, spec)?;
+        self.choose_partitions(spec)?;
+        policy.choose_qos(user, spec)?;
+        policy.choose_reservation(user, spec, now_ms)?;
+        policy.choose_licenses(spec)?;
+        policy.add_defaults(user, spec);
+        Ok(())
+    }
+
+    fn choose_partitions(&self, spec: &mut Spec) -> Result<(), Refused> {
+        if !self.has_partitions() {
+            return Ok(());
+        }
+        let policy = &*self.policy;
+        let mut asked: Vec<&str> = spec.partitions().collect();
+        if asked.is_empty() && !policy.partitions.is_empty() {
+            asked.push(policy.default_partition().ok_or_else(|| {
+                let names = listed(self.partition_names());
+                invalid("partition", format!("No partition specified or system default partition: choose from {names}"))
+            })?);
+        }
+        let (known, mut chosen, mut refusal) = (self.partition_names(), Vec::new(), None);
+        for name in asked {
+            let name = spelling(name, &known).ok_or_else(|| {
+                let why = missing("partition", name, &known);
+                invalid("partition", format!("Invalid partition name specified: {why}"))
+            })?;
+            // As in Slurm, one partition that takes the job is enough.
+            match policy.require_partition(name, spec.account()) {
+                Ok(()) if chosen.contains(&name) => {}
+                Ok(()) => chosen.push(name),
+                Err(refused) => refusal = refusal.or(Some(refused)),
+            }
+        }
+        if chosen.is_empty() {
+            return refusal.map_or(Ok(()), Err);
+        }
+        chosen.sort_by_key(|name| Reverse(policy.partitions.get(*name).map_or(0, |partition| partition.priority)));
+        spec.set_name("partition", chosen.join(","));
+        Ok(())
+    }
+
+    /// Names the options of a job that mean nothing, because the cluster has nothing of their kind.
+    #[must_use]
+    pub fn unused_options(&self, spec: &Spec) -> Option<String> {
+        let policy = &*self.policy;
+        let options = [
+            ("partition", !self.has_partitions() && spec.partition().is_some_and(|name| name != PARTITION)),
+            ("qos", policy.qos.is_empty() && spec.qos().is_some_and(|name| name != NORMAL_QOS)),
+            ("reservation", policy.reservations.is_empty() && spec.reservation().is_some()),
+            ("licenses", policy.licenses.is_empty() && !spec.licenses.is_empty()),
+            ("mail-type", !self.sends_mail && spec.mail.is_some()),
+        ];
+        let unused: Vec<&str> = options.into_iter().filter(|(_, is_so)| *is_so).map(|(name, _)| name).collect();
+        (!unused.is_empty()).then(|| format!("these options have no effect here: --{}", unused.join(", --")))
+    }
+}
+
+impl Policy {
+    fn choose_account(&self, user: &str, spec: &mut Spec) -> Result<(), Refused> {
+        if self.accounts.is_empty() {
+            return Ok(());
+        }
+        let refuse = |why: String| invalid("account", format!("{WRONG_ACCOUNT}: {why}"));
+        let Some(asked) = spec.account().or_else(|| self.default_account(user)) else { return Ok(()) };
+        let (name, account) =
+            find(&self.accounts, asked).ok_or_else(|| refuse(missing("account", asked, self.accounts.keys())))?;
+        if !account.users.iter().any(|member| member == user) {
+            let own = listed(self.accounts_of(user));
+            return Err(refuse(format!("{user} is not a user of the account {name}; the user's accounts: {own}")));
+        }
+        spec.set_name("account", name.clone());
+        Ok(())
+    }
+
+    fn require_partition(&self, name: &str, account: Option<&str>) -> Result<(), Refused> {
+        let Some(partition) = self.partitions.get(name) else { return Ok(()) };
+        if !partition.state.accepts_jobs() {
+            let why = format!("Required partition not available (inactive or drain): {name} accepts no jobs");
+            return Err(invalid("partition", why));
+        }
+        let why = self.bars(&partition.allowed_accounts, account);
+        why.map_or(Ok(()), |why| Err(invalid("partition", format!("{WRONG_ACCOUNT}: the partition {name} {why}"))))
+    }
+
+    /// Why a list of allowed accounts keeps a job out.
+    fn bars(&self, allowed: &[String], account: Option<&str>) -> Option<String> {
+        (!allowed.is_empty() && !self.lists_account(allowed, account)).then(|| {
+            let own = account.map_or("no account".to_owned(), |name| format!("the account {name}"));
+            format!("is only for {}, and the job has {own}", listed(allowed))
+        })
+    }
+
+    fn choose_qos(&self, user: &str, spec: &mut Spec) -> Result<(), Refused> {
+        if self.qos.is_empty() {
+            return Ok(());
+        }
+        let refuse = |why: String| invalid("qos", format!("Invalid qos specification: {why}"));
+        let asked = spec.qos().or_else(|| self.users.get(user)?.default_qos.as_deref()).unwrap_or(NORMAL_QOS);
+        let name = match find(&self.qos, asked) {
+            Some((name, qos)) => match self.bars(&qos.allowed_accounts, spec.account()) {
+                Some(why) => return Err(refuse(format!("the QOS {name} {why}"))),
+                None => name.as_str(),
+            },
+            None if asked.eq_ignore_ascii_case(NORMAL_QOS) => NORMAL_QOS,
+            None => return Err(refuse(missing("QOS", asked, self.qos.keys()))),
+        };
+        spec.set_name("qos", name.to_owned());
+        Ok(())
+    }
+
+    fn choose_reservation(&self, user: &str, spec: &mut Spec, now_ms: u64) -> Result<(), Refused> {
+        let Some(asked) = spec.reservation().filter(|_| !self.reservations.is_empty()) else { return Ok(()) };
+        let refuse = |why: String| invalid("reservation", format!("Requested reservation is invalid: {why}"));
+        let (name, reservation) = find(&self.reservations, asked)
+            .ok_or_else(|| refuse(missing("reservation", asked, self.reservations.keys())))?;
+        if reservation.end.0 <= now_ms {
+            return Err(refuse(format!("{name} ended at {}", reservation.end)));
+        }
+        if !self.may_use(reservation, user, spec.account()) {
+            let owners = listed(reservation.users.iter().chain(&reservation.accounts));
+            let why = format!("Access denied to requested reservation: {name} is for {owners}, and not for {user}");
+            return Err(invalid("reservation", why));
+        }
+        spec.set_name("reservation", name.clone());
+        Ok(())
+    }
+
+    fn choose_licenses(&self, spec: &mut Spec) -> Result<(), Refused> {
+        if self.licenses.is_empty() {
+            return Ok(());
+        }
+        let refuse = |why: String| invalid("licenses", format!("Invalid license specification: {why}"));
+        for (asked, count) in std::mem::take(&mut spec.licenses) {
+            let (name, total) =
+                find(&self.licenses, &asked).ok_or_else(|| refuse(missing("licence", &asked, self.licenses.keys())))?;
+            let sum = spec.licenses.entry(name.clone()).or_default();
+            *sum = sum.saturating_add(count);
+            if *sum > *total {
+                return Err(refuse(format!("the job asks for {sum} of {name}, and the cluster has {total}")));
+            }
+        }
+        Ok(())
+    }
+
+    fn add_defaults(&self, user: &str, spec: &mut Spec) {
+        let partitions: Vec<&Partition> = spec.partitions().filter_map(|name| self.partitions.get(name)).collect();
+        if spec.time_limit_seconds.is_none() {
+            // The shortest lets the job run in each of its partitions.
+            let defaults = partitions.iter().filter_map(|one| one.default_time.or_else(|| one.longest_time()));
+            spec.time_limit_seconds = defaults.chain(self.max_time(user, spec)).min().map(|time| time.0);
+        }
+        let per_cpu = partitions.iter().find_map(|partition| partition.default_mem_per_cpu);
+        if let Some((slurm, per_cpu)) = spec.slurm.as_mut().filter(|slurm| slurm.memory == Memory::Share).zip(per_cpu) {
+            (slurm.memory, spec.mem) = (Memory::PerTask, per_cpu as f64 * spec.cpus);
+        }
+    }
+
+    fn require_time(&self, user: &str, spec: &Spec) -> Result<(), Refused> {
+        let asked = spec.time_limit_seconds.map(Time);
+        let exceeded = self.max_times(user, spec).filter(|(most, ..)| asked.is_none_or(|asked| asked > *most)).min();
+        let Some((most, kind, name)) = exceeded else { return Ok(()) };
+        let asked = asked.map_or("unlimited time".to_owned(), |asked| asked.to_string());
+        let why = format!("the job asks for {asked}, and the {kind} {name} allows {most}");
+        Err(invalid("time_limit_seconds", format!("Requested time limit is invalid: {why}")))
+    }
+
+    /// The longest time limit with which a job can start.
+    #[must_use]
+    pub fn max_time(&self, user: &str, spec: &Spec) -> Option<Time> {
+        self.max_times(user, spec).map(|(most, ..)| most).min()
+    }
+
+    /// Each maximum that applies to a job, with the kind and name of its source. Of several partitions, the most
+    /// generous one counts.
+    fn max_times<'a>(&'a self, user: &'a str, spec: &'a Spec) -> impl Iterator<Item = (Time, &'static str, &'a str)> {
+        let of_partition = |name| Some((self.partitions.get(name)?.longest_time()?, "partition", name));
+        let of_partitions: Option<Vec<_>> = spec.partitions().map(of_partition).collect();
+        let accounts = spec.account().into_iter().flat_map(move |name| self.ancestors(name));
+        let of_accounts = accounts.filter_map(move |name| {
+            self.accounts.get(name).map(|account| ([account.limits, account.per_user], "account", name))
+        });
+        let of_qos =
+            spec.qos().and_then(|name| self.qos.get(name).map(|qos| ([qos.limits, qos.per_user], "QOS", name)));
+        let of_user = ([self.user_limits(user); 2], "limit of the user", user);
+        let others = of_accounts.chain(of_qos).chain([of_user]).filter_map(|(limits, kind, name)| {
+            Some((limits.iter().filter_map(|limits| limits.max_time).min()?, kind, name))
+        });
+        others.chain(of_partitions.into_iter().flatten().max())
+    }
+}
+
+impl Partition {
+    /// The longest time limit of its jobs, wherever that is written.
+    #[must_use]
+    pub fn longest_time(&self) -> Option<Time> {
+        [self.max_time, self.limits.max_time, self.per_user.max_time].into_iter().flatten().min()
+    }
+}
+
+/// An entry by its name in any letter case.
+fn find<'a, T>(entries: &'a BTreeMap<String, T>, name: &str) -> Option<(&'a String, &'a T)> {
+    entries.get_key_value(name).or_else(|| entries.iter().find(|(known, _)| known.eq_ignore_ascii_case(name)))
+}
+
+/// The known name that is meant, in any letter case.
+fn spelling<'a>(name: &str, known: &BTreeSet<&'a str>) -> Option<&'a str> {
+    known.get(name).or_else(|| known.iter().find(|known| known.eq_ignore_ascii_case(name))).copied()
+}

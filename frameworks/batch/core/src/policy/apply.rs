@@ -1,0 +1,84 @@
+//! Replaces the policy.
+
+use super::{InvalidPolicy, Policy};
+use crate::{Answer, Batch, JobId, Refused, store::Key};
+use serde::{Deserialize, Serialize};
+use std::sync::Arc;
+use utoipa::ToSchema;
+
+/// The policy that is in force.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct PolicyState {
+    /// How often a policy has been applied.
+    pub version: u64,
+    /// The policy.
+    pub policy: Policy,
+}
+
+/// A request to replace the policy.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct PolicyChange {
+    /// The version that was edited. The request is refused if another is in force. Default: any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<u64>,
+    /// The whole new policy.
+    pub policy: Policy,
+    /// Whether to show the effect without changing anything. Default: false.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// What a new policy changes.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct PolicyEffect {
+    /// The version that is in force after the request.
+    pub version: u64,
+    /// What is added, changed and removed, one line each.
+    pub changes: Vec<String>,
+    /// The number of waiting jobs that it affects.
+    pub affected: u64,
+    /// The first 100 of them.
+    pub jobs: Vec<AffectedJob>,
+}
+
+/// A waiting job that a new policy affects.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AffectedJob {
+    /// The job's number.
+    pub id: JobId,
+    /// Its owner.
+    pub user: String,
+    /// What changes for it.
+    pub effect: String,
+}
+
+impl Batch {
+    pub(crate) fn apply_policy(&mut self, change: PolicyChange) -> Result<Answer, Refused> {
+        let PolicyChange { version, policy, dry_run } = change;
+        policy.check().map_err(|InvalidPolicy { field, message }| Refused::Invalid { field, message })?;
+        // This also answers a request that is repeated because its answer was lost.
+        if policy == *self.view.policy {
+            return Ok(Answer::Done(0));
+        }
+        let current = self.view.policy_version;
+        if let Some(edited) = version.filter(|edited| *edited != current) {
+            let why =
+                format!("version {edited} of the policy was edited, but version {current} is in force; try again");
+            return Err(Refused::Conflict(why));
+        }
+        if dry_run {
+            return Ok(Answer::Done(0));
+        }
+        let state = PolicyState { version: current + 1, policy };
+        self.outbox.put(&Key::Policy, crate::store::json(&state));
+        self.set_policy(state);
+        self.on_policy_change();
+        Ok(Answer::Done(1))
+    }
+
+    pub(crate) fn set_policy(&mut self, PolicyState { version, policy }: PolicyState) {
+        (self.view.policy_version, self.view.policy) = (version, Arc::new(policy));
+    }
+}

@@ -1,0 +1,78 @@
+//! The agents that a job may use, by its partitions, the policy's reservations and maintenance.
+
+use super::maintenance::{START_MS, overlaps};
+use crate::{
+    Spec, View,
+    policy::{Policy, Reservation, lists_host},
+};
+use proto_types::{AgentId, AgentInfo, agent::Unavailability, time::Wall};
+
+impl Policy {
+    /// The reservation that a job names. A policy without any accepts every name.
+    pub(crate) fn own_reservation(&self, spec: &Spec) -> Option<&Reservation> {
+        self.reservations.get(spec.reservation()?)
+    }
+
+    /// The other reservations during which a job would run if it started then.
+    pub(crate) fn reservations_in_the_way<'a>(
+        &'a self,
+        spec: &'a Spec,
+        start_ms: u64,
+    ) -> impl Iterator<Item = (&'a String, &'a Reservation)> {
+        self.reservations.iter().filter(move |(name, one)| {
+            let time = Unavailability { start: Wall(one.start.0), end: Some(Wall(one.end.0)) };
+            spec.reservation() != Some(name.as_str()) && overlaps(time, spec, start_ms)
+        })
+    }
+
+    /// Whether the reservations let a job start on this agent at this time.
+    pub(crate) fn reservations_admit(&self, spec: &Spec, agent: &AgentInfo, start_ms: u64) -> bool {
+        let has_agent = |one: &Reservation| lists_host(&one.agents, &agent.hostname);
+        let is_inside = |own: &Reservation| (own.start.0..own.last_start_ms()).contains(&start_ms) && has_agent(own);
+        self.own_reservation(spec).is_none_or(is_inside)
+            && !self.reservations_in_the_way(spec, start_ms).any(|(_, one)| has_agent(one))
+    }
+}
+
+impl Reservation {
+    /// From this time on none of its jobs is launched, because a successor might only start after the end.
+    pub(crate) const fn last_start_ms(&self) -> u64 {
+        self.end.0.saturating_sub(START_MS)
+    }
+}
+
+impl View {
+    /// The partitions in which a job waits. None stands for all agents.
+    pub(crate) fn partitions_for<'a>(&self, spec: &'a Spec) -> Vec<Option<&'a str>> {
+        let mut names = Vec::with_capacity(1);
+        for name in spec.partitions().filter(|_| self.has_partitions()) {
+            if !names.contains(&Some(name)) {
+                names.push(Some(name));
+            }
+        }
+        if names.is_empty() {
+            names.push(None);
+        }
+        names
+    }
+
+    /// Whether an agent belongs to the partition, and to the job's reservation if it has one.
+    pub(crate) fn is_among(&self, spec: &Spec, partition: Option<&str>, agent: &AgentInfo) -> bool {
+        partition.is_none_or(|name| self.in_partition(name, agent))
+            && self.policy.own_reservation(spec).is_none_or(|own| lists_host(&own.agents, &agent.hostname))
+    }
+
+    /// Whether a job may start on an agent at this time, as a job of this partition.
+    pub(crate) fn may_use(
+        &self,
+        spec: &Spec,
+        partition: Option<&str>,
+        agent: &AgentId,
+        info: &AgentInfo,
+        start_ms: u64,
+    ) -> bool {
+        self.maintenance.admits(agent, spec, start_ms)
+            && partition.is_none_or(|name| self.in_partition(name, info))
+            && self.policy.reservations_admit(spec, info, start_ms)
+    }
+}

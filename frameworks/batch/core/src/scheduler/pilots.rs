@@ -1,0 +1,323 @@
+//! Plans pilots: agents that run as jobs of another cluster. It packs the waiting jobs onto the nodes that such a cluster
+//! has, and tells how many pilots of which size they need.
+
+use super::placement::{Demand, NodeResources, Shape, is_whole};
+use crate::{
+    Caller, Job, JobId, Spec, View,
+    listing::{Amounts, Part, Reason, Row, Selection, State},
+    spec::Array,
+};
+use access::NOBODY;
+use proto_types::{
+    AgentInfo, Now, Resource, ResourceName, Scalar,
+    resources::{Quantities, parse_attributes},
+    wording::{count, span},
+};
+use serde::{Deserialize, Serialize};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+use utoipa::ToSchema;
+
+/// The most pilots, and the most sizes of nodes, in one request.
+pub const PILOTS_MAX: usize = 1000;
+
+/// The most comparisons of a job with a node in one plan. The rest of the queue waits for a later plan.
+const COMPARISONS_MAX: usize = 1_000_000;
+
+/// The pilots that exist, and those that could be started.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct PilotRequest {
+    /// The largest pilot on each kind of node, in the order of preference.
+    pub sizes: Vec<Amounts>,
+    /// The attributes of the pilots' agents, such as `partition:cpu;site:a`.
+    pub attributes: String,
+    /// The Unix user of the pilots' agents.
+    pub unix_user: String,
+    /// The longest time limit that a job on a new pilot can have.
+    pub seconds: u64,
+    /// The pilots that are idle or have not started yet, in the order in which they are used.
+    pub empty: Vec<EmptyPilot>,
+    /// The number of other pilots.
+    pub busy: usize,
+    /// The most pilots at a time, up to 1000.
+    pub most: usize,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct EmptyPilot {
+    pub size: Amounts,
+    /// The longest time limit that a job on it can have.
+    pub seconds: u64,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(default)]
+pub struct PilotPlan {
+    /// The sizes of the pilots to submit.
+    pub new: Vec<Amounts>,
+    /// For each empty pilot, whether a waiting job needs it.
+    pub needed: Vec<bool>,
+    /// Whether suitable jobs are left, because the number of pilots is limited.
+    pub is_short: bool,
+    /// The first job that cannot run on a pilot, for each of the possible causes.
+    pub unsuitable: Vec<UnsuitableJob>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct UnsuitableJob {
+    pub job: JobId,
+    pub why: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct InvalidPilotRequest(String);
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    NoTimeLimit,
+    TooLong,
+    Container,
+    OtherUser,
+    NoNode,
+}
+
+/// A pilot, with the room that the planned jobs leave.
+#[derive(Clone)]
+struct Node {
+    info: AgentInfo,
+    free: Quantities,
+    seconds: u64,
+    is_used: bool,
+}
+
+struct Planner<'a> {
+    view: &'a View,
+    request: &'a PilotRequest,
+    /// An unused node of each size.
+    kinds: Vec<Node>,
+    /// The empty pilots, and then the new ones.
+    nodes: Vec<Node>,
+    /// For each shape, the number of nodes at the front that have no room for it.
+    full: BTreeMap<&'a Shape, usize>,
+    unplaced: BTreeSet<&'a Shape>,
+    unsuitable: BTreeMap<Cause, UnsuitableJob>,
+    comparisons: usize,
+}
+
+impl View {
+    /// The pilots for those of the caller's visible jobs that only wait for machines. Higher priorities come first.
+    pub fn plan_pilots(
+        &self,
+        caller: &Caller,
+        request: &PilotRequest,
+        now: Now,
+    ) -> Result<PilotPlan, InvalidPilotRequest> {
+        if request.most.max(request.sizes.len()).max(request.empty.len()) > PILOTS_MAX {
+            return Err(InvalidPilotRequest(format!("at most {PILOTS_MAX} pilots and sizes of nodes are allowed")));
+        }
+        let attributes =
+            parse_attributes(&request.attributes).map_err(|why| InvalidPilotRequest(format!("attributes: {why}")))?;
+        let info = AgentInfo { attributes, ..AgentInfo::default() };
+        let selection = Selection { states: Some(vec![State::Pending]), ..Selection::default() };
+        let mut rows =
+            self.list(caller, &selection, &[], now).map_err(|why| InvalidPilotRequest(why.to_string()))?.rows;
+        rows.sort_by_key(|row| Reverse(self.jobs[&row.job].spec.priority));
+        let mut planner = Planner {
+            view: self,
+            request,
+            kinds: request.sizes.iter().map(|size| Node::new(&info, *size, request.seconds)).collect(),
+            nodes: request.empty.iter().map(|pilot| Node::new(&info, pilot.size, pilot.seconds)).collect(),
+            full: BTreeMap::new(),
+            unplaced: BTreeSet::new(),
+            unsuitable: BTreeMap::new(),
+            comparisons: 0,
+        };
+        for rows in rows.chunk_by(|one, next| one.job == next.job) {
+            planner.add_job(&self.jobs[&rows[0].job], rows);
+        }
+        Ok(planner.finish())
+    }
+}
+
+impl Node {
+    fn new(like: &AgentInfo, size: Amounts, seconds: u64) -> Self {
+        let mut info = like.clone();
+        let amounts = [(ResourceName::Cpus, size.cpus), (ResourceName::Mem, size.mem), (ResourceName::Gpus, size.gpus)];
+        for (name, units) in amounts.into_iter().filter(|(_, units)| *units > 0) {
+            info.resources.add_resource(Resource::scalar(name, Scalar::from_units(units.min(u32::MAX.into()))));
+        }
+        Self { free: info.resources.quantities(), info, seconds, is_used: false }
+    }
+
+    /// How many of the tasks fit.
+    fn fits(&self, spec: &Spec, demand: &Demand<'_>) -> u32 {
+        if spec.time_limit_seconds.is_none_or(|limit| limit > self.seconds) {
+            return 0;
+        }
+        demand.fits(&NodeResources { info: &self.info, free: &self.free, is_whole: is_whole(&self.info, &self.free) })
+    }
+
+    /// The resources of the planned jobs, rounded up.
+    fn used(&self) -> Amounts {
+        let used = self.info.resources.quantities().minus(&self.free);
+        let names = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus];
+        let [cpus, mem, gpus] = names.map(|name| used.get(&name).milli().div_ceil(1000));
+        Amounts { cpus: cpus.max(1), mem, gpus }
+    }
+}
+
+impl<'a> Planner<'a> {
+    fn add_job(&mut self, job: &'a Job, rows: &[Row]) {
+        let waits_for_machines = |row: &&Row| {
+            matches!(
+                row.reason,
+                Reason::Resources | Reason::Priority | Reason::ReqNodeNotAvail | Reason::PartitionConfig
+            )
+        };
+        let mut slots = job.free_array_slots();
+        for row in rows.iter().filter(waits_for_machines).filter(|_| job.spec.reservation().is_none()) {
+            let (index, elements) = match &row.part {
+                Part::Whole => (Some(0), 1),
+                Part::Element { index, .. } => (Some(*index), 1),
+                Part::Rest(indices) => (None, indices.parse::<Array>().map_or(1, |rest| rest.count())),
+            };
+            let element = index.and_then(|index| job.elements.get(&index));
+            // A successor already has its place on an agent.
+            if element.is_some_and(|element| element.is_active()) {
+                continue;
+            }
+            let spec = element.map_or_else(|| job.spec.clone(), |element| element.spec_for_attempt(&job.spec));
+            // A retry with more memory or time no longer has its job's shape.
+            let shape = std::sync::Arc::ptr_eq(&spec, &job.spec).then_some(&*job.shape);
+            let elements = elements.min(slots);
+            slots -= elements;
+            self.add_elements(job.id, &spec, shape, elements);
+        }
+    }
+
+    fn add_elements(&mut self, job: JobId, spec: &Spec, shape: Option<&'a Shape>, elements: u32) {
+        if self.comparisons > COMPARISONS_MAX || shape.is_some_and(|shape| self.unplaced.contains(shape)) {
+            return;
+        }
+        let demand = Demand::of(spec);
+        let kind = match self.kind_for(spec, &demand) {
+            Ok(kind) => kind,
+            Err(cause) => {
+                let request = self.request;
+                self.unsuitable.entry(cause).or_insert_with(|| UnsuitableJob { job, why: cause.text(spec, request) });
+                return;
+            }
+        };
+        let mut full = shape.and_then(|shape| self.full.get(shape).copied()).unwrap_or(0);
+        for _ in 0..elements {
+            if self.comparisons > COMPARISONS_MAX {
+                break;
+            }
+            if !self.place(spec, &demand, kind, &mut full) {
+                self.unplaced.extend(shape);
+                break;
+            }
+        }
+        self.full.extend(shape.map(|shape| (shape, full)));
+    }
+
+    /// The first kind of node on which the job could run if it had all pilots for itself.
+    fn kind_for(&mut self, spec: &Spec, demand: &Demand<'_>) -> Result<usize, Cause> {
+        let own = self.request.unix_user.as_str();
+        match spec.time_limit_seconds {
+            None => return Err(Cause::NoTimeLimit),
+            Some(limit) if limit > self.request.seconds => return Err(Cause::TooLong),
+            _ if spec.docker.is_some() => return Err(Cause::Container),
+            _ if own != "root" && spec.run_as.as_deref().is_some_and(|user| user != own && user != NOBODY) => {
+                return Err(Cause::OtherUser);
+            }
+            _ => {}
+        }
+        let nodes = self.request.most.min(demand.tasks as usize);
+        let mut compared = 0;
+        let found = self.kinds.iter().position(|kind| {
+            compared += nodes;
+            let is_member =
+                spec.partition().is_none() || spec.partitions().any(|name| self.view.in_partition(name, &kind.info));
+            let fit = if is_member { kind.fits(spec, demand) } else { 0 };
+            let fits: Vec<(usize, u32)> = (0..nodes).map(|at| (at, fit)).collect();
+            fit > 0 && demand.place(&fits, std::iter::repeat_n(&kind.info, nodes)).is_some()
+        });
+        self.comparisons += compared;
+        found.ok_or(Cause::NoNode)
+    }
+
+    /// Places one element, on as few further nodes as it needs. Returns whether there was room.
+    fn place(&mut self, spec: &Spec, demand: &Demand<'_>, kind: usize, full: &mut usize) -> bool {
+        let (before, most) = (self.nodes.len(), self.request.most.saturating_sub(self.request.busy));
+        // The nodes with room, and how many tasks fit on each.
+        let (mut roomy, mut fits) = (Vec::<usize>::new(), Vec::<(usize, u32)>::new());
+        for at in *full..before.max(most) {
+            if at >= before {
+                self.nodes.push(self.kinds[kind].clone());
+            }
+            self.comparisons += 1 + roomy.len();
+            let fit = self.nodes[at].fits(spec, demand);
+            if fit == 0 {
+                *full += usize::from(at == *full && at < before);
+                continue;
+            }
+            fits.push((roomy.len(), fit));
+            roomy.push(at);
+            let Some(spread) = demand.place(&fits, roomy.iter().map(|at| &self.nodes[*at].info)) else { continue };
+            for (position, tasks) in spread {
+                let node = &mut self.nodes[roomy[position]];
+                let taken = if demand.exclusive { node.free.clone() } else { demand.amounts_on(&node.info, tasks) };
+                (node.free, node.is_used) = (node.free.minus(&taken), true);
+            }
+            return true;
+        }
+        self.nodes.truncate(before);
+        false
+    }
+
+    fn finish(self) -> PilotPlan {
+        let (empty, new) = self.nodes.split_at(self.request.empty.len());
+        PilotPlan {
+            new: new.iter().filter(|node| node.is_used).map(Node::used).collect(),
+            needed: empty.iter().map(|node| node.is_used).collect(),
+            is_short: !self.unplaced.is_empty(),
+            unsuitable: self.unsuitable.into_values().collect(),
+        }
+    }
+}
+
+impl Cause {
+    fn text(self, spec: &Spec, request: &PilotRequest) -> String {
+        let time = |seconds| span(Duration::from_secs(seconds));
+        match self {
+            Self::NoTimeLimit => "it has no time limit, so the end of a pilot could stop it".to_owned(),
+            Self::TooLong => format!(
+                "its time limit is {}, and a new pilot has {} for jobs",
+                time(spec.time_limit_seconds.unwrap_or_default()),
+                time(request.seconds)
+            ),
+            Self::Container => "it needs Docker".to_owned(),
+            Self::OtherUser => format!(
+                "it runs as {:.64}, and pilots run as {:.64}",
+                spec.run_as.as_deref().unwrap_or_default(),
+                request.unix_user
+            ),
+            Self::NoNode => {
+                let largest = |amount: fn(&Amounts) -> u64| request.sizes.iter().map(amount).max().unwrap_or(0);
+                format!(
+                    "its resources, partition or constraints do not suit {} with at most {}, {} MiB and {} each",
+                    count(request.most as u64, "pilot"),
+                    count(largest(|size| size.cpus), "cpu"),
+                    largest(|size| size.mem),
+                    count(largest(|size| size.gpus), "GPU")
+                )
+            }
+        }
+    }
+}

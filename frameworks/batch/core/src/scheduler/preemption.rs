@@ -1,0 +1,185 @@
+//! Stops running jobs for more important ones, and keeps their resources for those.
+//!
+//! A full cluster makes no offers, so this does not happen in rounds. Only the choice of a victim is stored: each plan
+//! counts the resources of attempts that are ending as free, so a new leader preempts nobody twice.
+
+use super::{nodes::Node, preemption_plan::Plan};
+use crate::{
+    Batch, Element, ElementId, Ending, Job, JobId, Phase, Preempted, Spec,
+    policy::{NORMAL_QOS, Policy, PreemptMode, Preemption},
+    tasks::control::KILL_GRACE_SECONDS,
+};
+use executor_core::PreemptionSignal;
+use framework_core::Packing;
+use proto_types::{AgentId, resources::Quantities, time::Monotonic};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+const PLAN_EVERY: Duration = Duration::from_secs(1);
+
+/// The most waiting elements in one plan.
+const CANDIDATES_MAX: usize = 256;
+
+/// For so long after the end of its victims, agents are kept for a job.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// Refused resources are offered again within this time, unless another framework has taken them.
+const LEFTOVER_TIMEOUT: Duration = Duration::from_secs(65);
+
+/// How a job is preempted if its QOS does not say.
+static DEFAULT: Preemption = Preemption { mode: PreemptMode::Requeue, signal: None, grace_time: None };
+
+#[derive(Debug, Default)]
+pub(crate) struct Preemptions {
+    /// What the last round has left of each agent's offers, and when.
+    pub(super) leftovers: BTreeMap<AgentId, (Monotonic, Quantities)>,
+    /// The candidates of the last plan. Others have not seen the free resources yet.
+    waiting: BTreeSet<JobId>,
+    claims: Vec<Claim>,
+    planned: Monotonic,
+}
+
+/// The agents on which room is being made for an element.
+#[derive(Debug)]
+struct Claim {
+    element: ElementId,
+    agents: Vec<AgentId>,
+    until: Monotonic,
+}
+
+impl Policy {
+    fn has_preemption(&self) -> bool {
+        self.qos.values().any(|qos| !qos.preempts.is_empty())
+            || self.partitions.values().any(|one| one.preemption.is_some())
+    }
+
+    fn partition_priority(&self, name: Option<&str>) -> i32 {
+        name.and_then(|name| self.partitions.get(name)).map_or(0, |partition| partition.priority)
+    }
+
+    /// The QOS whose jobs this job may preempt.
+    fn preempted_qos(&self, spec: &Spec) -> &[String] {
+        self.qos.get(spec.qos().unwrap_or(NORMAL_QOS)).map_or(&[], |qos| &qos.preempts)
+    }
+
+    fn preempts_any(&self, spec: &Spec) -> bool {
+        let highest = spec.partitions().map(|name| self.partition_priority(Some(name))).max().unwrap_or(0);
+        !self.preempted_qos(spec).is_empty()
+            || self.partitions.values().any(|other| other.preemption.is_some() && other.priority < highest)
+    }
+
+    /// How a job in this partition may preempt another. Never one in a more important partition, which could do the same.
+    pub(super) fn preemption(&self, spec: &Spec, partition: Option<&str>, victim: &Spec) -> Option<&Preemption> {
+        let (own, other) = (self.partition_priority(partition), self.partition_priority(victim.partition()));
+        let qos = victim.qos().unwrap_or(NORMAL_QOS);
+        let of_partition = || self.partitions.get(victim.partition()?)?.preemption.as_ref();
+        if own >= other && self.preempted_qos(spec).iter().any(|name| name == qos) {
+            let of_qos = self.qos.get(qos).and_then(|qos| qos.preemption.as_ref());
+            return Some(of_qos.or_else(of_partition).unwrap_or(&DEFAULT));
+        }
+        of_partition().filter(|_| own > other)
+    }
+}
+
+impl Batch {
+    pub(crate) fn preempt_on_tick(&mut self) {
+        let now = self.now.monotonic;
+        if now < self.preemptions.planned + PLAN_EVERY {
+            return;
+        }
+        self.preemptions.planned = now;
+        self.preemptions.leftovers.retain(|_, (since, _)| now < *since + LEFTOVER_TIMEOUT);
+        let policy = &self.view.policy;
+        let mut candidates = match self.view.subscribed && policy.has_preemption() {
+            true => self.startable_elements(CANDIDATES_MAX, |job| policy.preempts_any(&job.spec)),
+            false => Vec::new(),
+        };
+        let seen = std::mem::replace(&mut self.preemptions.waiting, candidates.iter().map(|one| one.job.id).collect());
+        self.has_changes |= !self.preemptions.waiting.is_subset(&seen);
+        let before = std::mem::take(&mut self.preemptions.claims);
+        candidates.retain(|candidate| seen.contains(&candidate.job.id));
+        if candidates.is_empty() {
+            return;
+        }
+        let mut plan = Plan::new(self);
+        for same_job in candidates.chunk_by(|one, next| one.job.id == next.job.id) {
+            for (candidate, index) in same_job.iter().zip(&same_job[0].job.ready) {
+                let Some(room) = plan.make_room(&self.view, candidate, self.now.wall.0) else { break };
+                let element = ElementId { job: candidate.job.id, index: *index };
+                let earlier = before.iter().find(|claim| claim.element == element).map(|claim| claim.until);
+                let until = if room.awaits_victims { Some(now + CLAIM_TIMEOUT) } else { earlier };
+                let claim =
+                    until.filter(|until| now < *until).map(|until| Claim { element, agents: room.agents, until });
+                self.preemptions.claims.extend(claim);
+                room.victims.iter().for_each(|(victim, how)| self.preempt(*victim, how, element.job));
+            }
+        }
+    }
+
+    fn preempt(&mut self, id: ElementId, how: &Preemption, by: JobId) {
+        let (Some(job), Some(element)) = (self.job(id.job), self.element(id)) else { return };
+        let requeues = how.mode == PreemptMode::Requeue && job.spec.requeue && !job.is_interactive();
+        let ending = if requeues { Ending::Requeued } else { Ending::Cancelled };
+        let usual_grace = job.spec.kill_grace_seconds.unwrap_or(KILL_GRACE_SECONDS);
+        let preempted = Preempted {
+            by,
+            at_ms: self.now.wall.0,
+            signal: how.signal_number().unwrap_or(PreemptionSignal::TERM),
+            grace_seconds: how.grace_time.map(|time| time.0).filter(|seconds| *seconds > 0).unwrap_or(usual_grace),
+            ending,
+        };
+        let (suspended_ms, successors) = (element.suspended_ms(self.now.wall.0), self.successors_near(job, element));
+        let element = Element { phase: Phase::Active { ending: Some(ending) }, ..element.clone() };
+        for successor in successors {
+            self.end_attempt(successor, Ending::Requeued);
+        }
+        self.control(id, element, |control| {
+            (control.suspended_ms, control.suspended_since_ms, control.preempted) =
+                (suspended_ms, None, Some(preempted));
+        });
+        self.kill(id);
+    }
+
+    /// The elements that wait on the same agent, and might inherit this one's resources.
+    fn successors_near(&self, job: &Job, element: &Element) -> Vec<ElementId> {
+        let agent = |element: &Element| element.ranks.first().map(|rank| rank.agent.clone());
+        let is_near = |other: &Element| other.waits_on_agent() && agent(other) == agent(element);
+        self.active_elements(job.id).filter(|id| self.element(*id).is_some_and(is_near)).collect()
+    }
+
+    /// The claims of elements that still wait.
+    fn open_claims(&self) -> impl Iterator<Item = &Claim> {
+        self.preemptions.claims.iter().filter(|claim| {
+            let job = self.job(claim.element.job);
+            job.is_some_and(|job| job.may_start(self.now.wall.0) && job.ready.contains(&claim.element.index))
+        })
+    }
+
+    /// The jobs for which others were preempted, once for each element.
+    pub(super) fn preemptors(&self) -> Vec<JobId> {
+        self.open_claims().map(|claim| claim.element.job).collect()
+    }
+
+    /// Takes the agents out of a round that are not ready for their preemptors yet, and holds their offers.
+    pub(super) fn keep_for_preemptors(&mut self, nodes: &mut [Node], free: &mut [Quantities]) {
+        let claimed: BTreeSet<AgentId> = self.open_claims().flat_map(|claim| claim.agents.iter().cloned()).collect();
+        for (node, free) in nodes.iter_mut().zip(free).filter(|(node, _)| claimed.contains(&node.agent)) {
+            if node.launched.is_empty() {
+                self.note_leftovers(std::slice::from_ref(node));
+                self.nodes.keep(node.clone());
+                (node.offers, node.packing, node.is_whole) = (Vec::new(), Packing::default(), false);
+            }
+            (node.is_taken, *free) = (true, Quantities::default());
+        }
+    }
+
+    /// Remembers what a round does not use, because refused resources are not offered again for a while.
+    pub(super) fn note_leftovers(&mut self, nodes: &[Node]) {
+        if self.view.policy.has_preemption() {
+            let left = |node: &Node| (node.agent.clone(), (self.now.monotonic, node.packing.left().quantities()));
+            self.preemptions.leftovers.extend(nodes.iter().filter(|node| !node.offers.is_empty()).map(left));
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! The routes that read the accounting database.
+
+use super::{Api, Failure, caller::Identified, jobs::read, listing, openapi::route};
+use crate::{
+    accounting::{self, Accounting, RECORDS_PATH, Unread},
+    term::Term,
+};
+use axum::{
+    Extension, Json, Router,
+    body::Bytes,
+    extract::Query,
+    http::StatusCode,
+    response::{IntoResponse, Response},
+    routing::{get, post},
+};
+use batch_core::{
+    accounting::{AccountingListing, UsageSum},
+    listing::Selection,
+};
+use history::JobBatch;
+use proffer_server::{
+    gate::{self, Need, Route},
+    openapi::{Description, list_of},
+};
+use serde::Deserialize;
+use serde_json::json;
+use std::sync::Arc;
+use utoipa::IntoParams;
+
+const HOUR_MS: u64 = 3_600_000;
+
+pub(super) const ROUTES: [Route; 3] = [
+    Route::new("POST", "/v1/accounting/listing", Need::Caller),
+    Route::new("GET", "/v1/accounting/usage", Need::Caller),
+    Route::new("GET", RECORDS_PATH, Need::View),
+];
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct Attempts {
+    /// Also list the attempts that were retried or requeued.
+    #[serde(default)]
+    all_attempts: bool,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct UsagePeriod {
+    /// The start, in milliseconds since 1970. It is rounded up to a full hour.
+    from_ms: u64,
+    /// The end, likewise.
+    to_ms: u64,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+struct Position {
+    /// The id of the leader's database. With another id, the answer only has the right one.
+    store: String,
+    /// The position of the previous answer, or 0.
+    after: u64,
+}
+
+pub(super) fn router() -> Router<Api> {
+    Router::new()
+        .route("/v1/accounting/listing", post(jobs))
+        .route("/v1/accounting/usage", get(usage))
+        .route(RECORDS_PATH, get(records))
+}
+
+pub(super) fn describe(api: &mut Description) {
+    route(api, "POST /v1/accounting/listing", "Lists current and past jobs as `sacct` does. It changes nothing.")
+        .query::<Attempts>()
+        .body::<Selection>()
+        .answer::<AccountingListing>(200, "The rows. A selection of more than 500,000 records fails with status 400.");
+    let sums = list_of(&api.schema::<UsageSum>());
+    route(api, "GET /v1/accounting/usage", "Sums up the resources that jobs have held in a period.")
+        .query::<UsagePeriod>()
+        .answer_with(200, "One sum for each user, account and partition.", sums);
+    route(api, "GET /v1/accounting/records", "Reads the leader's records. Only standbys call it.")
+        .query::<Position>()
+        .answer_with(200, "The next records, in an internal format.", json!({ "type": "object" }));
+}
+
+/// The term's accounting, or the refusal if it is turned off.
+pub(super) fn required(term: &Term) -> Result<&Accounting, Failure> {
+    let off = || Failure::new(StatusCode::CONFLICT, "accounting is turned off; remove --accounting false");
+    term.accounting.as_deref().ok_or_else(off)
+}
+
+async fn jobs(
+    Extension(term): Extension<Arc<Term>>,
+    Identified(caller): Identified,
+    Extension(audited): Extension<gate::Caller>,
+    Query(Attempts { all_attempts }): Query<Attempts>,
+    body: Bytes,
+) -> Result<Response, Failure> {
+    caller.require_lists(&term.view())?;
+    let selection: Selection = read(&body, "selection")?;
+    let (view, mut listing) = listing::list(&term, (&caller, &audited), &selection).await?;
+    let records = match &term.accounting {
+        Some(accounting) => Box::pin(accounting.records((&term, &view), (&caller, &selection), all_attempts)).await,
+        None => Ok(Vec::new()),
+    };
+    listing::in_background(move || {
+        let incomplete = match records.and_then(accounting::parse) {
+            Ok(records) => {
+                view.add_records(&mut listing, records, (&caller, &selection), all_attempts);
+                None
+            }
+            Err(Unread::Database(why)) => Some(why),
+            Err(unread) => return Err(unread.into()),
+        };
+        Ok(Json(AccountingListing { listing, incomplete }).into_response())
+    })
+    .await
+}
+
+async fn usage(
+    Extension(term): Extension<Arc<Term>>,
+    Identified(caller): Identified,
+    Query(UsagePeriod { from_ms, to_ms }): Query<UsagePeriod>,
+) -> Result<Json<Vec<UsageSum>>, Failure> {
+    caller.require_lists(&term.view())?;
+    let [start, end] = [from_ms, to_ms].map(|time_ms| time_ms.div_ceil(HOUR_MS).saturating_mul(HOUR_MS));
+    let period = start..end;
+    Ok(Json(Box::pin(required(&term)?.usage(&term, &caller, std::slice::from_ref(&period))).await?.concat()))
+}
+
+async fn records(
+    Extension(term): Extension<Arc<Term>>,
+    Query(Position { store, after }): Query<Position>,
+) -> Result<Json<JobBatch>, Failure> {
+    Ok(Json(Box::pin(required(&term)?.store.read(&store, after)).await.map_err(Unread::from)?))
+}

@@ -1,0 +1,104 @@
+//! Passes mail about jobs to the operator's program, one at a time.
+
+use batch_core::MailMessage;
+use clap::Args;
+use std::{
+    io,
+    path::{Path, PathBuf},
+    process::{ExitStatus, Stdio},
+    time::Duration,
+};
+use tokio::{io::AsyncWriteExt, process::Command, sync::mpsc, time::timeout};
+use tracing::warn;
+
+/// The most mail that waits for the program. More is dropped, because jobs must not wait for it.
+const WAITING_MAX: usize = 10_000;
+
+/// The program is killed after this time.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+#[derive(Debug, Clone, Args)]
+pub struct MailOptions {
+    /// Absolute path of the program that sends the mail of jobs with --mail-type. It is called like mail(1), as
+    /// `PROGRAM -s SUBJECT ADDRESS...`. Default: no mail is sent.
+    #[arg(long, env = "PROFFER_BATCH_MAIL_PROGRAM", value_name = "PATH", value_parser = program)]
+    pub mail_program: Option<PathBuf>,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Error {
+    #[error("cannot run it: {0}")]
+    Run(#[from] io::Error),
+    #[error("it did not end within {TIMEOUT:?}")]
+    Late,
+    #[error("it ended with {0}")]
+    Failed(ExitStatus),
+}
+
+/// The queue of mail. What waits when it is dropped is still sent.
+pub(crate) struct Mailer {
+    queue: Option<mpsc::Sender<MailMessage>>,
+    /// Whether the log already says that mail is being dropped.
+    has_warned: bool,
+}
+
+fn program(text: &str) -> Result<PathBuf, String> {
+    let path = PathBuf::from(text);
+    if !path.is_absolute() || !path.is_file() {
+        return Err("must be the absolute path of a program, without arguments".to_owned());
+    }
+    nix::unistd::access(&path, nix::unistd::AccessFlags::X_OK).map_err(|error| format!("cannot be run: {error}"))?;
+    Ok(path)
+}
+
+impl Mailer {
+    pub(crate) fn start(options: &MailOptions) -> Self {
+        let queue = options.mail_program.clone().map(|program| {
+            let (queue, mut waiting) = mpsc::channel::<MailMessage>(WAITING_MAX);
+            tokio::spawn(async move {
+                while let Some(message) = waiting.recv().await {
+                    if let Err(error) = timeout(TIMEOUT, deliver(&program, &message)).await.unwrap_or(Err(Error::Late)) {
+                        warn!(%error, program = %program.display(), subject = %message.subject, "the mail program failed");
+                    }
+                }
+            });
+            queue
+        });
+        Self { queue, has_warned: false }
+    }
+
+    pub(crate) fn send(&mut self, message: MailMessage) {
+        let why = match self.queue.as_ref().map(|queue| queue.try_send(message).is_ok()) {
+            Some(true) => None,
+            Some(false) => Some("too much mail waits for the program"),
+            None => Some("--mail-program is not set"),
+        };
+        if let Some(why) = why.filter(|_| !self.has_warned) {
+            warn!("mail about jobs is dropped: {why}");
+        }
+        self.has_warned = why.is_some();
+    }
+}
+
+async fn deliver(program: &Path, message: &MailMessage) -> Result<(), Error> {
+    // The framework's other variables may hold passwords.
+    let usual = ["PATH", "HOME", "LANG", "TZ"].into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
+    let mut child = Command::new(program)
+        .arg("-s")
+        .arg(&message.subject)
+        .args(&message.recipients)
+        .env_clear()
+        .envs(usual)
+        .envs(message.variables.iter().cloned())
+        .current_dir("/")
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .kill_on_drop(true)
+        .spawn()?;
+    if let Some(mut input) = child.stdin.take() {
+        // A program that only uses the subject need not read the text.
+        let _ = input.write_all(message.body.as_bytes()).await;
+    }
+    let status = child.wait().await?;
+    if status.success() { Ok(()) } else { Err(Error::Failed(status)) }
+}

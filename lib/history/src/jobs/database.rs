@@ -1,0 +1,99 @@
+//! One transaction in either database.
+
+use std::path::{Path, PathBuf};
+
+use sqlx::Any;
+use tokio::sync::OnceCell;
+
+use super::table::SCHEMA;
+use crate::{
+    Error,
+    postgres::{self, Connection, Postgres},
+    sql::{
+        dialect::Dialect,
+        record::{Row, RowError},
+        search::{self, Parameters},
+    },
+    sqlite::Pools,
+};
+
+/// It connects on first use, and again after a failure.
+pub(super) enum Database {
+    Sqlite { path: PathBuf, name: String, pools: OnceCell<Pools> },
+    Postgres(Box<Postgres<()>>),
+}
+
+/// Dropping it undoes its changes.
+pub(super) enum Transaction<'a> {
+    Sqlite(&'a str, sqlx::Transaction<'static, Any>),
+    Postgres(&'a Postgres<()>, Connection),
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Access {
+    Read,
+    Write,
+}
+
+impl Database {
+    pub(super) fn new(file: &Path, postgres: Option<&str>) -> Result<Self, Error> {
+        sqlx::any::install_default_drivers();
+        Ok(match postgres {
+            Some(url) => Self::Postgres(Box::new(Postgres::with_schema(url, SCHEMA)?)),
+            None => Self::Sqlite { path: file.to_owned(), name: file.display().to_string(), pools: OnceCell::new() },
+        })
+    }
+
+    pub(super) async fn begin(&self, access: Access) -> Result<Transaction<'_>, Error> {
+        match self {
+            Self::Postgres(postgres) => Ok(Transaction::Postgres(postgres, postgres.begin().await?)),
+            Self::Sqlite { path, name, pools } => {
+                let pools = pools.get_or_try_init(|| Box::pin(Pools::open(path, name, SCHEMA))).await?;
+                let begun = match access {
+                    Access::Read => Box::pin(pools.readers.begin()).await,
+                    Access::Write => Box::pin(pools.writer.begin_with("BEGIN IMMEDIATE")).await,
+                };
+                Ok(Transaction::Sqlite(name, begun.map_err(|error| Error::database(name, error))?))
+            }
+        }
+    }
+}
+
+impl Transaction<'_> {
+    pub(super) const fn dialect(&self) -> Dialect {
+        match self {
+            Self::Sqlite(..) => Dialect::Sqlite,
+            Self::Postgres(..) => Dialect::Postgres,
+        }
+    }
+
+    pub(super) async fn rows<T>(
+        &mut self,
+        statement: String,
+        parameters: Parameters,
+        read: fn(&dyn Row) -> Result<T, RowError>,
+    ) -> Result<Vec<T>, Error> {
+        match self {
+            Self::Sqlite(name, transaction) => {
+                let rows = Box::pin(search::rows(transaction, statement, parameters)).await;
+                let rows = rows.map_err(|error| Error::database(name, error))?;
+                rows.into_iter().map(|row| read(&row).map_err(|error| Error::database(name, error))).collect()
+            }
+            Self::Postgres(_, connection) => {
+                let rows = connection.rows(&statement, &parameters.0).await?;
+                rows.into_iter().map(|row| read(&row).map_err(|error| Error::database(postgres::NAME, error))).collect()
+            }
+        }
+    }
+
+    pub(super) async fn execute(&mut self, statement: String, parameters: Parameters) -> Result<(), Error> {
+        self.rows(statement, parameters, |_| Ok(())).await.map(drop)
+    }
+
+    pub(super) async fn commit(self) -> Result<(), Error> {
+        match self {
+            Self::Sqlite(name, transaction) => transaction.commit().await.map_err(|error| Error::database(name, error)),
+            Self::Postgres(postgres, connection) => postgres.commit(connection).await,
+        }
+    }
+}

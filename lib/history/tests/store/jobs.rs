@@ -1,0 +1,120 @@
+//! The records of jobs in both databases.
+
+use std::ops::RangeInclusive;
+use std::path::Path;
+
+use history::{JobFilter, JobNumber, JobRecord, JobStore};
+
+use crate::server::Server;
+use crate::support::execute;
+
+const HOUR: u64 = 3_600_000;
+
+/// A job of ann with 2 cpus that ran from its submission to its end, in hours.
+fn record(job: u64, start: u64, end: u64) -> JobRecord {
+    JobRecord {
+        job,
+        number: job,
+        attempt: 1,
+        owner: "ann".to_owned(),
+        submitted_ms: start * HOUR,
+        start_ms: start * HOUR,
+        end_ms: end * HOUR,
+        cpus: 2,
+        mem: 1024,
+        body: r#"{"name":"'); -- \u0000 é"}"#.to_owned(),
+        ..JobRecord::default()
+    }
+}
+
+fn during(hours: RangeInclusive<u64>) -> JobFilter {
+    JobFilter {
+        numbers: Vec::new(),
+        owners: Vec::new(),
+        period: hours.start() * HOUR..=hours.end() * HOUR,
+        limit: 10_000,
+    }
+}
+
+async fn numbers(store: &JobStore, filter: &JobFilter) -> Vec<u64> {
+    let mut numbers: Vec<u64> = store.query(filter).await.unwrap().iter().map(|record| record.number).collect();
+    numbers.sort_unstable();
+    numbers
+}
+
+async fn check_store(file: &Path, postgres: Option<&str>) {
+    let store = JobStore::new(file, postgres, "batch").unwrap();
+    let element = |index: u32| JobRecord { element: index.into(), number: 11 + u64::from(index), ..record(10, 9, 10) };
+    let odd = JobRecord { owner: format!("b'\0{}", "é".repeat(5000)), ..record(4, 101, 102) };
+    let records = [record(1, 99, 100), record(2, 1, 5000), record(3, 103, 104), odd.clone(), element(0), element(1)];
+    store.insert(&records[..3]).await.unwrap();
+    store.insert(&[&records[..], &records[..]].concat()).await.unwrap();
+    JobStore::new(file, postgres, "other").unwrap().insert(&[record(1, 99, 100), record(11, 99, 101)]).await.unwrap();
+
+    assert_eq!(store.query(&during(2000..=2000)).await.unwrap(), [record(2, 1, 5000)]);
+    assert_eq!(numbers(&store, &during(100..=102)).await, [1, 2, 4]);
+    assert_eq!(numbers(&store, &JobFilter { owners: vec![odd.owner], ..during(0..=9000) }).await, [4]);
+    assert_eq!(numbers(&store, &JobFilter { limit: 2, ..during(0..=9000) }).await.len(), 2);
+    for (number, elements, found) in
+        [(10, 0..=9, &[11, 12][..]), (10, 1..=1, &[12]), (12, 0..=9, &[12]), (13, 0..=9, &[])]
+    {
+        let filter = JobFilter { numbers: vec![JobNumber { number, elements }; 2], ..during(0..=0) };
+        assert_eq!(numbers(&store, &filter).await, found, "{number}");
+    }
+
+    // Job 2 counts with the 2 hours in the period, and job 1 once although it was sent three times.
+    let [ann] = &store.usage(99 * HOUR..101 * HOUR).await.unwrap()[..] else { panic!("only ann's jobs ran") };
+    assert_eq!((ann.jobs, ann.cpu_ms, ann.mem_seconds, ann.gpu_ms), (1, 3 * 2 * HOUR, 3 * 1024 * 3600, 0));
+}
+
+#[tokio::test]
+async fn sqlite_stores_and_sums_each_job_once() {
+    check_store(&tempfile::tempdir().unwrap().path().join("jobs"), None).await;
+}
+
+#[tokio::test]
+async fn postgres_stores_and_sums_each_job_once_and_takes_over_a_file() {
+    let (server, directory) = (Server::create().await, tempfile::tempdir().unwrap());
+    let (file, url) = (directory.path().join("jobs"), server.url());
+    check_store(&file, Some(&url)).await;
+    let (earlier, store) =
+        (&JobStore::new(&file, None, "batch").unwrap(), JobStore::new(&file, Some(&url), "batch").unwrap());
+    earlier.insert(&[record(3, 103, 104), record(7, 103, 104)]).await.unwrap();
+    store.pull(&mut String::new(), |id, after| async move { earlier.read(&id, after).await }).await.unwrap();
+    assert_eq!(numbers(&store, &during(103..=104)).await, [2, 3, 7]);
+}
+
+#[tokio::test]
+async fn a_failed_write_leaves_neither_records_nor_sums() {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("jobs");
+    let store = JobStore::new(&file, None, "batch").unwrap();
+    store.insert(&[]).await.unwrap();
+    execute(&file, "CREATE TRIGGER broken BEFORE INSERT ON job_usage BEGIN SELECT RAISE(FAIL, 'disk is full'); END")
+        .await;
+    assert!(store.insert(&[record(1, 1, 2)]).await.unwrap_err().to_string().contains("disk is full"));
+    execute(&file, "DROP TRIGGER broken").await;
+    store.insert(&[record(1, 1, 2)]).await.unwrap();
+    assert_eq!(store.usage(0..9 * HOUR).await.unwrap()[0].cpu_ms, 2 * HOUR);
+}
+
+#[tokio::test]
+async fn files_complete_each_other_when_the_leader_changes() {
+    let directory = tempfile::tempdir().unwrap();
+    let [first, second] =
+        &["first", "second"].map(|name| JobStore::new(&directory.path().join(name), None, "batch").unwrap());
+    let pull = async |to: &JobStore, from: &JobStore, peer: &mut String| {
+        to.pull(peer, |id, after| async move { from.read(&id, after).await }).await.unwrap();
+    };
+    let mut peer = String::new();
+    first.insert(&(1..=1200).map(|job| record(job, 1, 2)).collect::<Vec<_>>()).await.unwrap();
+    pull(second, first, &mut peer).await;
+    first.insert(&[record(1201, 1, 2)]).await.unwrap();
+    second.insert(&[record(1202, 1, 2)]).await.unwrap();
+    pull(second, first, &mut peer).await;
+    pull(first, second, &mut peer).await;
+    for store in [first, second] {
+        assert_eq!(numbers(store, &during(0..=9)).await, Vec::from_iter(1..=1202));
+        assert_eq!(store.usage(0..9 * HOUR).await.unwrap()[0].jobs, 1202);
+    }
+}
