@@ -44,7 +44,8 @@ impl Executor {
     }
 
     pub(crate) fn needs(&self, script: Script, launch: &TaskLaunch) -> bool {
-        self.scripts.contains(&script) && launch.task.job_id().is_some()
+        // Whoever deploys an app chooses its labels, and could name the job of another user.
+        self.scripts.contains(&script) && launch.task.job_id().is_some() && launch.task.app_id().is_none()
     }
 
     /// Starts the epilog of a task that ends with this status. Returns the status if there is no epilog to wait for.

@@ -1,6 +1,6 @@
 use super::*;
 use crate::{Script, ScriptError, script_labels::NODE_FAILURE};
-use proto_types::task::JOB_LABEL;
+use proto_types::task::{JOB_LABEL, PATH_LABEL};
 
 /// A world with both scripts, in which the prolog of the task `t` runs.
 fn in_prolog() -> World {
@@ -75,4 +75,16 @@ fn an_unknown_user_only_fails_the_task() {
         script_ends(&mut world, Err(ScriptError::UnknownUser("who?".to_owned())));
     }
     assert_eq!(end(&world), (TaskState::Failed, None));
+}
+
+#[test]
+fn an_app_with_the_label_of_a_job_gets_no_script() {
+    let mut world = World::new();
+    world.executor.set_scripts(vec![Script::Prolog, Script::Epilog]);
+    let labels = [(JOB_LABEL, "1"), (PATH_LABEL, "/web")].map(|(name, value)| (name.to_owned(), value.to_owned()));
+    world.launch(&[TaskInfo { labels: labels.into(), ..task("t") }], false, false);
+    assert_eq!(actions(&world), ["start"]);
+    world.started(&id("t"));
+    world.exited("t", Exit::Code(0));
+    assert_eq!(end(&world), (TaskState::Finished, None));
 }
