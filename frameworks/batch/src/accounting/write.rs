@@ -14,6 +14,9 @@ use std::sync::Arc;
 /// The most records in one transaction.
 const RECORDS_MAX: usize = 500;
 
+/// A transaction takes no more records once it has this size. PostgreSQL would refuse 256 MiB, at every retry.
+const BYTES_MAX: usize = 16 << 20;
+
 impl Accounting {
     /// Writes in the background until the term ends.
     pub(crate) fn write_during(self: &Arc<Self>, term: &Arc<Term>) {
@@ -33,10 +36,9 @@ impl Accounting {
     pub(super) async fn write(&self, term: &Term) -> Result<(), history::Error> {
         let _writing = self.writing.lock().await;
         let view = term.view();
-        let mut records = view.unconfirmed_records(now());
+        let mut records = view.unconfirmed_records(now()).map(|(key, record)| (key, row(key, &record)));
         loop {
-            let (keys, rows): (Vec<RecordKey>, Vec<JobRecord>) =
-                records.by_ref().take(RECORDS_MAX).map(|(key, record)| (key, row(key, &record))).unzip();
+            let (keys, rows) = next_batch(&mut records);
             if keys.is_empty() {
                 return Ok(());
             }
@@ -56,6 +58,19 @@ impl Accounting {
     }
 }
 
+fn next_batch(records: &mut impl Iterator<Item = (RecordKey, JobRecord)>) -> (Vec<RecordKey>, Vec<JobRecord>) {
+    let (mut keys, mut rows, mut bytes) = (Vec::new(), Vec::new(), 0);
+    while rows.len() < RECORDS_MAX
+        && bytes < BYTES_MAX
+        && let Some((key, row)) = records.next()
+    {
+        bytes += row.body.len();
+        keys.push(key);
+        rows.push(row);
+    }
+    (keys, rows)
+}
+
 fn row(key: RecordKey, record: &Record) -> JobRecord {
     let held: Amounts = record.row.run.iter().flat_map(|run| &run.hosts).map(|(_, held)| *held).sum();
     JobRecord {
@@ -73,5 +88,18 @@ fn row(key: RecordKey, record: &Record) -> JobRecord {
         mem: held.mem,
         gpus: held.gpus,
         body: serde_json::to_string(record).expect("a record has only texts and whole numbers"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_records_take_several_transactions_and_none_is_skipped() {
+        let key = RecordKey { job: batch_core::JobId(1), index: None, attempt: 0, end_ms: 0 };
+        let record = JobRecord { body: "x".repeat(BYTES_MAX / 2), ..JobRecord::default() };
+        let mut records = std::iter::repeat_n((key, record), 3);
+        assert_eq!([(); 3].map(|()| next_batch(&mut records).0.len()), [2, 1, 0]);
     }
 }

@@ -2,13 +2,19 @@
 
 use crate::{
     Caller, Element, Job, JobId, Phase, View,
-    listing::{Listing, Request, Row, Selection, Target, ranges},
+    listing::{Details, Listing, Request, Row, Selection, Target, ranges},
     spec::Array,
 };
 use imbl::OrdMap;
 use proto_types::Now;
 use serde::{Deserialize, Serialize};
-use std::{fmt, sync::Arc};
+use std::{collections::BTreeMap, fmt, sync::Arc};
+
+/// The most bytes of a text in a record. Each element of an array repeats its job's texts.
+const TEXT_BYTES_MAX: usize = 4 << 10;
+
+/// The most bytes of a set of labels.
+const LABELS_BYTES_MAX: usize = 32 << 10;
 
 /// Names a record. Every leader derives the same key, because all its parts are stored.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,7 +81,21 @@ impl Record {
             // A listing has another row for the held ones.
             row.part = crate::listing::Part::Rest(ranges(&unstarted));
         }
-        Some(Self { request: requests.into_iter().next()?, row })
+        Some(Self { request: requests.into_iter().next()?, row }.shortened())
+    }
+
+    /// Cuts the texts that the job's owner has chosen.
+    fn shortened(mut self) -> Self {
+        shorten(&mut self.row.name);
+        shorten_labels(&mut self.request.labels);
+        if let Some(details) = self.row.details.as_deref_mut() {
+            let Details { command, comment, directory, input, output, error, .. } = details;
+            [command, comment, directory, input, output, error].into_iter().for_each(shorten);
+            let Details { dependency, features, required, excluded, explanation, labels, .. } = details;
+            [dependency, features, required, excluded, explanation].into_iter().for_each(shorten);
+            shorten_labels(labels);
+        }
+        self
     }
 
     /// The record that a job would have if this were the last attempt of its element.
@@ -90,6 +110,21 @@ impl Record {
     pub fn label(&self, name: &str) -> &str {
         super::usage::label(&self.request, name)
     }
+}
+
+fn shorten(text: &mut String) {
+    if text.len() > TEXT_BYTES_MAX {
+        *text = format!("{}…", &text[..text.floor_char_boundary(TEXT_BYTES_MAX - '…'.len_utf8())]);
+    }
+}
+
+fn shorten_labels(labels: &mut BTreeMap<String, String>) {
+    let mut bytes = 0;
+    labels.retain(|name, text| {
+        shorten(text);
+        bytes += name.len() + text.len();
+        bytes <= LABELS_BYTES_MAX
+    });
 }
 
 #[cfg(test)]

@@ -165,6 +165,20 @@ fn a_running_job_counts_with_its_time_in_each_period() {
 }
 
 #[test]
+fn a_record_stays_small_whatever_its_job_says() {
+    let (mut world, mut database, long) = (World::accounted(), Database::new(), "é".repeat(25_000));
+    let mut labels: BTreeMap<_, _> = (0..200).map(|number| (format!("x{number}"), "x".repeat(500))).collect();
+    labels.extend(["comment", "wckey"].map(|name| (name.to_owned(), long.clone())));
+    let spec = serde_json::json!({ "command": ["x", long], "name": long, "held": true, "slurm": { "labels": labels } });
+    let job = world.submit("ann", &spec.to_string());
+    world.ask(Command::Cancel { job, elements: None }).unwrap();
+    world.write_to(&mut database);
+    let record = database.values().next().unwrap();
+    assert!(record.row.name.ends_with("é…"));
+    assert!(serde_json::to_string(record).unwrap().len() < 60_000);
+}
+
+#[test]
 fn months_are_counted_back_from_the_current_one() {
     let day = 86_400_000;
     assert_eq!(months(40 * day, 2), [("1970-02".to_owned(), 31 * day..59 * day), ("1970-01".to_owned(), 0..31 * day)]);
