@@ -1,7 +1,8 @@
 //! Checks the permissions for jobs in a secured cluster.
 
-use crate::{ANONYMOUS, Command, Job, JobId, RankId, Refused, Spec, View, spec::Dependencies};
+use crate::{ANONYMOUS, Command, Job, JobId, RankId, Refused, Spec, Update, View, spec::Dependencies};
 use access::{Forbidden, Identity, Kind, NOBODY, Permission};
+use std::collections::BTreeMap;
 
 /// A job that names no Unix user was submitted without a credential, and may run as the user of the agents.
 const AGENTS_USER: &str = "root";
@@ -28,6 +29,14 @@ pub fn owner(identity: &Identity) -> &str {
 /// Whether a job has the owner and the Unix user of another, and does not leave that one's container.
 fn has_no_more_rights(user: &str, spec: &Spec, other: &Job) -> bool {
     user == other.user && spec.run_as == other.spec.run_as && (spec.docker.is_some() || other.spec.docker.is_none())
+}
+
+/// Whether a change puts more than a plain name into the variables with the job's account, QOS, reservation or licences.
+fn has_free_text(update: &Update) -> bool {
+    let names = ["account", "qos", "reservation"].into_iter().filter_map(|kind| update.labels.get(kind));
+    let licenses = update.resources.iter().flat_map(|resources| resources.licenses.iter().flat_map(BTreeMap::keys));
+    let is_plain = |one: char| one.is_alphanumeric() || "_.@-".contains(one);
+    names.chain(licenses).any(|name| name.starts_with(['.', '-']) || !name.chars().all(is_plain))
 }
 
 impl<'a> Checked<'a> {
@@ -117,7 +126,7 @@ impl<'a> Checked<'a> {
             Command::Requeue { .. } if self.owns(job) => self.require_user_of(job),
             Command::Update { update, .. } => {
                 // The name can be a part of the paths of output files, and both end up in the job's variables.
-                if update.name.is_some() || update.labels.contains_key("partition") {
+                if update.name.is_some() || update.labels.contains_key("partition") || has_free_text(update) {
                     self.require_user_of(job)?;
                 }
                 update.dependency.iter().try_for_each(|dependencies| self.require_dependencies(dependencies))
