@@ -67,10 +67,11 @@ impl OutputFile<'_> {
     async fn is_over(&self, client: &BatchClient) -> Result<bool> {
         let index = self.detail.spec.array.as_ref().map(|_| format!("_{}", self.index)).unwrap_or_default();
         let jobs = vec![format!("{}{index}", self.detail.job.id).parse()?];
-        let selection = Selection { jobs, states: Some(State::LIVE.to_vec()), ..Selection::default() };
-        let live: Listing =
+        // An earlier release refuses a selection with a state that it lacks.
+        let selection = Selection { jobs, ..Selection::default() };
+        let listing: Listing =
             client.ask(Method::POST, &["listing"], &[], Some(&serde_json::to_value(selection)?)).await?;
-        Ok(live.rows.is_empty())
+        Ok(listing.rows.iter().all(|row| matches!(row.state, State::Ended(_))))
     }
 
     /// Prints from an offset, which counts from the end if it is negative, and advances it.
