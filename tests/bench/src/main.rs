@@ -56,7 +56,7 @@ enum Name {
     Registry,
     /// Elements of a job per second, against xargs, and jobs submitted per second.
     Jobs,
-    /// What accounting costs of the rate of `jobs`, and the time of sacct with ten million records. Needs 12 GB of disk.
+    /// What accounting costs of the rate of `jobs`, and the time of sacct with ten million records. Needs 15 GB of disk.
     Accounting,
     /// Utilisation and waiting times of a synthetic week or of --swf, with and without backfill and preemption.
     Trace,
