@@ -6,7 +6,7 @@ use super::{
     placement::Shape,
     queue::{Group, GroupId, Level, Queue},
 };
-use crate::{Batch, Job, JobId, Spec, View};
+use crate::{Batch, ElementId, Job, JobId, Spec, View};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet, BinaryHeap},
@@ -33,7 +33,7 @@ struct Branch {
 /// A waiting element that no limit holds.
 #[derive(Debug, Clone)]
 pub(crate) struct Candidate {
-    pub(crate) job: Arc<Job>,
+    pub(crate) element: ElementId,
     /// The description of its next attempt.
     pub(crate) spec: Arc<Spec>,
     pub(crate) partition: Option<Arc<str>>,
@@ -119,30 +119,41 @@ enum Next {
 }
 
 impl Batch {
-    /// The first waiting elements that the limits would let start together. Equal jobs of a user follow each other.
-    /// `is_wanted` may only depend on a job's partition and QOS.
-    pub(crate) fn startable_elements(&self, most: usize, is_wanted: impl Fn(&Job) -> bool) -> Vec<Candidate> {
-        let (mut found, mut seen, mut counts) = (Vec::new(), BTreeSet::new(), self.view.counts.clone());
+    /// Visits the first waiting elements that the limits would let start together. Equal jobs of a user follow each
+    /// other, and are left out once `has_place` says no. `is_wanted` may only depend on a job's partition and QOS.
+    pub(crate) fn visit_startable(
+        &self,
+        most: usize,
+        is_wanted: impl Fn(&Job) -> bool,
+        mut has_place: impl FnMut(&Candidate) -> bool,
+    ) {
+        let (mut visited, mut placed, mut counts) = (0, BTreeSet::new(), self.view.counts.clone());
         self.walk(|id, group, shape, head| {
             if !self.job(head).is_some_and(|job| is_wanted(job)) {
                 return Next::Group;
             }
-            for job in self.queue.alike(id, shape).filter(|job| seen.insert(*job)).filter_map(|job| self.job(job)) {
+            for job in self.queue.alike(id, shape).filter_map(|job| self.job(job)) {
+                if placed.contains(&job.id) {
+                    continue;
+                }
                 for index in job.ready.iter().take(job.free_array_slots() as usize) {
-                    if found.len() >= most {
+                    if visited >= most {
                         return Next::Stop;
                     }
                     if counts.shortage(job.id, group.level, &group.needs).is_some() {
                         return Next::Group;
                     }
+                    visited += 1;
+                    let (element, partition) = (ElementId { job: job.id, index: *index }, group.partition.clone());
+                    if !has_place(&Candidate { element, spec: job.spec_of(*index), partition }) {
+                        return Next::Job;
+                    }
                     counts.add(&group.needs);
-                    let partition = group.partition.clone();
-                    found.push(Candidate { job: Arc::clone(job), spec: job.spec_of(*index), partition });
+                    placed.insert(job.id);
                 }
             }
             Next::Job
         });
-        found
     }
 
     /// Finds the first job of each partition. Rounds cannot tell, because a full cluster has none.

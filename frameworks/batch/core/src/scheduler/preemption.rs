@@ -3,7 +3,10 @@
 //! A full cluster makes no offers, so this does not happen in rounds. Only the choice of a victim is stored: each plan
 //! counts the resources of attempts that are ending as free, so a new leader preempts nobody twice.
 
-use super::{nodes::Node, preemption_plan::Plan};
+use super::{
+    nodes::Node,
+    preemption_plan::{Plan, Request},
+};
 use crate::{
     Batch, Element, ElementId, Ending, Job, JobId, Phase, Preempted, Spec,
     policy::{NORMAL_QOS, Policy, PreemptMode, Preemption},
@@ -35,8 +38,8 @@ static DEFAULT: Preemption = Preemption { mode: PreemptMode::Requeue, signal: No
 pub(crate) struct Preemptions {
     /// What the last round has left of each agent's offers, and when.
     pub(super) leftovers: BTreeMap<AgentId, (Monotonic, Quantities)>,
-    /// The candidates of the last plan. Others have not seen the free resources yet.
-    waiting: BTreeSet<JobId>,
+    /// What waited at the last plan. Other requests have not seen the free resources yet.
+    waiting: BTreeSet<Request>,
     claims: Vec<Claim>,
     planned: Monotonic,
 }
@@ -91,30 +94,31 @@ impl Batch {
         }
         self.preemptions.planned = now;
         self.preemptions.leftovers.retain(|_, (since, _)| now < *since + LEFTOVER_TIMEOUT);
-        let policy = &self.view.policy;
-        let mut candidates = match self.view.subscribed && policy.has_preemption() {
-            true => self.startable_elements(CANDIDATES_MAX, |job| policy.preempts_any(&job.spec)),
-            false => Vec::new(),
-        };
-        let seen = std::mem::replace(&mut self.preemptions.waiting, candidates.iter().map(|one| one.job.id).collect());
-        self.has_changes |= !self.preemptions.waiting.is_subset(&seen);
-        let before = std::mem::take(&mut self.preemptions.claims);
-        candidates.retain(|candidate| seen.contains(&candidate.job.id));
-        if candidates.is_empty() {
-            return;
+        let (mut waiting, mut plan, mut rooms) = (BTreeSet::new(), None, Vec::new());
+        if self.view.subscribed && self.view.policy.has_preemption() {
+            let preempts = |job: &Job| self.view.policy.preempts_any(&job.spec);
+            self.visit_startable(CANDIDATES_MAX, preempts, |candidate| {
+                let request = candidate.request();
+                let has_waited = self.preemptions.waiting.contains(&request);
+                waiting.insert(request);
+                if !has_waited {
+                    return false;
+                }
+                let plan = plan.get_or_insert_with(|| Plan::new(self));
+                let Some(room) = plan.make_room(&self.view, candidate, self.now.wall.0) else { return false };
+                rooms.push((candidate.element, room));
+                true
+            });
         }
-        let mut plan = Plan::new(self);
-        for same_job in candidates.chunk_by(|one, next| one.job.id == next.job.id) {
-            for (candidate, index) in same_job.iter().zip(&same_job[0].job.ready) {
-                let Some(room) = plan.make_room(&self.view, candidate, self.now.wall.0) else { break };
-                let element = ElementId { job: candidate.job.id, index: *index };
-                let earlier = before.iter().find(|claim| claim.element == element).map(|claim| claim.until);
-                let until = if room.awaits_victims { Some(now + CLAIM_TIMEOUT) } else { earlier };
-                let claim =
-                    until.filter(|until| now < *until).map(|until| Claim { element, agents: room.agents, until });
-                self.preemptions.claims.extend(claim);
-                room.victims.iter().for_each(|(victim, how)| self.preempt(*victim, how, element.job));
-            }
+        self.has_changes |= !waiting.is_subset(&self.preemptions.waiting);
+        self.preemptions.waiting = waiting;
+        let before = std::mem::take(&mut self.preemptions.claims);
+        for (element, room) in rooms {
+            let earlier = before.iter().find(|claim| claim.element == element).map(|claim| claim.until);
+            let until = if room.awaits_victims { Some(now + CLAIM_TIMEOUT) } else { earlier };
+            let claim = until.filter(|until| now < *until).map(|until| Claim { element, agents: room.agents, until });
+            self.preemptions.claims.extend(claim);
+            room.victims.iter().for_each(|(victim, how)| self.preempt(*victim, how, element.job));
         }
     }
 

@@ -21,12 +21,19 @@ pub(super) struct Plan {
     agents: Vec<PlannedAgent>,
     /// The attempts that go on, the first to be preempted first.
     running: Vec<Running>,
-    /// The shapes for which no room can be made, with their QOS and partition.
-    hopeless: BTreeSet<Need>,
+    /// The requests for which no room can be made.
+    hopeless: BTreeSet<Request>,
     steps: usize,
 }
 
-type Need = (Shape, Option<String>, Option<Arc<str>>);
+/// What decides whether room can be made for an element: its shape, QOS and partition.
+pub(super) type Request = (Shape, Option<String>, Option<Arc<str>>);
+
+impl Candidate {
+    pub(super) fn request(&self) -> Request {
+        (Shape::of(&self.spec), self.spec.qos().map(str::to_owned), self.partition.clone())
+    }
+}
 
 struct PlannedAgent {
     id: AgentId,
@@ -102,8 +109,8 @@ impl Plan {
     /// Finds a place for an element and counts it as used. None if even all allowed preemptions would not be enough.
     pub(super) fn make_room(&mut self, view: &View, candidate: &Candidate, now_ms: u64) -> Option<Room> {
         let (spec, partition) = (&*candidate.spec, candidate.partition.as_deref());
-        let need = (Shape::of(spec), spec.qos().map(str::to_owned), candidate.partition.clone());
-        if self.steps >= STEPS_MAX || self.hopeless.contains(&need) {
+        let request = candidate.request();
+        if self.steps >= STEPS_MAX || self.hopeless.contains(&request) {
             return None;
         }
         self.steps += self.agents.len();
@@ -115,7 +122,8 @@ impl Plan {
                 break;
             }
             self.steps += 1;
-            let is_in_the_way = one.id.job != candidate.job.id && one.held.iter().any(|(at, _)| search.is_usable[*at]);
+            let is_in_the_way =
+                one.id.job != candidate.element.job && one.held.iter().any(|(at, _)| search.is_usable[*at]);
             if let Some(how) = view.policy.preemption(spec, partition, &one.spec).filter(|_| is_in_the_way) {
                 search.change(one, true);
                 chosen.push((position, how));
@@ -123,7 +131,7 @@ impl Plan {
             }
         }
         let Some(places) = places else {
-            self.hopeless.insert(need);
+            self.hopeless.insert(request);
             return None;
         };
         // The more important ones are spared first.

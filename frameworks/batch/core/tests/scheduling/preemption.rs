@@ -174,3 +174,32 @@ fn a_partition_yields_only_to_more_important_ones_and_only_if_it_says_so() {
     submit(&mut world, "", 1, json!({"partition": "owners", "array": "0-1"}));
     assert_eq!(world.running(), ["2.1.0", "5_0.1.0"]);
 }
+
+/// Agents `a` and `b` each have a partition for their owners, and guests may use both.
+fn lent_cluster() -> World {
+    let mut world = World::new(&[("a", "cpus:1;mem:4000"), ("b", "cpus:1;mem:4000")]);
+    let partitions = json!({
+        "guests": {"agents": "ALL", "preemption": {}},
+        "a": {"agents": "a", "priority": 9},
+        "b": {"agents": "b", "priority": 5},
+    });
+    apply(&mut world, json!({"partitions": partitions}));
+    submit(&mut world, "", 1, json!({"partition": "a"}));
+    submit(&mut world, "", 1, json!({"partition": "guests"}));
+    world
+}
+
+#[test]
+fn a_long_array_without_a_place_does_not_keep_others_from_preempting() {
+    let mut world = lent_cluster();
+    submit(&mut world, "", 1, json!({"partition": "a", "array": "1-1000"}));
+    let owner = submit(&mut world, "", 1, json!({"partition": "b"}));
+    assert_eq!((signalled(&world), world.job(owner).tally.active), (vec!["2.1.0"], 1));
+}
+
+#[test]
+fn a_job_with_several_partitions_preempts_in_any_of_them() {
+    let mut world = lent_cluster();
+    submit(&mut world, "", 1, json!({"partition": "a,b"}));
+    assert_eq!(world.running(), ["1.1.0", "3.1.0"]);
+}
