@@ -73,9 +73,8 @@ impl Batch {
         self.view.outages.insert(host.to_owned(), outage);
     }
 
-    /// Stops all planning with the agents that are out of service.
+    /// Gives back the offers of the agents that are out of service.
     fn withdraw_agents(&mut self) {
-        self.known.retain(|_, info| self.view.is_in_service(&info.hostname));
         for node in self.nodes.take() {
             if self.view.is_in_service(&node.info.hostname) {
                 self.nodes.keep(node);

@@ -35,11 +35,16 @@ impl Batch {
         let now_ms = self.now.wall.0;
         let closed_at = |start_ms| -> BTreeSet<AgentId> {
             // Without a policy, a round does not look at all agents.
-            if partition.is_none() && round.kept.is_empty() && self.view.policy.reservations.is_empty() {
+            if partition.is_none()
+                && round.kept.is_empty()
+                && self.view.policy.reservations.is_empty()
+                && self.view.outages.is_empty()
+            {
                 return self.view.maintenance.closed(spec, start_ms);
             }
             let agents = self.known.iter().filter(|(agent, info)| {
-                !self.view.may_use(spec, partition, agent, info, start_ms)
+                !self.view.is_in_service(&info.hostname)
+                    || !self.view.may_use(spec, partition, agent, info, start_ms)
                     || round.kept.iter().any(|kept| kept.reservation.needs(agent))
             });
             agents.map(|(agent, _)| agent.clone()).collect()

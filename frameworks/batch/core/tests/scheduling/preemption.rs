@@ -1,7 +1,7 @@
 //! Which jobs make room for which, and what becomes of them.
 
 use crate::world::World;
-use batch_core::{Command, JobId, Outcome, policy::PolicyChange};
+use batch_core::{Command, JobId, NodeChange, NodeUpdate, Outcome, WantedState, policy::PolicyChange};
 use proto_types::TaskState;
 use serde_json::{Value, json};
 
@@ -202,4 +202,36 @@ fn a_job_with_several_partitions_preempts_in_any_of_them() {
     let mut world = lent_cluster();
     submit(&mut world, "", 1, json!({"partition": "a,b"}));
     assert_eq!(world.running(), ["1.1.0", "3.1.0"]);
+}
+
+#[test]
+fn a_full_agent_that_returns_to_service_has_victims_again() {
+    let mut world = cluster(&["a"]);
+    world.submit("ann", r#"{"command": ["a"], "cpus": 4, "mem": 4000, "qos": "low"}"#);
+    set_state(&mut world, "a", WantedState::Drain);
+    submit(&mut world, "high", 4, json!({}));
+    assert_eq!(signalled(&world), [""; 0]);
+    set_state(&mut world, "a", WantedState::Resume);
+    world.pass(3);
+    assert_eq!(signalled(&world), ["1.1.0"]);
+}
+
+#[test]
+fn a_new_leader_keeps_no_room_on_a_drained_agent() {
+    let mut world = cluster(&["a"]);
+    submit(&mut world, "normal", 4, json!({"time_limit_seconds": 100}));
+    world.join("b", "cpus:4;mem:4000");
+    submit(&mut world, "normal", 3, json!({"time_limit_seconds": 200}));
+    set_state(&mut world, "a", WantedState::Drain);
+    world.crash();
+    world.plan("a", None, None);
+    submit(&mut world, "normal", 4, json!({}));
+    let later = submit(&mut world, "normal", 1, json!({}));
+    assert_eq!(world.job(later).tally.active, 0, "it would delay the wide job on b");
+}
+
+fn set_state(world: &mut World, host: &str, state: WantedState) {
+    let update = NodeUpdate { nodes: host.to_owned(), state: Some(state), reason: Some("repair".to_owned()) };
+    let change = NodeChange { update, agents: [(host.to_owned(), host.to_owned())].into(), user: "root".to_owned() };
+    world.ask(Command::UpdateNodes(Box::new(change))).unwrap();
 }
