@@ -114,6 +114,8 @@ pub struct Batch {
     pub(crate) nodes: Nodes,
     /// The agents that run something, and others that were offered lately.
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
+    /// Other agents to which a retry may grow, with the time when they were last known, in milliseconds since 1970.
+    pub(crate) idle: BTreeMap<AgentId, (u64, Arc<AgentInfo>)>,
     /// The hostnames that the master has sent since the last tick, by the agent's id.
     pub(crate) hostnames: BTreeMap<String, String>,
     pub(crate) end_times: EndTimes,
@@ -275,6 +277,7 @@ impl Batch {
             chains: BTreeMap::new(),
             nodes: Nodes::default(),
             known: BTreeMap::new(),
+            idle: BTreeMap::new(),
             hostnames: BTreeMap::new(),
             end_times: EndTimes::default(),
             preemptions: crate::scheduler::preemption::Preemptions::default(),

@@ -68,6 +68,15 @@ impl Batch {
         }
     }
 
+    /// Remembers the agents for as long as a job runs that may grow, because idle ones are not offered meanwhile.
+    pub(crate) fn note_idle_agents(&mut self) {
+        let running = self.attempts.keys().filter_map(|id| self.job(id.job));
+        let oldest = running.filter(|job| job.spec.retry_mem.is_some()).map(|job| job.submitted_ms).min();
+        let Some(oldest) = oldest else { return self.idle.clear() };
+        self.idle.retain(|_, (known_ms, _)| *known_ms >= oldest);
+        self.idle.extend(self.known.iter().map(|(agent, info)| (agent.clone(), (self.now.wall.0, Arc::clone(info)))));
+    }
+
     /// It grows no further than the largest suitable agent allows, or the job would wait for ever.
     fn more_memory(&self, spec: &Spec, element: &Element, growth: RetryGrowth) -> Option<u64> {
         let fullest = element.ranks.iter().max_by_key(|rank| rank.mem)?;
@@ -79,10 +88,13 @@ impl Batch {
             Some(Memory::Share) => (u64::from(fullest.mem) / tasks, tasks),
             Some(Memory::PerTask) | None => (spec.mem.ceil() as u64, tasks),
         };
-        let suitable = self.known.values().filter(|agent| {
+        let idle = self.idle.iter().filter(|(agent, _)| !self.known.contains_key(*agent)).map(|(_, (_, info))| info);
+        let suitable = self.known.values().chain(idle).filter(|agent| {
             let is_inside =
                 spec.partition().is_none() || spec.partitions().any(|name| self.view.in_partition(name, agent));
-            is_inside && spec.constraints.iter().all(|constraint| constraint.admits(agent))
+            is_inside
+                && self.view.is_among(spec, None, agent)
+                && spec.constraints.iter().all(|constraint| constraint.admits(agent))
         });
         let mut sizes: Vec<u64> =
             suitable.map(|agent| agent.resources.scalar(&ResourceName::Mem).milli() / 1000).collect();

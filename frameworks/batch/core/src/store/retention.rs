@@ -15,6 +15,7 @@ impl Batch {
     /// waits.
     pub(crate) fn forget_old(&mut self) {
         self.forget_records();
+        self.note_idle_agents();
         let keep = u64::try_from(self.config.keep.as_millis()).unwrap_or(u64::MAX);
         let ended = |job: &Arc<Job>| {
             Some((

@@ -17,6 +17,8 @@ impl Batch {
             self.hostnames.insert(notice.agent.to_string(), notice.agent_info.hostname.clone());
             if let Some(known) = self.known.get_mut(&notice.agent) {
                 *known = Arc::clone(&notice.agent_info);
+            } else {
+                self.idle.insert(notice.agent.clone(), (self.now.wall.0, Arc::clone(&notice.agent_info)));
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Changes of time limits and resources, by people and by retries, and suspensions.
 
 use crate::{preemption::apply, world::World};
-use batch_core::{Answer, Caller, Command, JobId, Refused, UnixUser};
+use batch_core::{Answer, Caller, Command, JobId, Refused, UnixUser, policy::UtcTime};
 use proto_types::{ResourceName, TaskState, status::Reason};
 use serde_json::{Value, json};
 
@@ -150,4 +150,23 @@ fn time_grows_up_to_the_policys_maximum_and_only_for_the_element_that_needs_it()
     let limits: Vec<String> = world.tasks.iter().map(limit).collect();
     assert_eq!(limits, ["1_0.1.0 10", "1_0.2.0 20", "1_0.3.0 30", "1_1.1.0 10"]);
     assert_eq!((world.job(job).tally.timed_out, world.job(job).tally.failed), (1, 1));
+}
+
+#[test]
+fn memory_grows_to_a_large_agent_that_has_been_idle_unless_a_reservation_excludes_it() {
+    for (reservation, running) in [("", vec!["1.2.0"]), ("course", vec![])] {
+        let mut world = World::new(&[("a", "cpus:1;mem:1000;ports:[1-9]"), ("b", "cpus:4;mem:8000;ports:[1-9]")]);
+        if !reservation.is_empty() {
+            let [start, end] = [0, 900_000].map(|after| UtcTime(world.now.wall.0 + after).to_string());
+            let course = json!({"start": start, "end": end, "agents": "a", "users": ["ann"]});
+            apply(&mut world, json!({"reservations": {"course": course}}));
+        }
+        let job = submit(&mut world, json!({"mem": 1000, "retry_mem": {"factor": 2}, "reservation": reservation}));
+        assert_eq!(world.tasks["1.1.0"].agent, "a");
+        world.pass(200);
+        world.end("1.1.0", TaskState::Failed, Some(Reason::ContainerLimitationMemory));
+        world.pass(20);
+        assert_eq!(world.job(job).is_over(), running.is_empty());
+        assert_eq!(world.running(), running);
+    }
 }
