@@ -54,7 +54,11 @@ impl Batch {
         }
         let goes_on = job.last_run.and_then(|last| self.job(last)).is_some_and(|last| !last.is_over());
         if !goes_on && !job.spec.held {
-            let spec = Spec { schedule: None, ..(*job.spec).clone() };
+            let plain = Spec { schedule: None, ..(*job.spec).clone() };
+            // The policy may be newer than the schedule. A run that it refuses keeps the names that it has.
+            let mut completed = plain.clone();
+            let spec =
+                if self.view.complete(&job.user, &mut completed, self.now.wall.0).is_ok() { completed } else { plain };
             let run = self.add_job(job.user.clone(), spec);
             self.change_job(id, |job| job.last_run = Some(run));
         }

@@ -247,3 +247,16 @@ fn a_new_policy_counts_what_runs_and_applies_to_what_waits() {
     apply(&mut world, json!({}));
     assert_eq!(runs(&world, array), 2);
 }
+
+#[test]
+fn the_runs_of_an_older_schedule_get_the_defaults_of_the_policy() {
+    let mut world = large();
+    let schedule = submit(&mut world, "ann", json!({"schedule": "* * * * *"}));
+    let partitions = json!({"p": {"agents": "ALL", "default": true}});
+    let accounts = json!({"lab": {"users": ["ann"], "limits": {"max_time": "1h"}}});
+    apply(&mut world, json!({"partitions": partitions, "accounts": accounts}));
+    world.pass(60);
+    let run = world.job(world.job(schedule).last_run.unwrap());
+    assert_eq!((run.spec.partition(), run.spec.account()), (Some("p"), Some("lab")));
+    assert_eq!((run.spec.time_limit_seconds, runs(&world, run.id)), (Some(3600), 1));
+}
