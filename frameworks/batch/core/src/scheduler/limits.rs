@@ -150,7 +150,7 @@ impl Policy {
 
     /// What so many waiting elements count for. They wait in all the job's partitions.
     pub(crate) fn waiting_needs(&self, user: &str, spec: &Spec, elements: u32) -> Vec<Need> {
-        let partitions = spec.partitions().map(Some).chain(spec.partition().is_none().then_some(None));
+        let partitions = spec.partitions().map(Some).chain(spec.partitions().next().is_none().then_some(None));
         let tables = partitions.flat_map(|partition| self.tables(user, spec, partition));
         let need = |table: Table<'_>| {
             table.need(Measure::WaitingJobs, table.limits.waiting_jobs.map(u64::from), elements.into())

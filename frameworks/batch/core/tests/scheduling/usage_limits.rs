@@ -260,3 +260,12 @@ fn the_runs_of_an_older_schedule_get_the_defaults_of_the_policy() {
     assert_eq!((run.spec.partition(), run.spec.account()), (Some("p"), Some("lab")));
     assert_eq!((run.spec.time_limit_seconds, runs(&world, run.id)), (Some(3600), 1));
 }
+
+#[test]
+fn a_list_of_partitions_without_names_does_not_escape_the_limit_on_waiting_jobs() {
+    let mut world = large();
+    apply(&mut world, json!({"per_user": {"waiting_jobs": 2}}));
+    let spec = serde_json::from_value(spec(json!({"partition": ",", "array": "1-3"}))).unwrap();
+    let refusal = world.ask(Command::Submit { user: "ann".to_owned(), spec }).unwrap_err();
+    assert!(matches!(refusal, batch_core::Refused::Conflict(_)), "{refusal}");
+}
