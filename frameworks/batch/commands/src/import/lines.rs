@@ -79,7 +79,8 @@ fn contents(path: &Path) -> Result<String, String> {
 /// The lines without comments, each with the number at which it starts. A final backslash continues a line.
 fn logical_lines(text: &str) -> Vec<(usize, String)> {
     let (mut lines, mut is_continued) = (Vec::<(usize, String)>::new(), false);
-    for (number, line) in (1..).zip(text.trim_start_matches('\u{feff}').lines()) {
+    let text = text.trim_start_matches('\u{feff}').replace("\r\n", "\n");
+    for (number, line) in (1..).zip(text.split_terminator(['\n', '\r'])) {
         let comment = line.match_indices('#').map(|(at, _)| at).find(|at| !line[..*at].ends_with('\\'));
         let line = line[..comment.unwrap_or(line.len())].trim_end().replace("\\#", "#");
         let start = line.strip_suffix('\\').unwrap_or(&line);
@@ -127,7 +128,7 @@ mod tests {
 
         #[test]
         fn settings_survive_spaces_quotes_comments_and_continued_lines(
-            given in vec(("[A-Za-z]{1,8}", " ?= ?", "[a-zé,:# \\[\\]]{0,8}", " |\t| \\\\\r\n "), 1..5),
+            given in vec(("[A-Za-z]{1,8}", " ?= ?", "[a-zé,:# \\[\\]]{0,8}", " |\t| \\\\\r\n? "), 1..5),
         ) {
             let write = |(name, equals, value, gap): &(String, String, String, String)| {
                 format!("{name}{equals}\"{}\"{gap}", value.replace('#', "\\#"))
