@@ -40,13 +40,13 @@ pub(crate) struct Preemptions {
     pub(super) leftovers: BTreeMap<AgentId, (Monotonic, Quantities)>,
     /// What waited at the last plan. Other requests have not seen the free resources yet.
     waiting: BTreeSet<Request>,
-    claims: Vec<Claim>,
+    claims: Vec<KeptAgents>,
     planned: Monotonic,
 }
 
 /// The agents on which room is being made for an element.
 #[derive(Debug)]
-struct Claim {
+struct KeptAgents {
     element: ElementId,
     agents: Vec<AgentId>,
     until: Monotonic,
@@ -116,7 +116,8 @@ impl Batch {
         for (element, room) in rooms {
             let earlier = before.iter().find(|claim| claim.element == element).map(|claim| claim.until);
             let until = if room.awaits_victims { Some(now + CLAIM_TIMEOUT) } else { earlier };
-            let claim = until.filter(|until| now < *until).map(|until| Claim { element, agents: room.agents, until });
+            let claim =
+                until.filter(|until| now < *until).map(|until| KeptAgents { element, agents: room.agents, until });
             self.preemptions.claims.extend(claim);
             room.victims.iter().for_each(|(victim, how)| self.preempt(*victim, how, element.job));
         }
@@ -154,7 +155,7 @@ impl Batch {
     }
 
     /// The claims of elements that still wait.
-    fn open_claims(&self) -> impl Iterator<Item = &Claim> {
+    fn open_claims(&self) -> impl Iterator<Item = &KeptAgents> {
         self.preemptions.claims.iter().filter(|claim| {
             let job = self.job(claim.element.job);
             job.is_some_and(|job| job.may_start(self.now.wall.0) && job.ready.contains(&claim.element.index))
