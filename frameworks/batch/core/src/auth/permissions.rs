@@ -31,11 +31,11 @@ fn has_no_more_rights(user: &str, spec: &Spec, other: &Job) -> bool {
     user == other.user && spec.run_as == other.spec.run_as && (spec.docker.is_some() || other.spec.docker.is_none())
 }
 
-/// Whether a change puts more than a plain name into the variables with the job's account, QOS, reservation or licences.
+/// Whether a change puts more than a plain name into the variables with the job's partition, account, QOS, reservation or licences.
 fn has_free_text(update: &Update) -> bool {
-    let names = ["account", "qos", "reservation"].into_iter().filter_map(|kind| update.labels.get(kind));
+    let names = ["partition", "account", "qos", "reservation"].into_iter().filter_map(|kind| update.labels.get(kind));
     let licenses = update.resources.iter().flat_map(|resources| resources.licenses.iter().flat_map(BTreeMap::keys));
-    let is_plain = |one: char| one.is_alphanumeric() || "_.@-".contains(one);
+    let is_plain = |one: char| one.is_alphanumeric() || "_.@-,".contains(one);
     names.chain(licenses).any(|name| name.starts_with(['.', '-']) || !name.chars().all(is_plain))
 }
 
@@ -125,8 +125,8 @@ impl<'a> Checked<'a> {
             // Owners would run their own code as a user whom they have lost. Others only repeat the owner's code.
             Command::Requeue { .. } if self.owns(job) => self.require_user_of(job),
             Command::Update { update, .. } => {
-                // The name can be a part of the paths of output files, and both end up in the job's variables.
-                if update.name.is_some() || update.labels.contains_key("partition") || has_free_text(update) {
+                // The name can be a part of the paths of output files, and names end up in the job's variables.
+                if update.name.is_some() || has_free_text(update) {
                     self.require_user_of(job)?;
                 }
                 update.dependency.iter().try_for_each(|dependencies| self.require_dependencies(dependencies))

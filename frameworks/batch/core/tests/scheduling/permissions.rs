@@ -146,8 +146,12 @@ fn a_job_submits_and_cancels_jobs_of_its_own_owner_and_unix_user() {
 fn an_operator_puts_only_plain_names_into_the_variables_of_others() {
     let (mut world, operator) = (with_two_jobs(), user("op", "operator"));
     let update = |text| Command::Update { job: JobId(1), update: serde_json::from_str(text).unwrap() };
-    for text in [r#"{"labels": {"account": "../a"}}"#, r#"{"resources": {"licenses": {"a b": 1}}}"#] {
+    for text in [
+        r#"{"labels": {"account": "../a"}}"#,
+        r#"{"labels": {"partition": "a b"}}"#,
+        r#"{"resources": {"licenses": {"a b": 1}}}"#,
+    ] {
         assert_lacks(&mut world, &operator, update(text), "run-as:unix-ann");
     }
-    ask(&mut world, &operator, update(r#"{"labels": {"account": "lab-2"}}"#)).unwrap();
+    ask(&mut world, &operator, update(r#"{"labels": {"account": "lab-2", "partition": "a,b"}}"#)).unwrap();
 }
