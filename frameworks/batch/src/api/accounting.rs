@@ -25,9 +25,13 @@ use proffer_server::{
 use serde::Deserialize;
 use serde_json::json;
 use std::sync::Arc;
+use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 
 const HOUR_MS: u64 = 3_600_000;
+
+/// A listing holds all its records in memory, so only a few are made at a time.
+static LISTINGS: Semaphore = Semaphore::const_new(2);
 
 pub(super) const ROUTES: [Route; 3] = [
     Route::new("POST", "/v1/accounting/listing", Need::Caller),
@@ -97,12 +101,14 @@ async fn jobs(
 ) -> Result<Response, Failure> {
     caller.require_lists(&term.view())?;
     let selection: Selection = read(&body, "selection")?;
+    let permit = LISTINGS.acquire().await;
     let (view, mut listing) = listing::list(&term, (&caller, &audited), &selection).await?;
     let records = match &term.accounting {
         Some(accounting) => Box::pin(accounting.records((&term, &view), (&caller, &selection), all_attempts)).await,
         None => Ok(Vec::new()),
     };
     listing::in_background(move || {
+        let _permit = permit;
         let incomplete = match records.and_then(accounting::parse) {
             Ok(records) => {
                 view.add_records(&mut listing, records, (&caller, &selection), all_attempts);
