@@ -46,9 +46,11 @@ retry sacctmgr list cluster
 while read -ra words; do sacctmgr --immediate "${words[@]}"; done <"$here/accounts.txt"
 
 "$here/../start-slurm.sh" "$PWD" "$2" "$here/partitions.conf" &
-# The database learns of GPUs from slurmctld, which only hears of changes once it has registered.
-retry eval 'sacctmgr -nP list cluster format=ControlPort | grep -vx 0'
-retry sacctmgr --immediate modify account physics set GrpTRES=gres/gpu=1
-retry eval 'scontrol show assoc_mgr flags=assoc accounts=physics | grep "GrpTRES=.*gres/gpu=1"'
+# The database learns of GPUs from slurmctld, which misses changes while it starts. Only a new value is a change.
+limit_gpus() {
+    for gpus in 2 1; do sacctmgr --immediate modify account physics set GrpTRES=gres/gpu=$gpus; done
+    scontrol show assoc_mgr flags=assoc accounts=physics | grep "GrpTRES=.*gres/gpu=1"
+}
+retry limit_gpus
 touch ready
 wait
