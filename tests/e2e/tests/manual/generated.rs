@@ -8,7 +8,7 @@ use access::token::{FINGERPRINT_DIGITS, PREFIX, SECRET_DIGITS};
 use anyhow::{Context, Result};
 use std::{collections::BTreeSet, fs};
 
-const ROLES: [&str; 6] = ["master", "agent", "marathon", "batch", "haproxy-gen", "dns"];
+const ROLES: [&str; 7] = ["master", "agent", "marathon", "batch", "haproxy-gen", "dns", "login-node"];
 
 fn generate(arguments: &[&str]) -> Result<String> {
     output(isolated(&["generate"])?.args(arguments))
