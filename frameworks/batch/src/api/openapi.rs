@@ -6,7 +6,7 @@ use super::{
 };
 use batch_core::{
     CallerIdentity, JobDetail, JobSummary, Progress, Spec, StartEstimate, Submitted, Update,
-    listing::{Listing, Node, Selection},
+    listing::{Listing, Node, PriorityRow, Selection, ShareRow},
     pilots::{PilotPlan, PilotRequest},
     slurm::StepReport,
 };
@@ -59,10 +59,17 @@ pub fn openapi() -> Description {
     change(api, "POST /v1/jobs/{id}/update", "Changes all given settings of a job, or none.").body::<Update>();
     change(api, "POST /v1/jobs/{id}/steps", "Records a job's steps. Only its supervisor calls it.")
         .body::<StepReport>();
-    route(api, "GET /v1/shares", "Lists the fair shares of accounts and users.")
-        .answer::<Vec<batch_core::listing::ShareRow>>(200, "The shares.");
-    route(api, "GET /v1/priorities", "Lists what decides the order of waiting jobs.")
-        .answer::<Vec<batch_core::listing::PriorityRow>>(200, "The waiting jobs.");
+    let (shares, priorities) = (list_of(&api.schema::<ShareRow>()), list_of(&api.schema::<PriorityRow>()));
+    route(api, "GET /v1/shares", "Lists the fair shares of accounts and users.").answer_with(
+        200,
+        "The shares.",
+        shares,
+    );
+    route(api, "GET /v1/priorities", "Lists what decides the order of waiting jobs.").answer_with(
+        200,
+        "The waiting jobs.",
+        priorities,
+    );
     super::policy::describe(api);
     super::accounting::describe(api);
     framework_durable::openapi::describe(api);
