@@ -44,16 +44,19 @@ pub(crate) struct Mailer {
 
 fn program(text: &str) -> Result<PathBuf, String> {
     let path = PathBuf::from(text);
-    if !path.is_absolute() || !path.is_file() {
-        return Err("must be the absolute path of a program, without arguments".to_owned());
+    if !path.is_absolute() {
+        return Err("must be the absolute path of a program".to_owned());
     }
-    nix::unistd::access(&path, nix::unistd::AccessFlags::X_OK).map_err(|error| format!("cannot be run: {error}"))?;
     Ok(path)
 }
 
 impl Mailer {
     pub(crate) fn start(options: &MailOptions) -> Self {
         let queue = options.mail_program.clone().map(|program| {
+            // Jobs must also run without it.
+            if let Err(error) = nix::unistd::access(&program, nix::unistd::AccessFlags::X_OK) {
+                warn!(%error, program = %program.display(), "--mail-program cannot be run; give its path without arguments");
+            }
             let (queue, mut waiting) = mpsc::channel::<MailMessage>(WAITING_MAX);
             tokio::spawn(async move {
                 while let Some(message) = waiting.recv().await {
