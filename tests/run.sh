@@ -24,6 +24,10 @@ containers=(
     "busybox-static:/usr/share/doc/busybox-static"
     "docker.io:/usr/sbin/dockerd"
 )
+docker_front=(
+    "docker-compose:/usr/bin/docker-compose"
+    "iptables:/usr/sbin/iptables"
+)
 registry=(
     "docker-registry:/usr/bin/docker-registry"
 )
@@ -108,7 +112,7 @@ packages_of() {
         haproxy-gen | haproxy-gen-core) entries+=("${traffic[@]}") ;;
         history) entries+=("${database[@]}") ;;
         proffer::cluster) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${mpi[@]}") ;;
-        e2e) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${database[@]}" "${console[@]}" "${counts[@]}" "${go[@]}") ;;
+        e2e) entries+=("${containers[@]}" "${docker_front[@]}" "${traffic[@]}" "${clusters[@]}" "${database[@]}" "${console[@]}" "${counts[@]}" "${go[@]}") ;;
         frameworks/python) entries+=("${containers[@]}" "${python[@]}") ;;
         esac
     done

@@ -173,7 +173,9 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let isolation = Isolation::detect(options.isolation.into()).map_err(AgentError::Isolation)?;
     Scope::warn_about_restarts(isolation.hierarchy());
     let gpus = Gpus::find(&options, &isolation, &layout)?;
-    let config = config(&options, &isolation, &gpus, address, layout.root())?;
+    let mut config = config(&options, &isolation, &gpus, address, layout.root())?;
+    let engine = Engine::new(Settings { socket: Some(options.docker_socket.clone()), ..Settings::default() });
+    detect::add_engine(&mut config.info.attributes, &engine).await;
     let claim = claim_cores(&options, &config.info)?;
     let config = Config { cores: claim.cores.clone(), ..config };
     info!(
@@ -216,7 +218,6 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let (disk_sender, disk) = watch::channel(None);
     let disk_watch = disk::run(layout.root().to_owned(), events.clone(), disk_sender);
     tokio::spawn(stop.clone().run_until_cancelled_owned(disk_watch));
-    let engine = Engine::new(Settings { socket: Some(options.docker_socket), ..Settings::default() });
     let usages = Usages::new(model.clone(), disk, options.usage_interval);
     tokio::spawn(stop.clone().run_until_cancelled_owned(terms.supervisor.limits.clone().watch(layout.clone())));
     tokio::spawn(

@@ -1,6 +1,6 @@
 //! The commands that start a long-running process: master, agent, frameworks, haproxy-gen, DNS server and executor.
 
-use crate::{admin::agent as agent_actions, failure::Usage};
+use crate::{admin::agent as agent_actions, docker::connect, failure::Usage};
 use anyhow::Result;
 use clap::{Args, Subcommand};
 use proffer_server::telemetry::LogOptions;
@@ -55,6 +55,24 @@ pub(crate) struct BatchRole {
     log: LogOptions,
 }
 
+/// What `docker` takes.
+#[derive(Debug, Args)]
+#[command(args_conflicts_with_subcommands = true)]
+pub(crate) struct DockerRole {
+    #[command(subcommand)]
+    action: Option<DockerAction>,
+    #[command(flatten)]
+    options: docker_front::Options,
+    #[command(flatten)]
+    log: LogOptions,
+}
+
+#[derive(Debug, Subcommand)]
+enum DockerAction {
+    /// Open a private socket for Docker's clients that uses your login, and print DOCKER_HOST. Runs until Ctrl-C.
+    Connect(connect::Options),
+}
+
 /// What `step-shell` takes: what `ssh` would be given.
 #[derive(Debug, Args)]
 #[command(disable_help_flag = true, disable_version_flag = true)]
@@ -82,7 +100,7 @@ pub(crate) struct DnsRole {
     log: LogOptions,
 }
 
-/// What `executor` takes.
+/// What `executor` and `docker-node` take.
 #[derive(Debug, Args)]
 pub(crate) struct ExecutorRole {
     #[command(flatten)]
@@ -154,6 +172,30 @@ pub(crate) async fn batch(role: Box<BatchRole>) -> Result<ExitCode> {
     match Box::pin(batch::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Serves Docker's API until it is asked to stop, or connects clients to it.
+pub(crate) async fn docker(role: Box<DockerRole>) -> Result<ExitCode> {
+    if let Some(DockerAction::Connect(options)) = role.action {
+        return connect::run(options).await;
+    }
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    let stop = proffer_server::shutdown::on_signal()?;
+    let ready = |address| tracing::info!(%address, "the Docker front listens");
+    match Box::pin(docker_front::run(role.options, stop, ready)).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
+        Err(error) if error.is_usage() => Ok(proffer_client::exit::usage(&error)),
+        Err(error) => Ok(proffer_client::exit::failed(&error)),
+    }
+}
+
+/// Runs the Docker front's executor until its agent shuts it down.
+pub(crate) async fn docker_node(role: ExecutorRole) -> Result<ExitCode> {
+    proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
+    match Box::pin(docker_front::node::run()).await {
+        Ok(()) => Ok(ExitCode::SUCCESS),
         Err(error) => Ok(proffer_client::exit::failed(&error)),
     }
 }

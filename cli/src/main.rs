@@ -9,6 +9,7 @@ mod allocator;
 mod arguments;
 mod daemons;
 mod demo;
+mod docker;
 mod dry_run;
 mod failure;
 mod generate;
@@ -84,6 +85,7 @@ fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
         Command::Master(_)
         | Command::Batch(_)
         | Command::Marathon(_)
+        | Command::Docker(_)
         | Command::HaproxyGen(_)
         | Command::Dns(_)
         | Command::Map(_)
@@ -109,6 +111,8 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Agent(Lazy(role)) => daemons::agent(role).await,
         Command::Marathon(Lazy(role)) => daemons::marathon(role).await,
         Command::Batch(Lazy(role)) => daemons::batch(role).await,
+        Command::Docker(Lazy(role)) => daemons::docker(role).await,
+        Command::DockerNode(Lazy(role)) => daemons::docker_node(role).await,
         Command::HaproxyGen(Lazy(role)) => daemons::haproxy_gen(role).await,
         Command::Dns(Lazy(role)) => daemons::dns(role).await,
         Command::LoginNode(Lazy(options)) => security::login_node::run(options).await,

@@ -25,6 +25,8 @@ scrape_configs:
         targets: ["master1:8080"]
       - labels: {component: batch}
         targets: ["master1:8081"]
+      # - labels: {component: docker}
+      #   targets: ["master1:8082"]
       - labels: {component: haproxy-gen}
         targets: ["balancer1:9092"]
       - labels: {component: dns}

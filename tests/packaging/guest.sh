@@ -5,7 +5,7 @@ source "$(dirname "$0")/checks.sh"
 trap '[ $? = 0 ] || journalctl --no-pager --lines 60 --unit "proffer-*"' EXIT
 # The login of this test must not count as a leftover of the package.
 export DEBIAN_FRONTEND=noninteractive XDG_CONFIG_HOME=/tmp/config
-units=(proffer-{master,agent,marathon,batch,haproxy-gen,dns})
+units=(proffer-{master,agent,marathon,batch,docker,haproxy-gen,dns})
 app=http://127.0.0.1:31080/
 
 # All files, except the records of the system itself.
@@ -61,10 +61,11 @@ check_task_survives() {
 }
 
 start_other_roles() {
-    check "the other units start" systemctl enable --now proffer-batch proffer-haproxy-gen proffer-dns
+    check "the other units start" systemctl enable --now proffer-batch proffer-docker proffer-haproxy-gen proffer-dns
     await "the batch framework answers" proffer job list
     check "a job runs" timeout 120 proffer job submit --wait --mem 32 --cpus 0.1 -- touch /tmp/job
     check "the job shares the machine's files" test -e /tmp/job
+    await "the Docker front answers" prints '^OK$' get http://127.0.0.1:8082/_ping
     await "DNS knows the app" prints '127\.0\.0\.1' busybox nslookup -type=a web.marathon.proffer 127.0.0.1:8053
     await "HAProxy serves the app on port 80" prints "^$task$" get --header 'Host: web.example' http://127.0.0.1/
 
@@ -100,7 +101,7 @@ secure() {
     systemctl restart proffer-master
     await "the administrator logs in" sh -c 'proffer login 127.0.0.1:5050 </var/lib/proffer/master/security/administrator.token'
     join_cluster agent agent
-    for role in marathon batch haproxy-gen dns; do join_cluster $role service; done
+    for role in marathon batch docker haproxy-gen dns; do join_cluster $role service; done
     check_task_survives "after joining with a token"
     await "marathon-lite has joined" prints /web proffer app list
     await "the cluster has no problems" proffer status

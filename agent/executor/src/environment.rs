@@ -72,7 +72,8 @@ pub(crate) fn with_machine(mut environment: BTreeMap<String, String>, sandbox: &
 
 /// The program by which a task can call the cluster's own commands. Linux marks a path whose program was replaced while it
 /// runs: after an upgrade it is the new one in the same place.
-pub(crate) fn program() -> Option<PathBuf> {
+#[must_use]
+pub fn program() -> Option<PathBuf> {
     let own = std::env::current_exe().ok()?;
     let replaced = own.to_str().and_then(|path| path.strip_suffix(" (deleted)")).map(PathBuf::from);
     Some(replaced.unwrap_or(own))

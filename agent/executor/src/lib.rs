@@ -25,6 +25,7 @@ pub mod sandbox;
 pub mod scripts;
 
 pub use driver::run;
+pub use environment::program;
 pub use executor_core::oom_cause;
 pub use options::{DOCKER_CONFIG, DOCKER_SOCKET, Error, Options, PIDS_MAX, SECCOMP_CONFIG_DIR};
 pub use process::launcher::{BuiltIn, Error as LauncherError, launcher};

@@ -180,6 +180,8 @@ fn custom(launcher: &Launcher, start: &ExecutorStart, user: Option<&Account>) ->
         let usual = ["PATH", "LANG", "TZ"].into_iter().filter_map(|name| Some((name, std::env::var_os(name)?)));
         command.env_clear().envs(usual);
     }
+    let engine = launcher.environment.iter().filter(|(name, _)| name == agent_executor::DOCKER_SOCKET);
+    command.envs(engine.cloned()).envs(agent_executor::program().map(|program| ("PROFFER_PROGRAM", program)));
     command.envs(users::variables(user)).envs(launcher.cluster.current()).envs(&described.environment);
     command
 }

@@ -49,7 +49,7 @@ pub(crate) struct Launcher {
     pub(crate) layout: Layout,
     pub(crate) socket: PathBuf,
     pub(crate) program: Vec<String>,
-    /// Further environment of built-in executors.
+    /// Further environment of built-in executors. Custom ones only get the engine's socket from it.
     pub(crate) environment: Vec<(String, String)>,
     /// Further environment of custom executors.
     pub(crate) cluster: ClusterVariables,

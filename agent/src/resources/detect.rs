@@ -1,18 +1,24 @@
 //! Detects the machine's resources, host name and Docker configuration.
 
 use super::{agent_limits, gpus};
+use agent_executor::docker::Engine;
 use nix::{
     sched::{CpuSet, sched_getaffinity},
     unistd::Pid,
 };
 use proto_types::{
     Resource, ResourceName, Resources, Scalar,
+    attributes::{Attribute, AttributeValue, Attributes, DOCKER_ENGINE},
     resources::{InvalidText, Kind, Ranges, Value},
 };
 use std::{
     env, fs,
     path::{Path, PathBuf},
+    time::Duration,
 };
+
+/// The longest time by which an engine that hangs delays the agent's start.
+const ENGINE_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Memory that is left to the machine itself where there is enough, MiB.
 const MEM_LEFT_MIB: u64 = 1024;
@@ -48,6 +54,15 @@ pub fn docker_config() -> Option<PathBuf> {
     let named = env::var_os("DOCKER_CONFIG").map(PathBuf::from);
     let directory = named.or_else(|| Some(env::home_dir()?.join(".docker")))?;
     Some(directory.join("config.json"))
+}
+
+/// Adds the engine's version if the engine answers, unless the operator has set this attribute.
+pub(crate) async fn add_engine(attributes: &mut Attributes, engine: &Engine) {
+    if attributes.named(DOCKER_ENGINE).next().is_none()
+        && let Some(version) = Box::pin(engine.version(ENGINE_TIMEOUT)).await
+    {
+        attributes.0.push(Attribute { name: DOCKER_ENGINE.to_owned(), value: AttributeValue::Text(version) });
+    }
 }
 
 fn detected(directory: &Path, gpus: usize) -> Vec<Resource> {
@@ -100,6 +115,19 @@ pub fn hostname() -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use agent_executor::docker::Settings;
+
+    #[tokio::test]
+    async fn an_engine_that_is_missing_or_hangs_gives_no_attribute() {
+        let directory = tempfile::tempdir().unwrap();
+        let _silent = tokio::net::UnixListener::bind(directory.path().join("silent")).unwrap();
+        for name in ["missing", "silent"] {
+            let engine = Engine::new(Settings { socket: Some(directory.path().join(name)), ..Settings::default() });
+            let mut attributes = Attributes::default();
+            add_engine(&mut attributes, &engine).await;
+            assert_eq!(attributes, Attributes::default());
+        }
+    }
 
     #[test]
     fn named_resources_override_detected_ones() {

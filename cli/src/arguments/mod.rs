@@ -117,6 +117,8 @@ pub(crate) enum Command {
     Marathon(Lazy<Box<daemons::MarathonRole>>),
     /// Run the batch framework, which runs jobs.
     Batch(Lazy<Box<daemons::BatchRole>>),
+    /// Serve Docker's API for the whole cluster, or connect Docker's clients to it.
+    Docker(Lazy<Box<daemons::DockerRole>>),
     /// Route traffic to services through HAProxy.
     #[command(after_long_help = haproxy_gen::LABELS)]
     HaproxyGen(Lazy<Box<daemons::HaproxyGenRole>>),
@@ -127,6 +129,9 @@ pub(crate) enum Command {
     /// Run tasks for an agent; agents start this.
     #[command(hide = true)]
     Executor(Lazy<daemons::ExecutorRole>),
+    /// Link an agent's Docker engine to `proffer docker`; agents start this.
+    #[command(hide = true)]
+    DockerNode(Lazy<daemons::ExecutorRole>),
     /// Start processes for an executor; executors start this.
     #[command(hide = true)]
     Launcher(Lazy<daemons::LauncherRole>),
@@ -174,11 +179,12 @@ pub(crate) enum Command {
 }
 
 /// The roles, and the prefixes of their variables.
-pub(crate) const ROLES: [(&str, &str); 7] = [
+pub(crate) const ROLES: [(&str, &str); 8] = [
     ("master", "PROFFER_MASTER"),
     ("agent", "PROFFER_AGENT"),
     ("marathon", "PROFFER_MARATHON"),
     ("batch", "PROFFER_BATCH"),
+    ("docker", "PROFFER_DOCKER"),
     ("haproxy-gen", "PROFFER_HAPROXY"),
     ("dns", "PROFFER_DNS"),
     ("login-node", "PROFFER_LOGIN_NODE"),

@@ -1,6 +1,7 @@
 //! `proffer demo`: a real cluster, real work, every result checked.
 
 mod clients;
+mod docker;
 mod files;
 mod health_check;
 mod image;
@@ -95,8 +96,9 @@ async fn work(cluster: &mut Cluster, files: &[File], image: &Image) -> Result<Su
         Image::Ready { name, .. } => {
             let files = &files[..files.len().min(IN_CONTAINERS_MAX)];
             summary.add(map::run(&master, files, Some(name)).await?);
+            summary.add(Box::pin(docker::run(cluster.docker_host(), name)).await?);
         }
-        Image::Missing(why) => say(&format!("no Docker: {why}; skipping the part with containers")),
+        Image::Missing(why) => say(&format!("no Docker: {why}; skipping the parts with containers")),
     }
     for part in health_check::run(&master).await? {
         summary.add(part);

@@ -7,7 +7,7 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 38] = [
+const EXAMPLES: [(&str, &str); 39] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("allowed-hosts", "*.example.com"),
     ("attributes", "rack:r1;zone:a"),
@@ -33,6 +33,7 @@ const EXAMPLES: [(&str, &str); 38] = [
     ("marathon", "marathon1.example.com:8080"),
     ("master", "master1.example.com:5050"),
     ("master-socket", "/run/haproxy.sock"),
+    ("max-age", "1day"),
     ("maxconn", "10000"),
     ("own-certificate", "/etc/proffer/own-certificate.pem"),
     ("prolog", "/etc/proffer/prolog"),

@@ -67,6 +67,7 @@ fn describe(detail: &JobDetail) -> String {
     }
     let tasks = if spec.tasks() > 1 { format!(", {} tasks that start together", spec.tasks()) } else { String::new() };
     line("needs", format!("{}{tasks}", spec.resources()));
+    spec.strategy.into_iter().for_each(|strategy| line("strategy", strategy.0.to_string()));
     let names = [
         ("partition", spec.partition()),
         ("account", spec.account()),

@@ -8,10 +8,10 @@ use super::{
     start::{log_tail, start},
     tokens::{Tokens, credential},
 };
-use crate::{interrupts::Interrupts, usage};
+use crate::{docker::socket::Socket, interrupts::Interrupts, usage};
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
-use proffer_client::{api_address::ApiAddress, framework_api::Servers};
+use proffer_client::{api_address::ApiAddress, discovery::Instances, framework_api::Servers};
 use proffer_framework::operator::Operator;
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
@@ -33,6 +33,10 @@ pub(crate) struct Cluster {
     layout: Layout,
     processes: Processes,
     tokens: Tokens,
+    /// Known once the master has answered.
+    id: Option<String>,
+    /// Leads to the Docker front.
+    socket: Option<Socket>,
 }
 
 impl Cluster {
@@ -42,12 +46,19 @@ impl Cluster {
             layout: Layout::prepare(plan).await?,
             processes: Processes::new().context("cannot adopt orphaned processes")?,
             tokens: Tokens::default(),
+            id: None,
+            socket: None,
         })
     }
 
     /// Where its parts are.
     pub(crate) fn layout(&self) -> &Layout {
         &self.layout
+    }
+
+    /// The value for `DOCKER_HOST`. None: the cluster has no Docker front.
+    pub(crate) fn docker_host(&self) -> Option<String> {
+        self.socket.as_ref().map(Socket::host)
     }
 
     /// Starts all processes and waits until all agents are registered and services can run.
@@ -58,7 +69,14 @@ impl Cluster {
         first.into_iter().try_for_each(|role| self.start_role(role))?;
         self.tokens = self.create_tokens(deadline).await?;
         others.into_iter().try_for_each(|role| self.start_role(role))?;
-        self.wait_until_complete(deadline).await
+        self.wait_until_complete(deadline).await?;
+        if let Some(address) = self.layout.docker.as_ref().filter(|_| self.processes.has(Role::Docker)) {
+            let front = Instances::at(vec![address.parse().map_err(usage)?]);
+            let opened = Socket::within(Some(&self.layout.directory), front).await;
+            self.socket =
+                opened.inspect_err(|error| eprintln!("proffer: continuing without DOCKER_HOST: {error:#}")).ok();
+        }
+        Ok(())
     }
 
     async fn create_tokens(&mut self, deadline: Instant) -> Result<Tokens> {
@@ -92,7 +110,9 @@ impl Cluster {
                 ended = self.processes.ended() => self.on_early_exit(&ended)?,
                 () = sleep(POLL) => {}
             }
-            let registered = operator.cluster().await.map_or(0, |cluster| cluster.agents_connected) as usize;
+            let cluster = operator.cluster().await.ok();
+            let registered = cluster.as_ref().map_or(0, |cluster| cluster.agents_connected) as usize;
+            self.id = cluster.map(|cluster| cluster.cluster_id).or(self.id.take());
             let is_complete = registered >= agents;
             // It has an id once it is subscribed.
             if is_complete
@@ -158,12 +178,16 @@ impl Cluster {
     /// Ends everything: tasks and executors with their agents, then the master, then whatever is left, and containers
     /// when nobody is left who could start another. A further request to end makes short work of it.
     pub(crate) async fn end(&mut self, interrupts: &mut Interrupts) {
+        self.socket = None;
         tokio::select! {
             () = self.stop_gracefully() => {}
             () = interrupts.next() => {}
         }
         self.processes.kill_all(KILL_TIMEOUT).await;
         containers::remove(&self.layout.directory).await;
+        if let Some(id) = self.id.as_ref().filter(|_| self.layout.docker.is_some()) {
+            containers::remove_pool(id, self.layout.is_temporary()).await;
+        }
         if self.layout.is_temporary() {
             // A login that stays would only be tried in vain.
             let _ = proffer_client::credentials::logins::remove(&credential(&self.layout).keyring().trusted().borrow());
@@ -172,7 +196,7 @@ impl Cluster {
 
     async fn stop_gracefully(&mut self) {
         // First of all, so that they do not start anew what ends with the agents.
-        self.stop_roles(KILL_TIMEOUT, |role| matches!(role, Role::Marathon | Role::Batch)).await;
+        self.stop_roles(KILL_TIMEOUT, |role| matches!(role, Role::Marathon | Role::Batch | Role::Docker)).await;
         if !self.stop_roles(STOP_TIMEOUT, |role| matches!(role, Role::Agent(_))).await {
             eprintln!("proffer: the agents did not stop; killing them");
         }

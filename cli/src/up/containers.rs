@@ -1,11 +1,15 @@
 //! The containers of a cluster: they are the engine's, so that the end of the processes under this one does not end them.
 
 use agent_executor::docker::{Engine, Settings};
+use anyhow::Result;
+use bollard::query_parameters::{ListContainersOptions, ListNetworksOptions, ListVolumesOptions, RemoveVolumeOptions};
+use docker_front_core::labels::POOL;
 use std::{
+    collections::HashMap,
     path::{Path, PathBuf},
     time::Duration,
 };
-use tokio::time::timeout;
+use tokio::{net::UnixStream, time::timeout};
 
 /// How long an engine may take to say what it has.
 const TIMEOUT: Duration = Duration::from_secs(5);
@@ -15,10 +19,16 @@ pub(crate) fn engine() -> Engine {
     Engine::new(Settings { socket: socket(&[]), ..Settings::default() })
 }
 
+/// Whether this user can connect to the agents' engine. It does not wait for an answer.
+pub(super) async fn has_engine() -> bool {
+    let Some(socket) = socket(&[]) else { return false };
+    UnixStream::connect(socket).await.is_ok()
+}
+
 /// The socket as an agent with these flags finds it: in the environment, or in the agents' configuration file.
 fn socket(flags: &[&str]) -> Option<PathBuf> {
-    let command = crate::arguments::command();
-    let arguments = ["proffer", "agent"].iter().chain(flags).map(Into::into).collect();
+    let arguments: Vec<_> = ["proffer", "agent"].iter().chain(flags).map(Into::into).collect();
+    let command = crate::arguments::command_for(&arguments);
     let arguments = proffer_server::configuration::layer(&command, arguments).ok()?;
     let matches = command.ignore_errors(true).try_get_matches_from(arguments).ok()?;
     matches.subcommand_matches("agent")?.get_one::<PathBuf>("docker_socket").cloned()
@@ -36,6 +46,40 @@ pub(super) async fn remove(directory: &Path) {
     if let Err(error) = removed {
         eprintln!("proffer: some of the cluster's containers may remain: {error}");
     }
+}
+
+/// Removes the containers that the Docker front of this cluster has made and, `with_data`, its networks and volumes.
+pub(super) async fn remove_pool(cluster: &str, with_data: bool) {
+    let engine = engine();
+    if engine.version(TIMEOUT).await.is_some()
+        && let Err(error) = Box::pin(remove_labelled(&engine, cluster, with_data)).await
+    {
+        eprintln!("proffer: some containers, networks or volumes with the label {POOL} may remain: {error}");
+    }
+}
+
+async fn remove_labelled(engine: &Engine, cluster: &str, with_data: bool) -> Result<()> {
+    let docker = engine.docker()?;
+    let filters = || Some(HashMap::from([("label".to_owned(), vec![POOL.to_owned()])]));
+    let is_own = |labels: Option<&HashMap<String, String>>| {
+        labels.and_then(|labels| labels.get(POOL)?.split_once('/')).is_some_and(|(owner, _)| owner == cluster)
+    };
+    let options = ListContainersOptions { all: true, filters: filters(), ..ListContainersOptions::default() };
+    for container in docker.list_containers(Some(options)).await?.iter().filter(|one| is_own(one.labels.as_ref())) {
+        engine.remove(container.id.as_deref().unwrap_or_default()).await?;
+    }
+    if !with_data {
+        return Ok(());
+    }
+    let networks = docker.list_networks(Some(ListNetworksOptions { filters: filters() })).await?;
+    for network in networks.iter().filter(|one| is_own(one.labels.as_ref())) {
+        docker.remove_network(network.id.as_deref().unwrap_or_default()).await?;
+    }
+    let volumes = docker.list_volumes(Some(ListVolumesOptions { filters: filters() })).await?.volumes;
+    for volume in volumes.iter().flatten().filter(|one| is_own(Some(&one.labels))) {
+        docker.remove_volume(&volume.name, None::<RemoveVolumeOptions>).await?;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use super::{
     agent_resources::{cores, gpu_devices, shares},
+    containers,
     ports::Ports,
     role::Role,
     start::this_program,
@@ -9,6 +10,7 @@ use super::{
 };
 use crate::{security::login::LOGIN, usage};
 use anyhow::{Context, Result};
+use nix::unistd::Uid;
 use proffer_framework::MasterAddress;
 use std::{ops::RangeInclusive, path::PathBuf};
 use tempfile::TempDir;
@@ -73,6 +75,8 @@ pub(crate) struct Layout {
     pub(crate) marathon: String,
     /// Where the batch framework listens.
     pub(crate) batch: String,
+    /// Where the Docker front listens; none if the agents have no engine.
+    pub(crate) docker: Option<String>,
     /// Where HAProxy listens for services that have names; none if there is no HAProxy on this machine.
     pub(crate) http: Option<u16>,
     /// Where the name server listens.
@@ -117,6 +121,9 @@ impl Layout {
                 (temporary.path().canonicalize().context("cannot resolve the temporary directory")?, Some(temporary))
             }
         };
+        // A cluster that once had the front would list it as down.
+        let has_docker = containers::has_engine().await || directory.join(Role::Docker.to_string()).exists();
+        let docker = has_docker.then(|| ports.free().map(local)).transpose()?;
         let (ensemble, address) = match plan.zookeeper {
             None => (None, masters[0].clone()),
             Some(ZooKeeper::At(address)) => (None, address),
@@ -135,6 +142,7 @@ impl Layout {
             masters,
             marathon,
             batch,
+            docker,
             http,
             dns,
             ensemble,
@@ -176,6 +184,7 @@ impl Layout {
         roles.extend((0..self.masters.len()).map(Role::Master));
         roles.extend(self.agents().map(|(agent, ..)| agent));
         roles.extend([Role::Marathon, Role::Batch, Role::Dns]);
+        roles.extend(self.docker.as_ref().map(|_| Role::Docker));
         roles.extend(self.http.map(|_| Role::HaproxyGen));
         roles
     }
@@ -213,6 +222,11 @@ impl Layout {
                 words(&[&own, drain].concat())
             }
             Role::Batch => words(&["batch", "--listen", &self.batch, "--dir", &home]),
+            Role::Docker => {
+                let (listen, user) = (self.docker.as_deref().unwrap_or_default(), Uid::effective().to_string());
+                // The engine publishes ports on this machine itself.
+                words(&["docker", "--listen", listen, "--dir", &home, "--publish", "agents", "--executor-user", &user])
+            }
             Role::HaproxyGen => {
                 let http = self.http.unwrap_or(HTTP_PORT).to_string();
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
@@ -224,7 +238,7 @@ impl Layout {
                 words(&["dns", "--marathon", marathon, "--listen", &listen, "--http-port", "0", "--dir", &home])
             }
         };
-        let asks_masters = matches!(role, Role::Agent(_) | Role::Marathon | Role::Batch | Role::Dns | Role::HaproxyGen);
+        let asks_masters = !matches!(role, Role::Master(_));
         if asks_masters && self.election().is_none() {
             arguments.extend(words(&["--master", self.address.as_str()]));
         }
@@ -239,6 +253,7 @@ impl Layout {
         let own = match role {
             Role::Marathon => Some(("PROFFER_MARATHON_ZK", "marathon")),
             Role::Batch => Some(("PROFFER_BATCH_ZK", "batch")),
+            Role::Docker => Some(("PROFFER_DOCKER_ZK", "docker")),
             _ => None,
         };
         let masters = election.parse::<coordination::Address>().ok();

@@ -11,7 +11,7 @@ mod start;
 mod tokens;
 mod zookeeper;
 
-use crate::{interrupts::Interrupts, usage};
+use crate::{interrupts::Interrupts, security::token::join_commands::quoted, usage};
 use anyhow::{Context, Result};
 use clap::Args;
 use cluster::Cluster;
@@ -95,7 +95,8 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         cluster.end(&mut interrupts).await;
         return Err(error);
     }
-    let welcomed = crate::output::text(&welcome(cluster.layout())).context("cannot write to standard output");
+    let welcomed = crate::output::text(&welcome(cluster.layout(), cluster.docker_host()))
+        .context("cannot write to standard output");
     if welcomed.is_ok() {
         cluster.run(&mut interrupts).await;
         eprintln!("proffer: stopping the cluster and its tasks (press Ctrl-C again to stop immediately)");
@@ -104,7 +105,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     welcomed.map(|()| ExitCode::SUCCESS)
 }
 
-fn welcome(layout: &Layout) -> String {
+fn welcome(layout: &Layout, docker_host: Option<String>) -> String {
     let mut text = String::new();
     let (address, marathon) = (&layout.address, &layout.marathon);
     let _ = writeln!(text, "The cluster is up, in {}", layout.directory.display());
@@ -119,6 +120,9 @@ fn welcome(layout: &Layout) -> String {
     }
     let _ = writeln!(text, "  marathon  http://{marathon}");
     let _ = writeln!(text, "  batch     http://{}", layout.batch);
+    if let Some(docker) = layout.docker.as_ref().filter(|_| docker_host.is_some()) {
+        let _ = writeln!(text, "  docker    http://{docker}");
+    }
     for (agent, hostname, resources) in layout.agents() {
         let _ = writeln!(text, "  {:9} {hostname} {resources}", agent.to_string());
     }
@@ -142,6 +146,12 @@ fn welcome(layout: &Layout) -> String {
     let slurm = crate::job::slurm::link(&layout.directory.join("bin"));
     let slurm = slurm.map_or_else(|error| format!("{error:#}"), |export| format!("{export} {jobs}"));
     let _ = writeln!(text, "for sbatch and squeue:  {}", slurm.trim_end());
+    let docker = match docker_host {
+        Some(host) => format!("export DOCKER_HOST={}", quoted(&host)),
+        None if layout.docker.is_some() => "see the error above".to_owned(),
+        None => "start a Docker engine that you may use, and run `proffer up` again".to_owned(),
+    };
+    let _ = writeln!(text, "for docker and Compose: {docker}");
     let _ = writeln!(text, "To require credentials: {master}proffer user add NAME --may developer");
     text.push_str("Ctrl-C stops the cluster and all its tasks.");
     text

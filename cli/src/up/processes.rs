@@ -50,6 +50,10 @@ impl Processes {
         self.roles.insert(pid, role);
     }
 
+    pub(super) fn has(&self, role: Role) -> bool {
+        self.roles.values().any(|one| *one == role)
+    }
+
     /// Waits until a part of the cluster ends.
     pub(super) async fn ended(&mut self) -> Ended {
         loop {

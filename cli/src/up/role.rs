@@ -13,6 +13,8 @@ pub(super) enum Role {
     Agent(usize),
     Marathon,
     Batch,
+    /// The Docker front.
+    Docker,
     /// haproxy-gen, with HAProxy below it.
     HaproxyGen,
     Dns,
@@ -21,7 +23,7 @@ pub(super) enum Role {
 impl Role {
     /// Whether the cluster is of use without it.
     pub(super) fn is_extra(self) -> bool {
-        matches!(self, Self::HaproxyGen | Self::Dns)
+        matches!(self, Self::Docker | Self::HaproxyGen | Self::Dns)
     }
 }
 
@@ -35,6 +37,7 @@ impl fmt::Display for Role {
             Self::Agent(index) => write!(f, "agent{}", index + 1),
             Self::Marathon => f.write_str("marathon"),
             Self::Batch => f.write_str("batch"),
+            Self::Docker => f.write_str("docker"),
             Self::HaproxyGen => f.write_str("haproxy-gen"),
             Self::Dns => f.write_str("dns"),
         }

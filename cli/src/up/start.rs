@@ -19,7 +19,7 @@ pub(super) fn this_program() -> Result<PathBuf> {
 }
 
 /// What decides about the roles of the cluster, and must not come from the shell in which it is started.
-const FOREIGN: [&str; 2] = ["PROFFER_ZK", "PROFFER_MARATHON_ZK"];
+const FOREIGN: [&str; 3] = ["PROFFER_ZK", "PROFFER_MARATHON_ZK", "PROFFER_DOCKER_ZK"];
 
 /// How the names begin of what concerns another HAProxy than that of the cluster.
 const FOREIGN_HAPROXY: &str = "PROFFER_HAPROXY";

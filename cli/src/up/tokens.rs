@@ -80,6 +80,7 @@ impl Tokens {
             Role::Agent(_) => ("PROFFER_AGENT_JOIN", &self.agent),
             Role::Marathon => ("PROFFER_MARATHON_JOIN", &self.framework),
             Role::Batch => ("PROFFER_BATCH_JOIN", &self.framework),
+            Role::Docker => ("PROFFER_DOCKER_JOIN", &self.framework),
             Role::HaproxyGen => ("PROFFER_HAPROXY_JOIN", &self.observer),
             Role::Dns => ("PROFFER_DNS_JOIN", &self.observer),
         };

@@ -29,8 +29,10 @@ fn demo(mut command: Command, directory: &Path) -> Vec<String> {
 fn the_demo_passes_with_and_without_root_docker_and_haproxy() {
     e2e::require!(Root, Docker, Mounts, Program("haproxy"));
     let (home, empty) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let has = |parts: &[String]| ["map-docker", "service-traffic"].map(|name| parts.iter().any(|part| part == name));
-    assert_eq!(has(&demo(Command::new(env!("CARGO_BIN_EXE_proffer")), empty.path())), [true, true]);
+    let has = |parts: &[String]| {
+        ["map-docker", "docker-api", "service-traffic"].map(|name| parts.iter().any(|part| part == name))
+    };
+    assert_eq!(has(&demo(Command::new(env!("CARGO_BIN_EXE_proffer")), empty.path())), [true; 3]);
 
     // The build's directory may be closed to other users.
     fs::copy(env!("CARGO_BIN_EXE_proffer"), home.path().join("proffer")).unwrap();
@@ -43,5 +45,5 @@ fn the_demo_passes_with_and_without_root_docker_and_haproxy() {
     );
     let mut limited = Command::new("unshare");
     limited.args(["--mount", "sh", "-c", &line, "sh"]).env("PROFFER_DOCKER_SOCKET", "/no/such/engine");
-    assert_eq!(has(&demo(limited, home.path())), [false, false]);
+    assert_eq!(has(&demo(limited, home.path())), [false; 3]);
 }

@@ -4,6 +4,7 @@ mod demo;
 mod jobs;
 mod map;
 mod names;
+mod placement;
 mod releases;
 mod services;
 mod slurm;

@@ -2,12 +2,17 @@
 
 use crate::Leadership;
 use axum::{
-    body::Body,
+    body::{Body, HttpBody},
     http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
 use proffer_client::{credentials::Credential, discovery::Description, requests::Sender};
-use proffer_server::{gate::Caller, serve::Peer};
+use proffer_server::{
+    gate::{Caller, Hold},
+    serve::Peer,
+};
 use reqwest::{Client, Method, Url};
 use std::{sync::Arc, time::Duration};
 
@@ -48,16 +53,26 @@ pub struct Proxy {
     sender: Sender,
     /// This instance's own, with which the leader recognises it.
     credential: Credential,
+    /// See [`Proxy::splicing`].
+    splices: bool,
 }
 
 impl Proxy {
     /// Passes on with a client of its own. The requests of identified callers go over TLS, with this credential.
     #[must_use]
     pub fn new(credential: Credential) -> Self {
-        let builder = || Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy();
-        let sender = Sender::new(move || builder().connect_timeout(CONNECT_TIMEOUT).read_timeout(READ_TIMEOUT));
-        Self { sender, credential }
+        Self { sender: Sender::new(|| client().read_timeout(READ_TIMEOUT)), credential, splices: false }
     }
+
+    /// The same for clients that cannot follow a redirect: answers may be silent for any time, and upgrades pass.
+    #[must_use]
+    pub fn splicing(credential: Credential) -> Self {
+        Self { sender: Sender::new(client), credential, splices: true }
+    }
+}
+
+fn client() -> reqwest::ClientBuilder {
+    Client::builder().redirect(reqwest::redirect::Policy::none()).no_proxy().connect_timeout(CONNECT_TIMEOUT)
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -136,7 +151,7 @@ impl Proxy {
         leadership: &Leadership<T>,
         leader: &str,
         is_stream: bool,
-        parts: Parts,
+        mut parts: Parts,
         body: Body,
     ) -> Result<Response, RequestError> {
         let own = leadership.address();
@@ -151,6 +166,10 @@ impl Proxy {
             return Ok((StatusCode::FOUND, [(header::LOCATION, url)]).into_response());
         }
         let mut headers = end_to_end(&parts.headers);
+        let upgrade = parts.extensions.remove::<OnUpgrade>().filter(|_| self.splices);
+        if upgrade.is_some() {
+            copy_upgrade(&parts.headers, &mut headers);
+        }
         let credential = Some(&self.credential).filter(|_| caller.pass_on(&mut headers));
         add_via(&mut headers, own);
         if let Some(Peer(peer)) = parts.extensions.get()
@@ -168,8 +187,10 @@ impl Proxy {
                 format!("{leader} has stopped answering"),
             ));
         }
-        let request = request.headers(headers);
-        let answering = request.body(reqwest::Body::wrap_stream(body.into_data_stream())).send();
+        let answering = match request.headers(headers) {
+            request if self.splices && body.is_end_stream() => request.send(),
+            request => request.body(reqwest::Body::wrap_stream(body.into_data_stream())).send(),
+        };
         let answered = tokio::select! {
             answered = answering => answered,
             // One that stands still, or is cut off, would be waited for in vain.
@@ -183,12 +204,38 @@ impl Proxy {
             let message = format!("Error while proxying request to {leader}: {}", proffer_client::exit::chain(&error));
             RequestError { status, message, is_unsent: error.is_connect() }
         })?;
-        let status = answered.status();
-        let mut headers = end_to_end(answered.headers());
-        add_via(&mut headers, own);
-        let mut response = Response::new(Body::from_stream(answered.bytes_stream()));
-        (*response.status_mut(), *response.headers_mut()) = (status, headers);
-        Ok(response)
+        Ok(response_of(answered, own, upgrade, parts.extensions.remove().unwrap_or_default()))
+    }
+}
+
+/// The leader's answer for the client. If it agrees to an upgrade, a task joins the two connections.
+fn response_of(answered: reqwest::Response, own: &str, upgrade: Option<OnUpgrade>, hold: Hold) -> Response {
+    let (status, mut headers) = (answered.status(), end_to_end(answered.headers()));
+    add_via(&mut headers, own);
+    let body = match upgrade.filter(|_| status == StatusCode::SWITCHING_PROTOCOLS) {
+        Some(upgrade) => {
+            copy_upgrade(answered.headers(), &mut headers);
+            tokio::spawn(async move {
+                let (Ok(client), Ok(mut leader)) = tokio::join!(upgrade, answered.upgrade()) else { return };
+                let mut client = TokioIo::new(client);
+                tokio::select! {
+                    _ = tokio::io::copy_bidirectional(&mut client, &mut leader) => {}
+                    () = hold.lost() => {}
+                }
+            });
+            Body::empty()
+        }
+        None => Body::from_stream(answered.bytes_stream()),
+    };
+    let mut response = Response::new(body);
+    (*response.status_mut(), *response.headers_mut()) = (status, headers);
+    response
+}
+
+fn copy_upgrade(from: &HeaderMap, to: &mut HeaderMap) {
+    if let Some(protocol) = from.get(header::UPGRADE) {
+        to.insert(header::UPGRADE, protocol.clone());
+        to.insert(header::CONNECTION, HeaderValue::from_static("Upgrade"));
     }
 }
 

@@ -42,7 +42,7 @@ pub use builder::{Builder, Framework};
 pub use connect::{MasterAddress, channel};
 pub use context::Context;
 pub use error::{Error, ErrorChain, Unanswered};
-pub use framework_core::{Packing, usable};
+pub use framework_core::{Packing, placement, usable};
 pub use handle::Handle;
 pub use invalid_task::InvalidTask;
 pub use scheduler::Scheduler;

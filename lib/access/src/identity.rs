@@ -13,7 +13,7 @@ pub const NOBODY: &str = "nobody";
 pub enum Kind {
     Anonymous,
     User,
-    /// marathon-lite, the batch framework, haproxy-gen or the DNS server.
+    /// marathon-lite, the batch framework, the Docker front, haproxy-gen or the DNS server.
     Service,
     Agent,
     Master,

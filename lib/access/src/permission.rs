@@ -25,6 +25,8 @@ pub enum Permission {
     Jobs,
     /// See and change everybody's jobs.
     AllJobs,
+    /// Use the Docker API, and see and change one's own containers, networks and volumes.
+    Docker,
     /// Run tasks as this Unix user. `*`: as any, also root.
     RunAs(String),
     /// Give tasks access to their machine: privileged containers, mounts, devices, capabilities and local files.
@@ -35,8 +37,8 @@ pub enum Permission {
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidPermission {
     #[error(
-        "{0:?} is not a permission; use view, operate, framework:ROLE, deploy:/PATH, jobs, jobs:all, run-as:USER, \
-         privileged, or one of the sets viewer, developer, operator and administrator"
+        "{0:?} is not a permission; use view, operate, framework:ROLE, deploy:/PATH, jobs, jobs:all, docker, \
+         run-as:USER, privileged, or one of the sets viewer, developer, operator and administrator"
     )]
     Unknown(String),
     #[error("{permission:?} is not a permission: {why}")]
@@ -93,6 +95,7 @@ impl FromStr for Permission {
             ("operate", "") => Ok(Self::Operate),
             ("jobs", "") => Ok(Self::Jobs),
             ("jobs", all) if all == ALL || all.eq_ignore_ascii_case("all") => Ok(Self::AllJobs),
+            ("docker", "") => Ok(Self::Docker),
             ("privileged", "") => Ok(Self::Privileged),
             ("framework", role) => framework(role),
             ("deploy", path) => deploy(path),
@@ -141,6 +144,7 @@ impl fmt::Display for Permission {
             Self::Deploy(path) => write!(f, "deploy:{path}"),
             Self::Jobs => f.write_str("jobs"),
             Self::AllJobs => f.write_str("jobs:all"),
+            Self::Docker => f.write_str("docker"),
             Self::RunAs(user) => write!(f, "run-as:{user}"),
             Self::Privileged => f.write_str("privileged"),
         }
@@ -199,7 +203,7 @@ mod tests {
     proptest! {
         #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(1), ..Default::default() })]
         #[test]
-        fn what_is_read_is_written_the_same(text in "(view|jobs|deploy|framework|run-as|.{0,3}):?[a-cA*/. :é]{0,8}") {
+        fn what_is_read_is_written_the_same(text in "(view|jobs|docker|deploy|framework|run-as|.{0,3}):?[a-cA*/. :é]{0,8}") {
             if let Ok(permission) = text.parse::<Permission>() {
                 prop_assert_eq!(permission.to_string().parse(), Ok(permission));
             }

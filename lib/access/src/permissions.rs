@@ -6,9 +6,9 @@ use std::{collections::BTreeSet, fmt, str::FromStr};
 
 /// The sets that have names, the largest first.
 const SETS: [(&str, &str); 4] = [
-    ("administrator", "operate,framework:*,deploy:/,jobs:all,run-as:*,privileged"),
-    ("operator", "operate,framework:*,deploy:/,jobs:all"),
-    ("developer", "view,framework:*,deploy:/,jobs"),
+    ("administrator", "operate,framework:*,deploy:/,jobs:all,docker,run-as:*,privileged"),
+    ("operator", "operate,framework:*,deploy:/,jobs:all,docker"),
+    ("developer", "view,framework:*,deploy:/,jobs,docker"),
     ("viewer", "view"),
 ];
 
@@ -22,7 +22,7 @@ impl Permissions {
         Self::named("administrator").unwrap_or_default()
     }
 
-    /// What marathon-lite and the batch framework need to run anybody's work.
+    /// What marathon-lite, the batch framework and the Docker front need to run anybody's work.
     #[must_use]
     pub fn of_service() -> Self {
         let all = || "*".to_owned();

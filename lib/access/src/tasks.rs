@@ -130,7 +130,9 @@ fn privilege_of_container(docker: &Docker) -> Option<String> {
     docker.options.iter().find(|option| !is_harmless(option)).map(|option| format!("the option {}", option.name))
 }
 
-fn is_harmless(option: &EngineOption) -> bool {
+/// Whether an option of the engine is allowed without `privileged`.
+#[must_use]
+pub fn is_harmless(option: &EngineOption) -> bool {
     match option.name.as_str() {
         "ipc" => ["private", "shareable", "none"].contains(&option.value.as_str()) || option.value.starts_with(OF_TASK),
         "security-opt" => {

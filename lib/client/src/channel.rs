@@ -88,27 +88,34 @@ pub async fn keep_tickets(leader: String, credential: Credential) {
     }
 }
 
-type Stream = TokioIo<Either<TcpStream, tls::QuietEof<tokio_rustls::client::TlsStream<TcpStream>>>>;
+/// A connection to a server, with or without TLS.
+pub type Stream = Either<TcpStream, tls::QuietEof<tokio_rustls::client::TlsStream<TcpStream>>>;
 
-async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<Stream> {
-    let host = address.host().unwrap_or_default();
+async fn open(address: http::Uri, credential: Option<Credential>) -> io::Result<TokioIo<Stream>> {
+    let (host, port) = (address.host().unwrap_or_default(), address.port_u16().unwrap_or(80));
+    stream(host, port, credential, Expected::Master).await.map(TokioIo::new)
+}
+
+/// Connects to a server of the cluster, for HTTP/1.1 or HTTP/2. The credential counts for all requests on the
+/// connection. Without one, it takes that of the process: see [`AuthMethods::for_host`]. There is no time limit.
+pub async fn stream(host: &str, port: u16, credential: Option<Credential>, expected: Expected) -> io::Result<Stream> {
     let auth_methods = credential
         .map_or_else(|| AuthMethods::for_host(host), |credential| Ok(credential.auth_methods()))
         .map_err(io::Error::other)?;
     let connect = async || {
-        let stream = TcpStream::connect((host.trim_matches(['[', ']']), address.port_u16().unwrap_or(80))).await?;
+        let stream = TcpStream::connect((host.trim_matches(['[', ']']), port)).await?;
         stream.set_nodelay(true).map(|()| stream)
     };
     let mut first_error = None;
     for credential in &auth_methods.credentials {
-        match Box::pin(tls::connect(connect().await?, host, credential, Expected::Master)).await {
-            Ok(stream) => return Ok(TokioIo::new(Either::Right(tls::QuietEof(Box::new(stream))))),
+        match Box::pin(tls::connect(connect().await?, host, credential, expected)).await {
+            Ok(stream) => return Ok(Either::Right(tls::QuietEof(Box::new(stream)))),
             Err(error) => drop(first_error.get_or_insert(error)),
         }
     }
     match first_error.filter(|_| !auth_methods.may_be_plain) {
         Some(error) => Err(error),
-        None => Ok(TokioIo::new(Either::Left(connect().await?))),
+        None => Ok(Either::Left(connect().await?)),
     }
 }
 

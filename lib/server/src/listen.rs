@@ -113,6 +113,8 @@ fn bind(address: SocketAddr) -> std::io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     // So that a process that is started again gets its port at once.
     socket.set_reuseaddr(true)?;
+    // Connections inherit this. A stream may be silent for days, and must still end if its client vanishes.
+    socket.set_keepalive(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)
 }

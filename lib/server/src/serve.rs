@@ -61,16 +61,21 @@ enum Endpoints {
     Unix(PeerUser),
 }
 
+/// The router behind the checks of a listener. [`serve`] applies them itself; this is for requests that arrive otherwise.
+pub fn guarded(origin_check: OriginCheck, router: Router) -> Router {
+    let router = match origin_check.gate() {
+        Some(gate) => router.layer(middleware::from_fn_with_state(gate.clone(), gate::check)),
+        None => router.layer(Extension(Caller::unchecked())),
+    };
+    router.layer(middleware::from_fn_with_state(origin_check, origin_check::check))
+}
+
 /// Serves the router until the token is cancelled, then lets connections finish for a short while. The origin check refuses
 /// requests that a web page of another site sends, and its gate those of callers who lack a permission. With a gate,
 /// clients may speak TLS on the same port.
 pub async fn serve(listener: Listener, origin_check: OriginCheck, router: Router, stop: CancellationToken) {
     let acceptor = origin_check.gate().map(gate::Gate::acceptor);
-    let router = match origin_check.gate() {
-        Some(gate) => router.layer(middleware::from_fn_with_state(gate.clone(), gate::check)),
-        None => router.layer(Extension(Caller::unchecked())),
-    };
-    let router = router.layer(middleware::from_fn_with_state(origin_check, origin_check::check));
+    let router = guarded(origin_check, router);
     let connections = TaskTracker::new();
     loop {
         let accepted = tokio::select! {

@@ -3,7 +3,7 @@
 use crate::{
     Places,
     components::text::Text,
-    places::{BATCH, MARATHON},
+    places::{BATCH, DOCKER, MARATHON},
 };
 use serde::Serialize;
 
@@ -14,6 +14,7 @@ pub enum Area {
     Tasks,
     Services,
     Jobs,
+    Containers,
     Frameworks,
     Roles,
     History,
@@ -64,12 +65,14 @@ impl Frame {
             (Area::Tasks, "Tasks", on_master("/ui/tasks")),
             (Area::Services, "Services", self.places.on_framework(MARATHON, "", "/ui/")),
             (Area::Jobs, "Jobs", self.places.on_framework(BATCH, "", "/ui/")),
+            (Area::Containers, "Containers", self.places.on_framework(DOCKER, "", "/ui/")),
             (Area::Frameworks, "Frameworks", on_master("/ui/frameworks")),
             (Area::Roles, "Roles", on_master("/ui/roles")),
             (Area::History, "History", on_master("/ui/history")),
         ];
         let is_shown = |(area, _, href): &(Area, _, Option<String>)| {
-            href.is_some() || self.master_down.is_some() && ![Area::Services, Area::Jobs].contains(area)
+            href.is_some()
+                || self.master_down.is_some() && ![Area::Services, Area::Jobs, Area::Containers].contains(area)
         };
         let entry = |(area, label, href)| {
             let problems = if area == Area::Overview { self.problems } else { 0 };

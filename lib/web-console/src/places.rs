@@ -9,6 +9,8 @@ pub const MARATHON: &str = "marathon";
 
 pub const BATCH: &str = "batch";
 
+pub const DOCKER: &str = "docker";
+
 /// Where the other servers' pages are. An empty address stands for this server.
 #[derive(Debug, Clone, Default)]
 pub struct Places {
@@ -94,7 +96,7 @@ impl Places {
         Self { master, frameworks: servers.into_iter().map(place).collect() }
     }
 
-    /// The same as seen from a framework, whose own pages are on this server. `role` is [`MARATHON`] or [`BATCH`].
+    /// The same as seen from a framework, whose own pages are on this server. `role` is its subcommand.
     #[must_use]
     pub fn seen_from(mut self, role: &str, framework: &str) -> Self {
         self.frameworks.insert(0, Place { role: role.to_owned(), framework: framework.to_owned(), url: String::new() });

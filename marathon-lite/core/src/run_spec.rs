@@ -3,11 +3,13 @@
 use crate::{
     app::{
         AppDefinition, AppResources, Backoff, Constraint, KillSelection, PathId, RunOnce, Timestamp, UpgradeStrategy,
+        placement_strategy,
     },
     group::Root,
     pods::PodDefinition,
     reservations::persistent,
 };
+use framework_core::placement::Strategy;
 use proto_types::{Labels, Scalar};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -118,6 +120,14 @@ impl RunSpec {
         match self {
             Self::App(app) => &app.constraints,
             Self::Pod(pod) => &pod.constraints,
+        }
+    }
+
+    /// None: the default placement.
+    pub(crate) fn placement_strategy(&self) -> Option<Strategy> {
+        match self {
+            Self::App(app) => app.placement_strategy,
+            Self::Pod(pod) => pod.labels.get(placement_strategy::LABEL)?.parse().ok(),
         }
     }
 

@@ -11,7 +11,7 @@ use serde::{Deserialize, de::DeserializeOwned};
 use std::{sync::LazyLock, time::Duration};
 use web_console::{
     is_loopback,
-    places::{BATCH, MARATHON},
+    places::{BATCH, DOCKER, MARATHON},
 };
 
 const TIMEOUT: Duration = Duration::from_secs(3);
@@ -71,6 +71,7 @@ pub(super) async fn read(context: &PageContext) -> AppsAndJobs {
     let servers = context.status.servers.iter().filter_map(|server| Some((server, server.announcement.as_ref()?)));
     // Only a service that may run a framework can announce its id, so only those get the viewer's token.
     let leaders = servers.filter(|(_, said)| !said.is_standby && !said.framework_id.is_empty());
+    let leaders = leaders.filter(|(_, said)| said.role != DOCKER);
     let answers = leaders.map(|(server, said)| async move { (said, Box::pin(objects(context, server, said)).await) });
     let mut listed = AppsAndJobs::default();
     for (said, answer) in join_all(answers.collect::<Vec<_>>()).await {

@@ -18,7 +18,7 @@ use proto_types::{
 };
 use web_console::{
     Area, Body, Cell, Failure, Filter, List, Page, Section, Tone, clock,
-    places::{BATCH, MARATHON},
+    places::{BATCH, DOCKER, MARATHON},
 };
 
 /// The pages that share one entry of the navigation.
@@ -74,7 +74,8 @@ fn role_names(framework: &FrameworkView) -> String {
 /// The link to its `webui_url`, while its scheduler is there.
 fn own_pages(context: &PageContext, id: &FrameworkId, framework: &FrameworkView) -> Cell {
     let url = &framework.info.webui_url;
-    let announced = [MARATHON, BATCH].into_iter().find_map(|role| context.places.on_framework(role, id.as_str(), "/"));
+    let announced =
+        [MARATHON, BATCH, DOCKER].into_iter().find_map(|role| context.places.on_framework(role, id.as_str(), "/"));
     let named = Some(url.clone()).filter(|url| !url.starts_with('/') && context.request.can_follow(url, ""));
     Cell::text(url).to(announced.or(named).filter(|_| framework.connected))
 }

@@ -285,6 +285,10 @@ impl AccessStore {
                     }
                 })?
             }
+            // Users have no certificates. A server asks about the owner of something that it runs.
+            Proof::Certified(principal) if let Some(name) = principal.strip_prefix("user:") => {
+                (directory.identify_owner(name, datetime::now()).map_err(denied)?, None)
+            }
             Proof::Certified(principal) => (directory.identify_machine(principal).map_err(denied)?, None),
         };
         // Services also run the work of callers without a credential, which stays as it was while there are any.

@@ -6,6 +6,7 @@
 mod batch;
 mod compare;
 mod console;
+mod docker;
 mod failover;
 mod floor;
 mod growth;
@@ -38,6 +39,9 @@ enum Name {
     LaunchProcess,
     /// Containers per second on one agent, against the engine itself.
     LaunchDocker,
+    /// `docker run`, `cp`, `ps`, starts and published ports through the Docker front, against the engine itself; without
+    /// and with TLS. Needs root.
+    Docker,
     /// From submit to RUNNING.
     Latency,
     /// Offer round trips per second, against echoes; without and with TLS.
@@ -165,6 +169,7 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
         Name::StartUp => start_up::run(&figures("start-up"), runs),
         Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk, runs).await,
         Name::LaunchDocker => launch::docker::run(&figures("launch-docker"), runs).await,
+        Name::Docker => docker::run(&figures("docker"), runs),
         Name::Latency => launch::latency::run(&figures("latency")).await,
         Name::Offers => offers::run(&figures("offers"), options.zk, runs).await,
         Name::Idle => idle::run(&figures("idle")).await,

@@ -5,6 +5,7 @@ pub mod binary;
 pub mod browser;
 pub mod clients;
 pub mod cluster;
+pub mod docker;
 pub mod external;
 pub mod faults;
 pub mod history;

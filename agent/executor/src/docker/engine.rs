@@ -87,6 +87,11 @@ impl Engine {
             .map_err(|error| Error::of("be reached", &error))
     }
 
+    /// The engine's version, such as `20.10.24`. None: it has not answered within the limit.
+    pub async fn version(&self, limit: Duration) -> Option<String> {
+        call(limit, self.docker().ok()?.version()).await.ok()?.ok()?.version
+    }
+
     /// Waits until a container has ended and its output is in the files.
     ///
     /// # Errors

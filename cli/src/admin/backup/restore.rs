@@ -137,6 +137,8 @@ fn choose(mut all: Vec<FrameworkBackup>, options: &Options) -> Result<Vec<(Frame
         }
         match of_role.pop() {
             Some(framework) => chosen.push((framework, place)),
+            // Without an engine, `proffer up` does not run it.
+            None if role == "docker" && options.places.is_of_up() => {}
             None => eprintln!("proffer: the backup has no {role} framework, so {} stays as it is", show(&place)),
         }
     }

@@ -5,13 +5,14 @@ use anyhow::Result;
 use clap::Args;
 use coordination::Address;
 use framework_durable::backup::StoreLocation;
+use proto_types::server::FRAMEWORK_ROLES;
 use std::path::PathBuf;
 
 /// The flags that say where the servers keep their state.
 #[derive(Debug, Args)]
 pub(super) struct StoreOptions {
     /// The --dir of `proffer up`. This restores all parts.
-    #[arg(long, value_name = "DIR", conflicts_with_all = ["master_dir", "marathon_dir", "batch_dir"])]
+    #[arg(long, value_name = "DIR", conflicts_with_all = ["master_dir", "marathon_dir", "batch_dir", "docker_dir"])]
     dir: Option<PathBuf>,
     /// The --dir of the master that you start first. It gets the key, the history and, without --zk, the registry.
     #[arg(long, value_name = "DIR")]
@@ -31,6 +32,12 @@ pub(super) struct StoreOptions {
     /// The --zk of the batch framework.
     #[arg(long, value_name = "ADDRESS")]
     batch_zk: Option<Address>,
+    /// The --dir of a `proffer docker` without ZooKeeper.
+    #[arg(long, value_name = "DIR", conflicts_with = "docker_zk")]
+    docker_dir: Option<PathBuf>,
+    /// The --zk of `proffer docker`.
+    #[arg(long, value_name = "ADDRESS")]
+    docker_zk: Option<Address>,
 }
 
 impl StoreOptions {
@@ -41,20 +48,25 @@ impl StoreOptions {
                  directory, and run `proffer up` there without --zk",
             ));
         }
-        let (marathon, batch) = (self.framework("marathon"), self.framework("batch"));
-        if self.master().is_none() && marathon.is_none() && batch.is_none() {
+        let mut stores: Vec<String> =
+            FRAMEWORK_ROLES.into_iter().filter_map(|role| Some(show(&self.framework(role)?))).collect();
+        if self.master().is_none() && stores.is_empty() {
             return Err(usage(
                 "say where to restore: --dir for `proffer up`, or --master-dir (also with --zk), --marathon-dir or \
-                 --marathon-zk, and --batch-dir or --batch-zk",
+                 --marathon-zk, --batch-dir or --batch-zk, and --docker-dir or --docker-zk",
             ));
         }
-        let mut stores: Vec<String> = [marathon, batch].into_iter().flatten().map(|place| show(&place)).collect();
         stores.extend(self.zk.as_ref().map(ToString::to_string));
         stores.sort();
         match stores.windows(2).find(|pair| pair[0] == pair[1]) {
             Some(pair) => Err(usage(format!("{} is named twice; each part needs a place of its own", pair[0]))),
             None => Ok(()),
         }
+    }
+
+    /// Whether these are the places of `proffer up`.
+    pub(super) fn is_of_up(&self) -> bool {
+        self.dir.is_some()
     }
 
     /// The master's directory, and the registry's place in ZooKeeper.
@@ -68,6 +80,7 @@ impl StoreOptions {
         let (directory, zk) = match role {
             "marathon" => (&self.marathon_dir, &self.marathon_zk),
             "batch" => (&self.batch_dir, &self.batch_zk),
+            "docker" => (&self.docker_dir, &self.docker_zk),
             _ => return None,
         };
         let of_up = |dir: &PathBuf| match &self.zk {

@@ -36,7 +36,8 @@ fn commands(created: &v1::CreatedToken, known: &[v1::Announcement]) -> (&'static
         "" => server(role, role, port),
         _ => format!("{} --zk {}", server(role, role, port), framework_address(zookeeper, role, known)),
     };
-    let frameworks = || vec![framework("marathon", 8080) + " --drain 30s", framework("batch", 8081)];
+    let frameworks =
+        || vec![framework("marathon", 8080) + " --drain 30s", framework("batch", 8081), framework("docker", 8082)];
     let master = |zookeeper: &str| {
         vec![format!(
             "proffer master --join {token} --zk {zookeeper} --listen 0.0.0.0:5050 --dir /var/lib/proffer/master"
@@ -113,7 +114,7 @@ mod tests {
         assert_eq!(value(&words("master", "", "m:5050", zookeeper)[0], "--zk"), Some(zookeeper));
         let frameworks = words("service", "framework:*", "m:5050", zookeeper);
         let paths: Vec<_> = frameworks.iter().map(|words| value(words, "--zk").unwrap()).collect();
-        assert_eq!(paths, [format!("{zookeeper}-marathon"), format!("{zookeeper}-batch")]);
+        assert_eq!(paths, ["marathon", "batch", "docker"].map(|role| format!("{zookeeper}-{role}")));
     }
 
     #[test]

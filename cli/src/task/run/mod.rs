@@ -2,6 +2,7 @@
 
 pub(crate) mod environment;
 mod follow;
+mod placement;
 mod scheduler;
 pub(crate) mod tasks;
 
@@ -9,7 +10,8 @@ use crate::{interrupts::Interrupts, master_option::MasterOption};
 use anyhow::Result;
 use clap::Args;
 use environment::{DockerOption, Network, Variable, Volume};
-use proffer_framework::{Framework, Handle};
+use placement::Placement;
+use proffer_framework::{Framework, Handle, placement::Strategy};
 use scheduler::RunScheduler;
 use std::{process::ExitCode, time::Duration};
 use tokio::sync::mpsc;
@@ -27,9 +29,12 @@ pub(crate) struct Options {
     /// Task name for `logs` and `kill`. Default: derived from the command.
     #[arg(long)]
     pub(crate) name: Option<String>,
-    /// Number of instances. Each uses its own offer.
+    /// Number of instances.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=10_000))]
     pub(crate) instances: u32,
+    /// Which agents to choose: spread, binpack (the fullest) or random. Default: fill the offers as they come.
+    #[arg(long, value_name = "NAME")]
+    pub(crate) strategy: Option<Strategy>,
     /// Run in a Docker container of this image.
     #[arg(long, value_name = "IMAGE")]
     pub(crate) docker: Option<String>,
@@ -96,8 +101,14 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     let handle = framework.handle();
     let signals = Interrupts::listen()?;
     let (interrupts, interrupted) = mpsc::channel(4);
-    let mut scheduler =
-        RunScheduler::new(tasks, options.master.operator(), handle.clone(), interrupted, options.instances > 1);
+    let mut scheduler = RunScheduler::new(
+        tasks,
+        Placement::new(options.strategy, uuid::Uuid::new_v4().as_u64_pair().0),
+        options.master.operator(),
+        handle.clone(),
+        interrupted,
+        options.instances > 1,
+    );
     let listening = tokio::spawn(interrupt(handle, signals, interrupts));
     let ended = framework.run(&mut scheduler).await;
     listening.abort();

@@ -1,11 +1,14 @@
 //! The scheduler of `proffer run`.
 
-use super::follow::{Follower, Progress};
+use super::{
+    follow::{Follower, Progress},
+    placement::Placement,
+};
 use crate::{inspect::why, task::logs::reader::Sink};
 use anyhow::Result;
 use proffer_framework::{
-    Context, Explanation, FrameworkId, Handle, KillPolicy, Offer, Packing, Reason, Rejection, RejectionKind, Scheduler,
-    Subject, TaskId, TaskInfo, TaskState, TaskStatus, operator::Operator,
+    Context, Explanation, FrameworkId, Handle, KillPolicy, Offer, Reason, Rejection, RejectionKind, Resources,
+    Scheduler, Subject, TaskId, TaskInfo, TaskState, TaskStatus, operator::Operator,
 };
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -43,6 +46,7 @@ struct Launched {
 
 pub(super) struct RunScheduler {
     waiting: VecDeque<TaskInfo>,
+    placement: Placement,
     launched: BTreeMap<TaskId, Launched>,
     operator: Operator,
     handle: Handle,
@@ -63,6 +67,7 @@ pub(super) struct RunScheduler {
 impl RunScheduler {
     pub(super) fn new(
         tasks: Vec<TaskInfo>,
+        placement: Placement,
         operator: Operator,
         handle: Handle,
         interrupts: mpsc::Receiver<()>,
@@ -70,6 +75,7 @@ impl RunScheduler {
     ) -> Self {
         Self {
             waiting: tasks.into(),
+            placement,
             launched: BTreeMap::new(),
             operator,
             handle,
@@ -101,11 +107,10 @@ impl RunScheduler {
         Ok(ExitCode::from(u8::try_from(code).unwrap_or(1)))
     }
 
-    fn fill(&mut self, context: &mut Context<'_>, offer: &Offer) {
-        let mut packing = Packing::new(offer);
+    /// Launches a waiting task with each of these amounts, or declines the offer if there are none.
+    fn fill(&mut self, context: &mut Context<'_>, offer: &Offer, amounts: Vec<Resources>) {
         let mut tasks = Vec::new();
-        while let Some(task) = self.waiting.front() {
-            let Some(resources) = packing.take(&task.resources) else { break };
+        for resources in amounts {
             let Some(info) = self.waiting.pop_front() else { break };
             let task = TaskInfo { resources, ..info.clone() };
             let launched = Launched { info, progress: watch::Sender::default(), followed: false, ended: None };
@@ -245,8 +250,10 @@ impl Scheduler for RunScheduler {
     }
 
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
-        for offer in &offers {
-            self.fill(context, offer);
+        let needed = self.waiting.front().map(|task| task.resources.clone()).unwrap_or_default();
+        let assigned = self.placement.assign(&offers, &needed, self.waiting.len());
+        for (offer, amounts) in offers.iter().zip(assigned) {
+            self.fill(context, offer, amounts);
         }
     }
 

@@ -15,7 +15,7 @@ use proffer_proto::{
     convert::resources_from_wire,
     v1::{AgentDuty, AgentState},
 };
-use proto_types::{ResourceName, Resources};
+use proto_types::{ResourceName, Resources, attributes::DOCKER_ENGINE};
 use std::{sync::Arc, time::Duration};
 use tokio::time::timeout;
 
@@ -70,6 +70,8 @@ fn node(view: &View, Agent { info, record }: &Agent) -> Node {
         (AgentState::Connected, false) => NodeState::Drained,
         _ => NodeState::Down,
     };
+    // As in Slurm, features are what the operator has named.
+    let features = info.attributes.0.iter().filter(|one| one.name != DOCKER_ENGINE);
     view.with_outage(Node {
         name: info.hostname.clone(),
         state,
@@ -77,7 +79,7 @@ fn node(view: &View, Agent { info, record }: &Agent) -> Node {
         used,
         custom: custom.collect(),
         disk: info.resources.scalar(&ResourceName::Disk).milli() / 1000,
-        features: info.attributes.0.iter().map(|one| format!("{}={}", one.name, one.value)).collect(),
+        features: features.map(|one| format!("{}={}", one.name, one.value)).collect(),
         since_ms: record.since_ms,
         partitions: view.policy.partitions_of(info),
         reason: None,

@@ -29,12 +29,14 @@ _EXPORTS = {
     "Acceptance": "scheduler",
     "Answer": "scheduler",
     "AsyncScheduler": "scheduler",
+    "Candidate": "scheduler",
     "Constraint": "scheduler",
     "Launch": "scheduler",
     "OfferConstraints": "scheduler",
     "Packing": "scheduler",
     "Scheduler": "scheduler",
     "SchedulerStopped": "scheduler",
+    "Strategy": "scheduler",
     "Timer": "scheduler",
     "pack": "scheduler",
     "ExecutorInfo": "task",
@@ -87,12 +89,14 @@ if TYPE_CHECKING:
     from proffer.scheduler import Acceptance as Acceptance
     from proffer.scheduler import Answer as Answer
     from proffer.scheduler import AsyncScheduler as AsyncScheduler
+    from proffer.scheduler import Candidate as Candidate
     from proffer.scheduler import Constraint as Constraint
     from proffer.scheduler import Launch as Launch
     from proffer.scheduler import OfferConstraints as OfferConstraints
     from proffer.scheduler import Packing as Packing
     from proffer.scheduler import Scheduler as Scheduler
     from proffer.scheduler import SchedulerStopped as SchedulerStopped
+    from proffer.scheduler import Strategy as Strategy
     from proffer.scheduler import Timer as Timer
     from proffer.scheduler import pack as pack
     from proffer.task import ExecutorInfo as ExecutorInfo

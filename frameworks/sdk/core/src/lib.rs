@@ -21,6 +21,7 @@ mod events;
 mod input;
 mod link;
 mod packing;
+pub mod placement;
 mod reconcile;
 mod replies;
 mod tasks;

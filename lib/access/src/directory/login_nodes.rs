@@ -59,4 +59,15 @@ impl Directory {
         }
         Ok(self.identity(Kind::User, name, account))
     }
+
+    /// The current identity of a user for whom a server acts. A user without an account may have come from any login
+    /// node, and gets the permissions of the node that has the fewest.
+    pub fn identify_owner(&self, name: &str, now_ms: u64) -> Result<Identity, Refusal> {
+        if let Some(account) = self.accounts.get(name) {
+            return Ok(self.identity(Kind::User, name, account));
+        }
+        let nodes = self.tokens.values().filter(|token| token.is_of_login_node() && !token.is_expired(now_ms));
+        let node = nodes.min_by_key(|node| node.account.permissions.iter().count());
+        self.identify_unix_user(node.ok_or_else(|| Refusal::Unauthenticated(format!("there is no user {name}")))?, name)
+    }
 }

@@ -1,6 +1,6 @@
 //! What is stored: one record for each user, token and machine, and one for the cluster, as JSON.
 
-use crate::{Kind, Limits, Permissions};
+use crate::{Kind, Limits, Permission, Permissions};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
@@ -44,12 +44,41 @@ impl fmt::Debug for Authority {
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
+#[serde(from = "StoredAccount", into = "StoredAccount")]
 pub struct Account {
     pub permissions: Permissions,
     /// The Unix user of its tasks that name none. None: `nobody`.
     pub unix_user: Option<String>,
     pub limits: Limits,
+}
+
+/// An account as it is stored. Version 0.2 cannot read a record with `docker` among its permissions, but it ignores
+/// unknown fields.
+#[derive(Default, Serialize, Deserialize)]
+#[serde(default)]
+struct StoredAccount {
+    permissions: Permissions,
+    /// None: the record is older than this permission. The account then has it if it was a developer or more.
+    docker: Option<bool>,
+    unix_user: Option<String>,
+    limits: Limits,
+}
+
+impl From<Account> for StoredAccount {
+    fn from(Account { permissions, unix_user, limits }: Account) -> Self {
+        let docker = Some(permissions.include(&Permission::Docker));
+        let permissions = permissions.iter().filter(|one| **one != Permission::Docker).cloned().collect();
+        Self { permissions, docker, unix_user, limits }
+    }
+}
+
+impl From<StoredAccount> for Account {
+    fn from(StoredAccount { permissions, docker, unix_user, limits }: StoredAccount) -> Self {
+        let with_docker = permissions.with(&[Permission::Docker].into_iter().collect());
+        let is_developer = || Permissions::named("developer").is_some_and(|set| with_docker.lack(&set).is_none());
+        let permissions = if docker.unwrap_or_else(is_developer) { with_docker } else { permissions };
+        Self { permissions, unix_user, limits }
+    }
 }
 
 /// A token, without its secret.

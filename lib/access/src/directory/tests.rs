@@ -315,3 +315,25 @@ fn a_login_node_vouches_for_unix_users_but_not_for_root_or_namesakes() {
     world.run(|directory| directory.withdraw(&ann, "node")).unwrap();
     assert!(identify(&world, "joe").is_err());
 }
+
+#[test]
+fn accounts_of_earlier_releases_keep_their_sets() {
+    let read = |permissions: &str| {
+        let record = serde_json::json!({"permissions": permissions.split(',').collect::<Vec<_>>()});
+        serde_json::from_value::<Account>(record).unwrap().permissions.to_string()
+    };
+    assert_eq!(read("operate,framework:*,deploy:/,jobs:all,run-as:*,privileged"), "administrator");
+    assert_eq!(read("view,framework:*,deploy:/,jobs"), "developer");
+    assert_eq!(read("view,deploy:/,jobs"), "view,deploy:/,jobs");
+}
+
+#[test]
+fn docker_is_stored_so_that_earlier_releases_can_read_the_account() {
+    for (permissions, has_docker) in [("docker", true), ("operator", true), ("view,framework:*,deploy:/,jobs", false)] {
+        let account = Account { permissions: permissions.parse().unwrap(), ..Account::default() };
+        let stored = serde_json::to_value(&account).unwrap();
+        assert!(!stored["permissions"].to_string().contains("docker"), "{stored}");
+        assert_eq!(stored["docker"], has_docker);
+        assert_eq!(serde_json::from_value::<Account>(stored).unwrap(), account);
+    }
+}

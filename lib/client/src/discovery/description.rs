@@ -24,7 +24,7 @@ static SENDER: LazyLock<Sender> = LazyLock::new(|| {
 pub struct Description {
     /// The id of its cluster. Empty: it has not reached a master yet.
     pub cluster: String,
-    /// `marathon` or `batch`.
+    /// `marathon`, `batch` or `docker`.
     pub role: String,
     pub name: String,
     pub is_leader: bool,

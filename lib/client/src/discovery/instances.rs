@@ -1,4 +1,4 @@
-//! Finds an instance of marathon-lite or of the batch framework.
+//! Finds an instance of marathon-lite, the batch framework or the Docker front.
 
 use super::{
     Description, Discovery, FAILOVER_TIME, NotFound, RESTART_TIME, Unreachable, distinct,
@@ -26,7 +26,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 #[derive(Debug, Clone, Default)]
 pub struct Wanted {
-    /// `marathon` or `batch`.
+    /// `marathon`, `batch` or `docker`.
     pub role: &'static str,
     /// The instances that the user gave. They decide which framework is meant.
     pub given: Vec<ApiAddress>,
@@ -51,7 +51,11 @@ impl Wanted {
     #[must_use]
     pub fn with_login(self, masters: Option<&str>) -> Self {
         let login = crate::credentials::logins::addresses();
-        let list = if self.role == "batch" { &login.batch } else { &login.marathon };
+        let list = match self.role {
+            "batch" => login.batch.as_str(),
+            "docker" => "",
+            _ => login.marathon.as_str(),
+        };
         let of_login = list.split(',').filter_map(|address| address.parse().ok()).collect();
         let is_of_login = |master: &str| login.master.split(',').any(|known| known == master.trim());
         let needs_cluster = masters.is_some_and(|list| !list.is_empty() && !list.split(',').any(is_of_login));

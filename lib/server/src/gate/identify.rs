@@ -15,6 +15,7 @@ use access::{
 use axum::http::{HeaderMap, header, request::Parts};
 use base64::{Engine, engine::general_purpose::STANDARD};
 use futures::future::BoxFuture;
+use proto_types::Principal;
 use std::{
     net::IpAddr,
     sync::{Arc, LazyLock},
@@ -31,9 +32,13 @@ static ANONYMOUS: LazyLock<Arc<Identity>> = LazyLock::new(|| Arc::new(Identity::
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Proof {
     Token(Token),
-    /// A valid certificate for this principal. It may be revoked.
+    /// A valid certificate for this principal, which may be revoked. Or this server acts [on its behalf](OnBehalfOf).
     Certified(String),
 }
+
+/// The principal for whom this server vouches, among the extensions of a request. It replaces the request's credential.
+#[derive(Debug, Clone)]
+pub struct OnBehalfOf(pub Principal);
 
 #[derive(Debug, Clone)]
 pub struct Verified {
@@ -71,7 +76,14 @@ impl Gate {
         };
         let is_local = peer.is_none_or(|peer| peer.is_loopback());
         let needs_none = self.0.parts.is_insecure || is_local && self.0.parts.verifier.is_open();
-        let verified = match proof(&request.headers, known.tls_credentials.as_deref()) {
+        let shown = match request.extensions.get() {
+            Some(OnBehalfOf(principal)) => {
+                "a container".clone_into(&mut known.address);
+                Ok((*principal != Principal::anonymous()).then(|| Proof::Certified(principal.to_string())))
+            }
+            None => proof(&request.headers, known.tls_credentials.as_deref()),
+        };
+        let verified = match shown {
             // A task may do what everybody may.
             Ok(Some(Proof::Token(token))) if needs_none && token.kind == Kind::Task => Ok(None),
             _ if needs_none && self.keyring().is_empty() => Ok(None),

@@ -9,6 +9,7 @@ mod body_timeout;
 mod caller;
 mod denial;
 mod failures;
+mod hold;
 mod identify;
 mod rate_limiter;
 mod routes;
@@ -18,7 +19,8 @@ pub use crate::handshake::TicketKey;
 pub use audit::{Event, Outcome};
 pub use caller::Caller;
 pub use denial::Denial;
-pub use identify::{NO_CREDENTIAL, Proof, Verified, Verifier};
+pub use hold::Hold;
+pub use identify::{NO_CREDENTIAL, OnBehalfOf, Proof, Verified, Verifier};
 pub use routes::{GRPC, Need, Route, Table};
 
 use crate::handshake::Acceptor;
@@ -32,7 +34,7 @@ use axum::{
 };
 use failures::Failures;
 use proffer_client::tls::Keyring;
-use rate_limiter::RateLimiter;
+use rate_limiter::{RateLimiter, Usage};
 use routes::Index;
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -73,8 +75,8 @@ impl fmt::Debug for Gate {
 impl Gate {
     #[must_use]
     pub fn new(parts: Parts) -> Self {
-        let routes = Index::new(&parts.table);
-        Self(Arc::new(Inner { parts, routes, rate_limiter: RateLimiter::default(), failures: Failures::default() }))
+        let (routes, rate_limiter) = (Index::new(&parts.table), RateLimiter::new(parts.table.stream_factor));
+        Self(Arc::new(Inner { parts, routes, rate_limiter, failures: Failures::default() }))
     }
 
     pub(crate) fn keyring(&self) -> &Arc<Keyring> {
@@ -121,6 +123,11 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
         }
     };
     let may_lose = need != Need::Nothing && !(caller.is_unchecked() && gate.0.parts.is_insecure);
+    if may_lose && route.is_some_and(|route| route.is_relayed) {
+        let hold = Hold::new(usage, gate.outdated(caller.clone(), changes, is_call));
+        let response = relayed(caller, hold, Request::from_parts(parts, body), next).await;
+        return after(pending.answered(&response), response).await;
+    }
     // The requests of agents go on for as long as their answers, and end with them.
     let body = if may_lose && need != Need::Agent { body_timeout::with_timeout(body, changes.clone()) } else { body };
     let mut request = Request::from_parts(parts, usage.counting(body));
@@ -134,6 +141,16 @@ pub(crate) async fn check(State(gate): State<Gate>, request: Request, next: Next
         return response;
     }
     streams::watch(response, usage, gate.outdated(caller, changes, is_call), is_call)
+}
+
+/// Answers a request whose body has no limits. It ends at any point if the caller loses a permission.
+async fn relayed(caller: Caller, hold: Hold, mut request: Request, next: Next) -> Response {
+    request.extensions_mut().insert(caller);
+    request.extensions_mut().insert(hold.clone());
+    tokio::select! {
+        response = next.run(request) => streams::watch(response, Usage::default(), hold.lost(), false),
+        () = hold.clone().lost() => denial::problem(StatusCode::FORBIDDEN, streams::CHANGED),
+    }
 }
 
 async fn after(wait: Duration, response: Response) -> Response {

@@ -20,8 +20,11 @@ const BURST: Duration = Duration::from_secs(1);
 const WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// What each principal with limits has used.
-#[derive(Debug, Default)]
-pub(super) struct RateLimiter(Mutex<Table>);
+#[derive(Debug)]
+pub(super) struct RateLimiter {
+    table: Mutex<Table>,
+    stream_factor: u64,
+}
 
 #[derive(Debug, Default)]
 struct Table {
@@ -91,6 +94,10 @@ impl Used {
 }
 
 impl RateLimiter {
+    pub(super) fn new(stream_factor: u64) -> Self {
+        Self { table: Mutex::default(), stream_factor }
+    }
+
     /// Counts a request, and waits until it is within its caller's limits.
     pub(super) async fn admit(&self, caller: &Caller, is_stream: bool) -> Result<Usage, Denial> {
         if caller.limits == Limits::NONE {
@@ -98,7 +105,8 @@ impl RateLimiter {
         }
         let now = Instant::now();
         let used = self.of(caller.principal.as_str(), now);
-        let wait = lock(&used).admit(caller.limits, is_stream, now).map_err(|limit| {
+        let limits = Limits { streams: caller.limits.streams.saturating_mul(self.stream_factor), ..caller.limits };
+        let wait = lock(&used).admit(limits, is_stream, now).map_err(|limit| {
             let remedy = "try again later, or ask an operator to raise the limit with `proffer user change`";
             Denial::Limited(format!("{} is over its limit of {limit}; {remedy}", caller.principal))
         })?;
@@ -110,7 +118,7 @@ impl RateLimiter {
     }
 
     fn of(&self, principal: &str, now: Instant) -> Arc<Mutex<Used>> {
-        let mut table = lock(&self.0);
+        let mut table = lock(&self.table);
         if let Some(used) = table.used.get(principal) {
             return Arc::clone(used);
         }
@@ -186,6 +194,15 @@ mod tests {
             std::iter::from_fn(|| used.admit(limits, false, now).ok()).map(|wait| wait.as_millis()).collect();
         assert_eq!((waits.len(), waits[9], waits[10], waits[19]), (20, 0, 100, 1000));
         assert_eq!(used.admit(limits, false, now + Duration::from_secs(2)), Ok(Duration::ZERO));
+    }
+
+    #[tokio::test]
+    async fn a_server_may_multiply_the_limit_of_streams() {
+        let limits = Limits { streams: 1, ..Limits::NONE };
+        let caller = Caller::from(access::Identity { limits, ..access::Identity::new(access::Kind::User, "joe") });
+        let limiter = RateLimiter::new(2);
+        let _open = [limiter.admit(&caller, true).await.unwrap(), limiter.admit(&caller, true).await.unwrap()];
+        assert!(limiter.admit(&caller, true).await.unwrap_err().to_string().contains("2 open streams"));
     }
 
     #[test]

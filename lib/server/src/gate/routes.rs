@@ -17,6 +17,7 @@ pub enum Need {
     Operate,
     Administrator,
     Framework,
+    Docker,
     /// Agents, also those that are gone: they have to be told.
     Agent,
     /// Agents, masters and services.
@@ -35,6 +36,8 @@ pub struct Route {
     pub action: Option<&'static str>,
     /// Whether its answer may go on for long. It ends when the caller loses a permission.
     pub is_stream: bool,
+    /// See [`Route::relayed`].
+    pub is_relayed: bool,
 }
 
 /// All routes of a server. The first that fits a request counts.
@@ -45,13 +48,15 @@ pub struct Table {
     pub split: fn(&str) -> Vec<String>,
     /// Finds the object of a change in its path and body. It is for the audit log, if the gate refuses the request.
     pub object: fn(&str, &[u8]) -> Option<String>,
+    /// Multiplies each caller's limit of open streams, for servers whose clients need many. Default: 1.
+    pub stream_factor: u64,
 }
 
 impl Route {
     /// A route that changes nothing.
     #[must_use]
     pub const fn new(method: &'static str, path: &'static str, need: Need) -> Self {
-        Self { method, path, need, action: None, is_stream: false }
+        Self { method, path, need, action: None, is_stream: false, is_relayed: false }
     }
 
     #[must_use]
@@ -64,6 +69,13 @@ impl Route {
     pub const fn stream(self) -> Self {
         Self { is_stream: true, ..self }
     }
+
+    /// The same route as a stream that the server only passes on. Its request may have any length and duration, and may
+    /// upgrade the connection: see [`Hold`](super::Hold).
+    #[must_use]
+    pub const fn relayed(self) -> Self {
+        Self { is_relayed: true, ..self.stream() }
+    }
 }
 
 impl Table {
@@ -72,7 +84,7 @@ impl Table {
     pub fn new(routes: &[Route]) -> Self {
         let usual = [Route::new("GET", "/health", Need::Nothing), Route::new("GET", "/metrics", Need::View)];
         let split = |path: &str| path.split('/').skip(1).map(str::to_owned).collect();
-        Self { routes: usual.iter().chain(routes).copied().collect(), split, object: |_, _| None }
+        Self { routes: usual.iter().chain(routes).copied().collect(), split, object: |_, _| None, stream_factor: 1 }
     }
 }
 
@@ -135,6 +147,7 @@ impl Need {
             Self::Caller => only(caller.kind != Kind::Agent, "users; an administrator can add one"),
             Self::View => caller.require(&Permission::View),
             Self::Operate => caller.require(&Permission::Operate),
+            Self::Docker => caller.require(&Permission::Docker),
             Self::Administrator if caller.permissions.are_all() => Ok(()),
             Self::Administrator => Err(caller.lacks(&Permissions::all())),
             Self::Framework => only(caller.permissions.include_a_framework(), "schedulers that have subscribed"),

@@ -19,6 +19,8 @@ use tonic::Status;
 /// Between two checks of a task's credential, whose end nobody announces, and of one that could not be checked.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+pub(super) const CHANGED: &str = "the caller's permissions have changed";
+
 impl Gate {
     /// Waits until a caller may do less than when they were identified.
     pub(super) async fn outdated(self, caller: Caller, mut changes: Receiver<u64>, is_call: bool) {
@@ -98,12 +100,11 @@ impl http_body::Body for Watched {
             return Pin::new(body).poll_frame(context);
         }
         *body = Some(Body::empty());
-        let why = "the caller's permissions have changed";
         if !self.is_call {
-            return Poll::Ready(Some(Err(axum::Error::new(why))));
+            return Poll::Ready(Some(Err(axum::Error::new(CHANGED))));
         }
         let mut trailers = HeaderMap::new();
-        let written = Status::unavailable(why).add_header(&mut trailers).map_err(axum::Error::new);
+        let written = Status::unavailable(CHANGED).add_header(&mut trailers).map_err(axum::Error::new);
         Poll::Ready(Some(written.map(|()| Frame::trailers(trailers))))
     }
 

@@ -5,6 +5,7 @@ use super::{
     PortDefinition, PortMapping, ReadinessCheck, Residency, RunOnce, Timestamp, UnreachableStrategy, UpgradeStrategy,
     Volume, drain,
 };
+use framework_core::placement::Strategy;
 use proto_types::{KillPolicy, Labels};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,6 +40,8 @@ pub struct AppDefinition {
     /// Whether ports on the agent must be those of `port_definitions`.
     pub require_ports: bool,
     pub constraints: Vec<Constraint>,
+    /// How to choose among the agents that the constraints rank equally; none: the default placement.
+    pub placement_strategy: Option<Strategy>,
     /// Whose resources may be used; empty: the framework's default.
     pub accepted_resource_roles: BTreeSet<String>,
     pub fetch: Vec<Artifact>,
@@ -118,6 +121,7 @@ impl AppDefinition {
             port_definitions: vec![PortDefinition { name: Some("default".into()), ..PortDefinition::default() }],
             require_ports: false,
             constraints: Vec::new(),
+            placement_strategy: None,
             accepted_resource_roles: BTreeSet::new(),
             fetch: Vec::new(),
             health_checks: Vec::new(),

@@ -1,7 +1,7 @@
 //! What Marathon does not have, as labels. Its clients refuse fields that they do not know and take every label; so it is
 //! written as labels, and may be asked for in either way.
 
-use super::{AppDefinition, AppUpdate, RunOnce, read::canary_steps, render};
+use super::{AppDefinition, AppUpdate, RunOnce, placement_strategy, read::canary_steps, render};
 use crate::json::{Fields, Item};
 use proto_types::Labels;
 use serde_json::Value;
@@ -32,6 +32,7 @@ fn add(app: &AppDefinition, labels: &mut Labels) {
     put(RUN_ONCE, app.run_once.map(|run_once| run_once.max_attempts.to_string()));
     put(PROGRESS_DEADLINE, strategy.progress_deadline.map(|deadline| deadline.as_secs().to_string()));
     put(ROLLBACK, strategy.rollback_on_failure.then(|| true.to_string()));
+    put(placement_strategy::LABEL, app.placement_strategy.map(|strategy| strategy.to_string()));
     let steps = &strategy.canary_steps;
     put(CANARY_STEPS, (!steps.is_empty()).then(|| render::canary_steps(steps).to_string()));
 }
@@ -62,6 +63,9 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
         })?;
         canary_steps(&Item { value: &value, ..item })
     });
+    let placement =
+        take(placement_strategy::LABEL).and_then(|(text, item)| placement_strategy::read_label(&item, &text));
+    update.placement_strategy.get_or_insert(placement);
     update.run_once.get_or_insert(run_once);
     update.extensions.progress_deadline.get_or_insert(progress_deadline);
     update.extensions.rollback_on_failure.get_or_insert(rollback_on_failure);

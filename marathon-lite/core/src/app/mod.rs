@@ -10,6 +10,7 @@
 //! | `upgradeStrategy.progressDeadlineSeconds` | `PROFFER_PROGRESS_DEADLINE_SECONDS` | a deployment that makes no progress for so long has failed |
 //! | `upgradeStrategy.rollbackOnFailure: true` | `PROFFER_ROLLBACK_ON_FAILURE`: `true` | what a failed deployment changed is set back |
 //! | `upgradeStrategy.canarySteps` | `PROFFER_CANARY_STEPS` | `[{"instances": 1, "pauseSeconds": 60}, {"share": 0.25, "pauseSeconds": 300}]`: how many new instances there are, and for how long, before the rest follows |
+//! | `placementStrategy` | `PROFFER_PLACEMENT_STRATEGY` | `spread`, `binpack` or `random`: which agent gets an instance that fits on several |
 //! | | `PROFFER_DRAIN_SECONDS` | load balancers have so long to take an instance out of use before it is asked to end |
 //! | `constraints`: `["prefer:rack", "UNIQUE"]` | | a preference: agents that do not match are the second choice |
 
@@ -43,6 +44,7 @@ pub use policy::backoff::Backoff;
 pub use policy::constraint::{Constraint, Operator, PREFERRED_PREFIX};
 pub use policy::drain::DRAIN_LABEL;
 pub(crate) use policy::drain::{drain, read_drain};
+pub(crate) use policy::placement_strategy;
 pub use policy::residency::{Residency, TaskLostBehavior};
 pub use policy::run_once::RunOnce;
 pub use policy::unreachable::UnreachableStrategy;

@@ -4,7 +4,7 @@ use super::{PodDefinition, PodVolume, PodVolumeSource, read_container, validate}
 use crate::{
     app::{
         Backoff, Constraint, KillSelection, LinuxInfo, Network, PathId, Timestamp, UnreachableStrategy,
-        UpgradeStrategy, VersionInfo, read as parts,
+        UpgradeStrategy, VersionInfo, placement_strategy, read as parts,
     },
     capabilities::Capabilities,
     json::{Fields, Item, Refusal, Report},
@@ -84,7 +84,7 @@ pub fn read(item: &Item<'_>, known: Option<&PathId>, capabilities: &Capabilities
         (UpgradeStrategy::of_services(), UnreachableStrategy::default())
     };
     let pod = PodDefinition {
-        labels: fields.read("labels", Item::labels).unwrap_or_default(),
+        labels: placement_strategy::pod_labels(&fields),
         user: fields.read("user", Item::non_empty_text),
         environment: fields.read("environment", read_container::environment).unwrap_or_default(),
         containers: containers.unwrap_or_default(),

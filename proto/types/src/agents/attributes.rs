@@ -3,6 +3,10 @@
 use crate::resources::{Ranges, Scalar};
 use std::fmt;
 
+/// The attribute with the version of the Docker engine that answered when the agent started. An agent without it may
+/// still have an engine: that may have started later, and agents of version 0.2 do not set it.
+pub const DOCKER_ENGINE: &str = "docker-engine";
+
 /// The value of an attribute.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum AttributeValue {

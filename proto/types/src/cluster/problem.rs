@@ -44,6 +44,10 @@ pub enum ProblemKind {
     JobCannotStart,
     /// HAProxy's configuration or the DNS records are wrong or outdated.
     Traffic,
+    /// The Docker front cannot use an agent's engine.
+    DockerEngine,
+    /// A container finds no room, or runs without a task.
+    ContainerWaiting,
 }
 
 /// How urgent a [`Problem`] is. The worse one sorts first.
@@ -76,7 +80,7 @@ pub struct Problem {
 
 impl ProblemKind {
     /// Every kind.
-    pub const ALL: [Self; 19] = [
+    pub const ALL: [Self; 21] = [
         Self::AgentUnreachable,
         Self::DiskFull,
         Self::AgentSetup,
@@ -96,6 +100,8 @@ impl ProblemKind {
         Self::AppWaiting,
         Self::JobCannotStart,
         Self::Traffic,
+        Self::DockerEngine,
+        Self::ContainerWaiting,
     ];
 
     /// Its word in the API and in metrics.
@@ -121,6 +127,8 @@ impl ProblemKind {
             Self::AppWaiting => "app_waiting",
             Self::JobCannotStart => "job_cannot_start",
             Self::Traffic => "traffic",
+            Self::DockerEngine => "docker_engine",
+            Self::ContainerWaiting => "container_waiting",
         }
     }
 }

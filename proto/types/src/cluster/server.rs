@@ -3,7 +3,7 @@
 use crate::{FrameworkId, time::Wall};
 
 /// The roles whose instances run a framework. They are also the frameworks' default names.
-pub const FRAMEWORK_ROLES: [&str; 2] = ["marathon", "batch"];
+pub const FRAMEWORK_ROLES: [&str; 3] = ["marathon", "batch", "docker"];
 
 /// Identifies a server.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]

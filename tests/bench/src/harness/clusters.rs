@@ -19,7 +19,7 @@ use tempfile::TempDir;
 
 /// How the binaries are built that are measured: as this program is, so that one that is being written can be tried
 /// without waiting for an optimised build.
-const PROFILE: Profile = if cfg!(debug_assertions) { Profile::Dev } else { Profile::Release };
+pub(crate) const PROFILE: Profile = if cfg!(debug_assertions) { Profile::Dev } else { Profile::Release };
 
 /// A size, of which a build that is only tried takes a hundredth.
 pub(crate) const fn size(measured: usize) -> usize {

@@ -11,7 +11,7 @@ pub mod world;
 use crate::{
     binary::{Profile, proffer},
     faults::{disk::Disk, proxy::Proxy},
-    process::{Process, descendants::KillOnDrop},
+    process::{Process, descendants::KillOnDrop, machine::Machine},
 };
 use anyhow::{Context, Result};
 use auth::{Auth, Role, logins_below};
@@ -55,6 +55,10 @@ pub struct Plan {
     pub proxied: bool,
     /// The size of the disk that each agent's work directory has for itself; none: it shares that of the machine.
     pub disk_mib: Option<u32>,
+    /// The address at which the master listens, without a port.
+    pub host: &'static str,
+    /// The machine of each agent. Agents without one run beside the master.
+    pub machines: Vec<Machine>,
 }
 
 /// A running cluster. Everything of it ends when this is dropped.
@@ -93,6 +97,8 @@ impl Plan {
             master_environment: Vec::new(),
             proxied: false,
             disk_mib: None,
+            host: "127.0.0.1",
+            machines: Vec::new(),
         }
     }
 
@@ -102,7 +108,7 @@ impl Plan {
         let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
         // Apps run as nobody on a secured cluster, and write their evidence here.
         fs::set_permissions(&directory, Permissions::from_mode(0o1777)).context("let everybody write there")?;
-        let address = format!("127.0.0.1:{}", free_port()?);
+        let address = format!("{}:{}", self.host, free_port()?);
         let master = start_master(&binary, &directory, &address, &self)?;
         let cleanup = KillOnDrop(directory.path().to_owned());
         let auth = match self.security {
@@ -215,7 +221,10 @@ impl Cluster {
         arguments.extend(self.auth.flags(Role::Agent));
         arguments.extend(self.plan.agents[index].iter().cloned());
         let (name, directory) = (format!("agent{index}"), self.directory.path());
-        Process::start_with(&name, directory, &self.binary, &arguments, &self.plan.environment)
+        match self.plan.machines.get(index) {
+            Some(machine) => machine.start(&name, directory, &self.binary, &arguments, &self.plan.environment),
+            None => Process::start_with(&name, directory, &self.binary, &arguments, &self.plan.environment),
+        }
     }
 }
 

@@ -70,6 +70,11 @@ fn layer(busybox: &Path) -> Result<Vec<u8>> {
         "nc",
         "id",
         "pwd",
+        "hostname",
+        "ping",
+        "touch",
+        "tty",
+        "wget",
     ] {
         let mut header = tar::Header::new_gnu();
         header.set_entry_type(tar::EntryType::Symlink);

@@ -30,7 +30,7 @@ pub fn interpreter(directory: &Path, requirements: &Path) -> Result<PathBuf> {
     Ok(python)
 }
 
-fn succeed(command: &mut Command) -> Result<()> {
+pub(super) fn succeed(command: &mut Command) -> Result<()> {
     let output = command.output().with_context(|| format!("start {command:?}"))?;
     let said = [output.stdout, output.stderr].concat();
     ensure!(output.status.success(), "{command:?}: {}\n{}", output.status, String::from_utf8_lossy(&said));

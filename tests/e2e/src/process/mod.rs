@@ -1,6 +1,7 @@
 //! Real processes that end with their owner.
 
 pub mod descendants;
+pub mod machine;
 
 use anyhow::{Context, Result};
 use nix::{

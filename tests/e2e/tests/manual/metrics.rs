@@ -4,7 +4,8 @@ use crate::markdown::check_generated;
 use anyhow::{Context, Result};
 use e2e::{
     clients::scheduler::Scheduler,
-    cluster::{all_roles::AllRoles, running::Running},
+    cluster::{all_roles::AllRoles, manual::address, running::Running},
+    docker::start_front,
     wait::until,
 };
 use proffer_proto::v1::Usage;
@@ -29,7 +30,7 @@ const TYPICAL_AMOUNT: &str = "cpu_used_cores";
 const OFFERED: &str = "proffer_master_resources_offered";
 
 /// Metrics that only appear after the first task, request or measurement.
-const LATE: [&str; 19] = [
+const LATE: [&str; 20] = [
     "proffer_agent_USAGE",
     "proffer_agent_disk_size_bytes",
     "proffer_agent_executors",
@@ -43,6 +44,7 @@ const LATE: [&str; 19] = [
     "proffer_cluster_USAGE",
     "proffer_dns_answer_seconds",
     "proffer_dns_answers_total",
+    "proffer_docker_containers",
     "proffer_framework_USAGE",
     "proffer_haproxy_gen_servers",
     "proffer_job_USAGE",
@@ -124,8 +126,8 @@ async fn give_work(roles: &AllRoles) -> Result<()> {
     roles.names.dig(&["leader.proffer"]).map(drop)
 }
 
-async fn scrape(roles: &AllRoles, catalog: &RefCell<Catalog>, label: &Regex) -> Result<()> {
-    for (role, address) in roles.servers().await? {
+async fn scrape(roles: &AllRoles, front: &str, catalog: &RefCell<Catalog>, label: &Regex) -> Result<()> {
+    for (role, address) in roles.servers().await?.into_iter().chain([("docker", front.to_owned())]) {
         let request = roles.services.cluster.auth().http().get(&address, "/metrics")?;
         let text = request.send().await?.error_for_status()?.text().await?;
         catalog.borrow_mut().add(role, &text, label);
@@ -134,10 +136,10 @@ async fn scrape(roles: &AllRoles, catalog: &RefCell<Catalog>, label: &Regex) -> 
 }
 
 /// Scrapes until every metric except these has had a value.
-async fn gather(roles: &AllRoles, catalog: &RefCell<Catalog>, except: &[&str]) -> Result<()> {
+async fn gather(roles: &AllRoles, front: &str, catalog: &RefCell<Catalog>, except: &[&str]) -> Result<()> {
     let label = Regex::new(r#"[{,](\w+)=""#)?;
     let complete = until("every metric has had a value", async || {
-        scrape(roles, catalog, &label).await.ok()?;
+        scrape(roles, front, catalog, &label).await.ok()?;
         catalog.borrow().missing().iter().all(|name| except.contains(name)).then_some(())
     });
     complete.await.with_context(|| catalog.borrow().missing().join(", "))
@@ -146,12 +148,14 @@ async fn gather(roles: &AllRoles, catalog: &RefCell<Catalog>, except: &[&str]) -
 #[tokio::test]
 async fn the_reference_of_metrics_is_up_to_date() -> Result<()> {
     let roles = AllRoles::start(1).await?;
+    let front = address()?;
+    let _front = start_front(&roles.services.cluster, "docker", &front, &[])?;
     let catalog = RefCell::new(Catalog::default());
     give_work(&roles).await?;
-    gather(&roles, &catalog, &[OFFERED]).await?;
+    gather(&roles, &front, &catalog, &[OFFERED]).await?;
     // This comes last, because the offer takes all free resources.
     let mut scheduler = Scheduler::subscribe(&roles.services.cluster.address, "holder").await?;
     scheduler.offer().await?;
-    gather(&roles, &catalog, &[]).await?;
+    gather(&roles, &front, &catalog, &[]).await?;
     check_generated("docs/reference/metrics.md", &catalog.into_inner().markdown()?)
 }

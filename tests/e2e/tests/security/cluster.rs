@@ -20,10 +20,11 @@ pub(crate) enum Role {
     Batch,
     HaproxyGen,
     Dns,
+    Docker,
 }
 
 impl Role {
-    /// In the order in which they start.
+    /// In the order in which they start. The Docker front is left out, because most of its pages need an engine.
     pub(crate) const ALL: [Self; 6] =
         [Self::Master, Self::Agent, Self::Marathon, Self::Batch, Self::HaproxyGen, Self::Dns];
 
@@ -36,6 +37,7 @@ impl Role {
             Self::Batch => "batch",
             Self::HaproxyGen => "haproxy-gen",
             Self::Dns => "dns",
+            Self::Docker => "docker",
         }
     }
 
@@ -47,6 +49,7 @@ impl Role {
             Self::Batch => batch::routes(),
             Self::HaproxyGen => haproxy_gen::routes(),
             Self::Dns => haproxy_gen_dns::routes(),
+            Self::Docker => docker_front::routes(),
         };
         routes
     }
@@ -62,7 +65,7 @@ impl Role {
         match self {
             Self::Master => "token create master --quiet",
             Self::Agent => "token create agent --quiet",
-            Self::Marathon | Self::Batch => "token create service --quiet",
+            Self::Marathon | Self::Batch | Self::Docker => "token create service --quiet",
             Self::HaproxyGen | Self::Dns => "token create service --may view --quiet",
         }
     }
@@ -74,6 +77,7 @@ impl Role {
             Self::HaproxyGen => "/_haproxy_health_check",
             Self::Marathon => "/v2/apps",
             Self::Batch => "/v1/nodes",
+            Self::Docker => "/ui",
         }
     }
 }
@@ -124,7 +128,7 @@ impl Cluster {
                 self.ports.all().start,
                 self.ports.all().end - 1,
             ),
-            Role::Master | Role::Marathon | Role::Batch => format!("--listen {listen}"),
+            Role::Master | Role::Marathon | Role::Batch | Role::Docker => format!("--listen {listen}"),
             Role::HaproxyGen => format!(
                 "--listen {listen} --marathon {} --bind 127.0.0.1 --http-port 0 --https-port 0 --appid-port 0 \
                  --stop-haproxy",

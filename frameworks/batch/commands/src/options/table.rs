@@ -46,6 +46,10 @@ pub(super) const SHARED: &[(&str, &str)] = &[
     ),
     ("x exclude=HOSTS", "Agents not to use"),
     (
+        "strategy=NAME",
+        "Which agents to choose: spread (the emptiest, and as many as possible), binpack (the fullest) or random. Default: those with the fewest free CPUs",
+    ),
+    (
         "t time=TIME",
         "Time limit: 90s, 2h 30m, 1:30:00 or 30 (minutes). Jobs with a limit can start earlier. Default: unlimited",
     ),

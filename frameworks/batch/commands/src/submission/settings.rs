@@ -12,7 +12,7 @@ use crate::{
 use batch_core::{
     Spec,
     slurm::Slurm,
-    spec::{RetryGrowth, Schedule},
+    spec::{JobStrategy, RetryGrowth, Schedule},
 };
 use batch_steps::process::inherited;
 
@@ -38,6 +38,7 @@ pub(super) fn general(options: &JobOptions) -> Result<Spec, Failure> {
         array: options.get("array")?,
         dependency: options.get("dependency")?.unwrap_or_default(),
         constraints: agents::constraints(options)?,
+        strategy: options.get("strategy")?.map(JobStrategy),
         priority: priority(options)?,
         time_limit_seconds: time_limit(options)?,
         kill_grace_seconds: seconds("kill-grace")?,

@@ -45,6 +45,13 @@ fn amounts_mean_what_they_mean_to_slurm() {
 }
 
 #[test]
+fn a_strategy_is_sent_by_its_name() {
+    assert_eq!(serde_json::to_value(spec("--strategy Spread")).unwrap()["strategy"], "spread");
+    let error = sbatch("", "#SBATCH --strategy=tight", &[]).unwrap_err().to_string();
+    assert!(error.contains("--strategy") && error.contains("spread, binpack or random"), "{error}");
+}
+
+#[test]
 fn custom_resources_do_not_replace_gpus() {
     assert_eq!(spec("--gres=gpu:2,nvme:5").resources_per_node().to_string(), "gpus:2;nvme:5");
     let script = "#!/bin/sh\n#PROFFER --gpus 1 --gres nvme:5".to_owned();

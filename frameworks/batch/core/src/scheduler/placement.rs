@@ -5,6 +5,7 @@ use crate::{
     slurm::{GpuSpread, Memory, hostlist},
     spec::NodeConstraint,
 };
+pub(crate) use framework_core::placement::is_whole;
 use proto_types::{AgentInfo, ResourceName, Scalar, resources::Quantities};
 use std::{
     cmp::Reverse,
@@ -102,13 +103,6 @@ pub(crate) struct NodeResources<'a> {
     pub(crate) is_whole: bool,
 }
 
-/// Whether this is all that an agent has, as far as tasks compete for it.
-pub(crate) fn is_whole(agent: &AgentInfo, free: &Quantities) -> bool {
-    [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus]
-        .iter()
-        .all(|name| free.get(name) >= agent.resources.scalar(name))
-}
-
 impl<'a> Demand<'a> {
     /// What an element of this job needs.
     pub(crate) fn of(spec: &'a Spec) -> Self {
@@ -148,6 +142,13 @@ impl<'a> Demand<'a> {
         let fit = each.iter().map(|(name, amount)| left.get(name).milli() / amount.milli().max(1)).min();
         let most = self.tasks.min(self.per_node);
         u32::try_from(fit.unwrap_or_default()).unwrap_or(u32::MAX).min(most)
+    }
+
+    /// The same demand on as many of so many agents as it may use.
+    pub(crate) fn widened(&self, agents: u32) -> Self {
+        let most = self.nodes_max.or(self.nodes).unwrap_or(u32::MAX).min(self.tasks).min(agents);
+        let may_widen = !self.spreads_gpus && most > self.nodes.unwrap_or(1);
+        Self { nodes: if may_widen { Some(most) } else { self.nodes }, ..self.clone() }
     }
 
     /// Whether the agent is too old for this job.

@@ -1,7 +1,10 @@
 //! A scheduling round: goes through the queue in order, and starts the jobs that fit.
 
+mod strategy;
+
 use super::{
     backfill::{NEVER, Reservation},
+    counts::Shortage,
     limits::Size,
     nodes::Node,
     order::Order,
@@ -20,6 +23,7 @@ use std::{
     sync::Arc,
     time::Duration,
 };
+use strategy::Rankings;
 
 /// A round must not take long: so many different needs that have no place are looked at in each partition, and so
 /// many jobs at all.
@@ -56,6 +60,7 @@ pub(crate) struct Round {
     pub(crate) turns: u32,
     /// Single tasks of the same partition and shape, and the first node where another may fit.
     searches: Vec<(Option<Arc<str>>, Arc<Shape>, usize)>,
+    rankings: Rankings,
     /// Whether a gang has no place because agents were used for others in this round.
     is_gang_blocked: bool,
 }
@@ -189,7 +194,11 @@ impl Batch {
         let demand = Demand::of(&spec);
         let ends_ms =
             spec.time_limit_seconds.map_or(NEVER, |limit| round.now_ms.saturating_add(limit.saturating_mul(1000)));
-        if let Some(places) = round.find(&self.view, &Search { spec: &spec, demand: &demand, turn, ends_ms }) {
+        let search = Search { spec: &spec, demand: &demand, turn, ends_ms };
+        // A strategy is a preference, so it must not make a job wait that could start on fewer or other agents.
+        let preferred = spec.strategy.and_then(|strategy| round.find_by(strategy.0, &self.view, &search));
+        let preferred = preferred.filter(|places| self.excess(round, (&job, &demand), &turn.group, places).is_none());
+        if let Some(places) = preferred.or_else(|| round.find(&self.view, &search)) {
             if self.is_oversized(round, (&job, &demand), &turn.group, &places) {
                 return StartResult::Done;
             }
@@ -199,6 +208,7 @@ impl Batch {
                 round.partitions.values_mut().for_each(|blocked| _ = blocked.shapes.remove(&turn.shape));
             }
             self.launch(round, &job, ElementId { job: job.id, index }, &demand, &places, ends_ms);
+            round.rankings.note_used(&places);
             return StartResult::Begun;
         }
         if self.view.counts.shortage_if_placed(job.id, *level).is_some() {
@@ -215,16 +225,16 @@ impl Batch {
         StartResult::Blocked
     }
 
-    /// Whether an element would exceed a limit at these places, where it may get more than its least size.
-    fn is_oversized(
-        &mut self,
+    /// The limit that an element would exceed at these places, where it may get more than its least size.
+    fn excess(
+        &self,
         round: &Round,
         (job, demand): (&Job, &Demand<'_>),
         group: &Group,
         places: &[(usize, u32)],
-    ) -> bool {
+    ) -> Option<Shortage> {
         if demand.tasks == 1 && !demand.exclusive {
-            return false;
+            return None;
         }
         let amounts = places.iter().map(|(index, tasks)| match demand.exclusive {
             true => round.free[*index].clone(),
@@ -232,7 +242,18 @@ impl Batch {
         });
         let size = || Size::of_amounts(amounts);
         let needs = self.view.policy.running_needs(&job.user, &job.spec, group.partition.as_deref(), size);
-        let Some(shortage) = self.view.counts.shortage(job.id, group.level, &needs) else { return false };
+        self.view.counts.shortage(job.id, group.level, &needs)
+    }
+
+    /// Whether an element would exceed a limit at these places. If so, it waits for that limit.
+    fn is_oversized(
+        &mut self,
+        round: &Round,
+        (job, demand): (&Job, &Demand<'_>),
+        group: &Group,
+        places: &[(usize, u32)],
+    ) -> bool {
+        let Some(shortage) = self.excess(round, (job, demand), group, places) else { return false };
         self.give_up_reservation(job.id);
         self.claim_against(job, group.level, &shortage);
         self.view.counts.oversized.insert(job.id, shortage.need);
@@ -298,6 +319,7 @@ impl Round {
             partitions: BTreeMap::new(),
             turns: 0,
             searches: Vec::new(),
+            rankings: Rankings::default(),
             is_gang_blocked: false,
         }
     }

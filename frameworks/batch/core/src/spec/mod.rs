@@ -10,6 +10,7 @@ mod names;
 mod pieces;
 mod schedule;
 mod script;
+mod strategy;
 
 pub use array::{Array, ELEMENTS_MAX, InvalidArray};
 pub use constraint::{InvalidConstraint, NodeConstraint};
@@ -19,6 +20,7 @@ pub use mail::{InvalidMail, Mail, MailType};
 pub use schedule::{InvalidSchedule, Schedule};
 pub(crate) use script::PLACEHOLDER;
 pub use script::SCRIPT_BYTES_MAX;
+pub use strategy::JobStrategy;
 
 use crate::slurm::{Memory, Slurm};
 use proto_types::{Resource, ResourceName, Resources, Scalar, retry::Backoff};
@@ -101,6 +103,11 @@ pub struct Spec {
     /// Conditions that each of its agents must meet. Default: none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub constraints: Vec<NodeConstraint>,
+    /// Which agents it gets if it fits on several: `spread`, `binpack` or `random`. Default: as few agents as possible,
+    /// and those with the fewest free cpus.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<String>)]
+    pub strategy: Option<JobStrategy>,
     /// Jobs with a higher priority start first. Default: 0.
     pub priority: i32,
     /// After so many seconds it is stopped and becomes `TIMEOUT`. A job with a limit may start sooner. Default: no
@@ -201,6 +208,7 @@ impl Default for Spec {
             array: None,
             dependency: Dependencies::default(),
             constraints: Vec::new(),
+            strategy: None,
             priority: 0,
             time_limit_seconds: None,
             kill_grace_seconds: None,

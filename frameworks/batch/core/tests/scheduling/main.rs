@@ -22,6 +22,7 @@ mod reservations;
 mod restores;
 mod slurm;
 mod start_estimates;
+mod strategies;
 mod successors;
 mod updates;
 mod usage_limits;

@@ -4,6 +4,7 @@ from proffer.scheduler.asynchronous import AsyncScheduler
 from proffer.scheduler.core.messages import SchedulerStopped
 from proffer.scheduler.packing import Acceptance, Launch, Packing, pack
 from proffer.scheduler.pending_calls import Answer, Timer
+from proffer.scheduler.placement import Candidate, Strategy
 from proffer.scheduler.plain import Scheduler
 from proffer.scheduler.settings import Constraint, OfferConstraints, Settings
 
@@ -11,6 +12,7 @@ __all__ = [
     "Acceptance",
     "Answer",
     "AsyncScheduler",
+    "Candidate",
     "Constraint",
     "Launch",
     "OfferConstraints",
@@ -18,6 +20,7 @@ __all__ = [
     "Scheduler",
     "SchedulerStopped",
     "Settings",
+    "Strategy",
     "Timer",
     "pack",
 ]

@@ -7,8 +7,9 @@ from dataclasses import dataclass
 
 from proffer.arguments import milliseconds, one_or_many
 from proffer.resources import Kind, Resources, without
+from proffer.scheduler.placement import Candidate, Ranking, Strategy
 from proffer.task import ExecutorInfo, Task
-from proffer.types import Offer
+from proffer.types import AgentInfo, Offer
 from proffer.v1 import scheduler_pb2, types_pb2
 
 REFUSE_DEFAULT = 5.0
@@ -98,12 +99,18 @@ class Packing:
 
 
 def pack(
-    offers: Iterable[Offer], tasks: Iterable[Task], executor: ExecutorInfo | None = None
+    offers: Iterable[Offer],
+    tasks: Iterable[Task],
+    executor: ExecutorInfo | None = None,
+    *,
+    strategy: Strategy | str | None = None,
 ) -> tuple[list[Acceptance], list[Task]]:
     """Puts each task on the first agent that has room for it, and each successor after its first task.
 
     Returns one acceptance for each agent and role, and the tasks that did not fit. An acceptance without tasks declines
     its offers. Each agent keeps room for the `executor`, even if that runs there already.
+
+    With a `strategy`, that chooses among the agents with room. To spread, it counts the tasks of this call.
     """
     by_agent: dict[tuple[str, str], list[Offer]] = {}
     for offer in one_or_many("offers", Offer, offers):
@@ -114,26 +121,58 @@ def pack(
             packing.left = Resources()
     assigned: list[list[Task]] = [[] for _ in packings]
     placed: dict[str, tuple[int, Task]] = {}
-    # An agent that had no room for some resources never will, so the search for equal tasks continues after it.
-    first_with_room: dict[Resources, int] = {}
+    agents = [together[0].agent for together in by_agent.values()]
+    search = _FirstFit(packings) if strategy is None else _BestFit(Strategy(strategy), packings, agents)
     rest = []
     for task in one_or_many("tasks", Task, tasks):
-        fitted = None
+        found = None
         if task.successor_of is None:
-            index = first_with_room.get(task.resources, 0)
-            while index < len(packings) and (fitted := packings[index].fit(task)) is None:
-                index += 1
-            first_with_room[task.resources] = index
+            found = search.place(task)
         elif task.successor_of in placed:
             index, first = placed[task.successor_of]
-            fitted = task.with_resources(first.resources)
-        if fitted is None:
+            found = index, task.with_resources(first.resources)
+        if found is None:
             rest.append(task)
         else:
-            assigned[index].append(fitted)
-            placed[task.id] = index, fitted
+            assigned[found[0]].append(found[1])
+            placed[task.id] = found
     pairs = zip(by_agent.values(), assigned, strict=True)
     return [Acceptance(together, [Launch(own, executor)] if own else []) for together, own in pairs], rest
+
+
+class _FirstFit:
+    def __init__(self, packings: list[Packing]) -> None:
+        self._packings = packings
+        # An agent that had no room for some resources never will, so the search for equal tasks continues after it.
+        self._first_with_room: dict[Resources, int] = {}
+
+    def place(self, task: Task) -> tuple[int, Task] | None:
+        index, fitted = self._first_with_room.get(task.resources, 0), None
+        while index < len(self._packings) and (fitted := self._packings[index].fit(task)) is None:
+            index += 1
+        self._first_with_room[task.resources] = index
+        return None if fitted is None else (index, fitted)
+
+
+class _BestFit:
+    def __init__(self, strategy: Strategy, packings: list[Packing], agents: list[AgentInfo]) -> None:
+        self._strategy, self._packings = strategy, packings
+        self._candidates = [Candidate(agent, packing.left) for agent, packing in zip(agents, packings, strict=True)]
+        # The ranking drops agents without room, so it only serves tasks that need these resources.
+        self._needed: Resources | None = None
+        self._ranking = Ranking(strategy, [])
+
+    def place(self, task: Task) -> tuple[int, Task] | None:
+        if task.resources != self._needed:
+            self._needed, self._ranking = task.resources, Ranking(self._strategy, self._candidates)
+        while (index := self._ranking.best()) is not None:
+            if (fitted := self._packings[index].fit(task)) is not None:
+                before = self._candidates[index]
+                self._candidates[index] = Candidate(before.agent, self._packings[index].left, before.tasks + 1)
+                self._ranking.update_best(self._candidates[index])
+                return index, fitted
+            self._ranking.remove_best()
+        return None
 
 
 def _of_one_agent(offers: Sequence[Offer]) -> list[Offer]:

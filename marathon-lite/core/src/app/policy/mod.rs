@@ -3,6 +3,7 @@
 pub(crate) mod backoff;
 pub(crate) mod constraint;
 pub(crate) mod drain;
+pub(crate) mod placement_strategy;
 pub(crate) mod residency;
 pub(crate) mod run_once;
 pub(crate) mod unreachable;

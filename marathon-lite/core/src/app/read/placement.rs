@@ -1,13 +1,14 @@
-//! Constraints and roles.
+//! Constraints, the placement strategy and roles.
 
 use crate::{
-    app::{AppUpdate, Constraint, Operator, PREFERRED_PREFIX},
+    app::{AppUpdate, Constraint, Operator, PREFERRED_PREFIX, placement_strategy},
     json::{Fields, Item},
 };
 use serde_json::Value;
 
 pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.constraints = fields.read("constraints", |item| item.each(constraint));
+    update.placement_strategy = placement_strategy::read_field(fields);
     update.accepted_resource_roles = fields.read("acceptedResourceRoles", |item| {
         let roles = item.each(Item::non_empty_text)?;
         if roles.is_empty() {

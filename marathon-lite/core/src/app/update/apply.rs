@@ -75,6 +75,7 @@ fn apply_amounts(update: AppUpdate, app: &mut AppDefinition) -> AppUpdate {
 
 fn apply_placement(mut update: AppUpdate, app: &mut AppDefinition) -> AppUpdate {
     set(&mut app.constraints, update.constraints.take());
+    set(&mut app.placement_strategy, update.placement_strategy.take());
     set(&mut app.accepted_resource_roles, update.accepted_resource_roles.take());
     set(&mut app.dependencies, update.dependencies.take());
     app.role = update.role.take().or(app.role.take());

@@ -7,6 +7,7 @@ use super::{
     PortMapping, ReadinessCheck, Residency, RunOnce, Timestamp, UnreachableStrategy,
 };
 use crate::app::CanaryStep;
+use framework_core::placement::Strategy;
 use proto_types::{Labels, Scalar};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -39,6 +40,8 @@ pub struct AppUpdate {
     pub(super) port_definitions: Option<Vec<PortDefinition>>,
     pub(super) require_ports: Option<bool>,
     pub(super) constraints: Option<Vec<Constraint>>,
+    /// `Some(None)`: the default placement.
+    pub(super) placement_strategy: Option<Option<Strategy>>,
     pub(super) accepted_resource_roles: Option<BTreeSet<String>>,
     pub(super) fetch: Option<Vec<Artifact>>,
     pub(super) health_checks: Option<Vec<HealthCheck>>,

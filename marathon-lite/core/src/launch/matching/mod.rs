@@ -1,7 +1,8 @@
 //! Matches the launch queue against offers.
 //!
 //! The apps come in the order in which they began to wait. Each instance takes the best candidate where it fits: first
-//! by its constraints' preferences and the spread that they ask for, then by how many of its instances the agent has.
+//! by its constraints' preferences and the spread that they ask for, then by its placement strategy. Without
+//! one, it takes the agent with the fewest of its instances, and among those avoids the last whole agent.
 
 pub(crate) mod needs;
 pub(crate) mod ports;
@@ -125,7 +126,7 @@ impl LaunchQueue {
         let mut others = None;
         let context = LaunchContext { now: input.now, settings: &self.settings, secrets: input.secrets };
         let mut count = item.count;
-        let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally);
+        let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally, || seed(&item, input.now));
         while count > 0
             && blocked.is_none()
             && let Some(rank) = ranking.best(batch, &demand.needs, &placing.tally)
@@ -189,6 +190,11 @@ impl Placing {
             Ok(())
         })
     }
+}
+
+/// A seed for random placement that differs between apps, moments and batches.
+fn seed(item: &QueueItem, now: Timestamp) -> u64 {
+    ports::seed_of(item.spec.id().as_str()) ^ now.millis() ^ (u64::from(item.count) << 44)
 }
 
 /// The agents that are not in this batch and might do, one of each kind that the constraints tell apart: those that are

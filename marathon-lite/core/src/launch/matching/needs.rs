@@ -2,6 +2,7 @@
 
 use super::ports::{self, PortRequest};
 use crate::{launch::Settings, run_spec::RunSpec};
+use framework_core::placement::Strategy;
 use proto_types::{ResourceName, Scalar};
 use std::collections::BTreeSet;
 
@@ -24,6 +25,7 @@ pub(crate) struct Needs {
     /// Whether it should not be there.
     pub(crate) needs_no_gpus: bool,
     pub(crate) tasks: usize,
+    pub(crate) strategy: Option<Strategy>,
 }
 
 /// Whose resources may be used.
@@ -57,6 +59,7 @@ impl Needs {
             avoids_gpus: restricted && needs_no_gpus,
             needs_no_gpus,
             tasks: spec.tasks(),
+            strategy: spec.placement_strategy(),
         }
     }
 }

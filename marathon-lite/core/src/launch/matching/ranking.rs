@@ -3,19 +3,20 @@
 //! Ranks only get worse as instances are placed. So a heap can hold lower bounds, and a candidate whose rank equals the
 //! least bound is the best. Candidates that always share a penalty, such as those of one rack, form a class with a heap
 //! of its own. A launch then outdates one bound for the class, not one for each of its candidates.
+//!
+//! With `binpack`, a launch improves the rank of its own candidate. That candidate has the least bound already, so it is
+//! looked at first anyway. A strategy's scores have no useful bound, so an app with a strategy ranks all its candidates.
 
 use super::needs::Needs;
 use crate::{
     constraints::{AgentView, Penalty},
     launch::{
-        offers::{
-            batch::Batch,
-            offered_resources::{Measure, OfferedResources},
-        },
+        offers::{batch::Batch, offered_resources::Measure},
         queue::instance_counts::InstanceCounts,
     },
 };
 use fixedbitset::FixedBitSet;
+use framework_core::placement::{self, Score, Strategy};
 use std::{cmp::Reverse, collections::BinaryHeap};
 
 /// How good a candidate is for one more instance. The least rank is the best.
@@ -25,15 +26,27 @@ pub(crate) struct Rank {
     stranger: bool,
     /// Instances of this version on the agent.
     own: u32,
-    /// Those of older ones.
+    /// Whether the instance would leave no whole agent for large tasks.
+    breaks_last_whole: bool,
+    /// Instances of older versions on the agent.
     older: u32,
     /// Whether graphics processors lie idle there meanwhile.
     wastes_gpus: bool,
+    score: Score,
     pub(crate) candidate: usize,
+}
+
+/// How an app chooses among candidates that its constraints rank equally.
+pub(crate) enum Choice {
+    Default { avoids_last_whole: bool },
+    Strategy(placement::Ranking),
 }
 
 /// The candidates that may take instances of one app.
 pub(crate) struct Ranking {
+    pub(crate) choice: Choice,
+    /// The candidate that took the previous instance.
+    previous: Option<usize>,
     /// The candidates that are in no class yet.
     unranked: Unranked,
     classes: Vec<Class>,
@@ -53,12 +66,13 @@ struct Unranked([FixedBitSet; 2]);
 impl Rank {
     /// The rank of a candidate, or none if the instance cannot go there.
     pub(crate) fn of(
-        candidates: &[OfferedResources],
+        batch: &Batch,
         index: usize,
         needs: &Needs,
         tally: &InstanceCounts,
+        choice: &Choice,
     ) -> Option<Self> {
-        let candidate = &candidates[index];
+        let candidate = &batch.candidates()[index];
         if !candidate.fits(needs) {
             return None;
         }
@@ -66,9 +80,26 @@ impl Rank {
         if verdict.broken.is_some() {
             return None;
         }
-        let (own, older) = tally.on_agents.get(&candidate.offer().agent).copied().unwrap_or_default();
+        let spreads = needs.strategy.is_none_or(|strategy| strategy == Strategy::Spread);
+        let (own, older) =
+            tally.on_agents.get(&candidate.offer().agent).filter(|_| spreads).copied().unwrap_or_default();
+        let (breaks_last_whole, score) = match choice {
+            Choice::Default { avoids_last_whole } => {
+                (*avoids_last_whole && batch.is_last_whole(index), Score::default())
+            }
+            Choice::Strategy(scores) => (false, scores.score(index)?),
+        };
         let wastes_gpus = needs.needs_no_gpus && candidate.has_gpus;
-        Some(Self { penalty: verdict.penalty, stranger: verdict.stranger, own, older, wastes_gpus, candidate: index })
+        Some(Self {
+            penalty: verdict.penalty,
+            stranger: verdict.stranger,
+            own,
+            breaks_last_whole,
+            older,
+            wastes_gpus,
+            score,
+            candidate: index,
+        })
     }
 
     /// The rank without the part that all candidates of a class share.
@@ -78,7 +109,7 @@ impl Rank {
 }
 
 impl Ranking {
-    pub(crate) fn new(batch: &mut Batch, needs: &Needs, tally: &InstanceCounts) -> Self {
+    pub(crate) fn new(batch: &mut Batch, needs: &Needs, tally: &InstanceCounts, seed: impl FnOnce() -> u64) -> Self {
         let mut candidates = batch.filter_candidates(needs, tally).passed;
         if needs.reservation {
             // A reservation is made only of offers with which nothing else is done.
@@ -89,11 +120,25 @@ impl Ranking {
         } else {
             [candidates, FixedBitSet::new()]
         };
-        Self { unranked: Unranked(unranked), classes: Vec::new(), bounds: BinaryHeap::new() }
+        let choice = match needs.strategy {
+            // An agent with GPUs is no better place than the last whole agent.
+            None => Choice::Default { avoids_last_whole: unranked[0].ones().nth(1).is_some() },
+            Some(strategy) => {
+                let mut scores = placement::Ranking::new(strategy, seed());
+                for index in unranked.iter().flat_map(FixedBitSet::ones) {
+                    scores.set(index, batch.candidates()[index].for_strategy());
+                }
+                Choice::Strategy(scores)
+            }
+        };
+        Self { choice, previous: None, unranked: Unranked(unranked), classes: Vec::new(), bounds: BinaryHeap::new() }
     }
 
     /// The best candidate for the next instance, or none if it fits nowhere.
     pub(crate) fn best(&mut self, batch: &mut Batch, needs: &Needs, tally: &InstanceCounts) -> Option<Rank> {
+        if let (Choice::Strategy(scores), Some(index)) = (&mut self.choice, self.previous.take()) {
+            scores.set(index, batch.candidates()[index].for_strategy());
+        }
         loop {
             if let Some(bound) = self.unranked.bound_below(self.bounds.peek().map(|Reverse((bound, _))| bound)) {
                 let alike = batch.alike(&tally.rules, bound.candidate);
@@ -102,9 +147,10 @@ impl Ranking {
                 self.classes.push(Class { unranked, bounds: BinaryHeap::new() });
             }
             let Reverse((bound, class)) = self.bounds.pop()?;
-            let Some(rank) = self.classes[class].best(batch.candidates(), needs, tally) else { continue };
+            let Some(rank) = self.classes[class].best(batch, needs, tally, &self.choice) else { continue };
             self.bounds.push(Reverse((rank, class)));
             if rank <= bound {
+                self.previous = Some(rank.candidate);
                 return Some(rank);
             }
         }
@@ -112,14 +158,14 @@ impl Ranking {
 }
 
 impl Class {
-    fn best(&mut self, candidates: &[OfferedResources], needs: &Needs, tally: &InstanceCounts) -> Option<Rank> {
+    fn best(&mut self, batch: &Batch, needs: &Needs, tally: &InstanceCounts, choice: &Choice) -> Option<Rank> {
         loop {
             if let Some(bound) = self.unranked.bound_below(self.bounds.peek().map(|Reverse(bound)| bound)) {
                 self.unranked.0[usize::from(bound.wastes_gpus)].remove(bound.candidate);
                 self.bounds.push(Reverse(bound));
             }
             let Reverse(bound) = self.bounds.pop()?;
-            let Some(rank) = Rank::of(candidates, bound.candidate, needs, tally) else { continue };
+            let Some(rank) = Rank::of(batch, bound.candidate, needs, tally, choice) else { continue };
             self.bounds.push(Reverse(rank.in_class()));
             if rank.in_class() <= bound {
                 return Some(rank);

@@ -1,7 +1,7 @@
 //! Places resident instances on their reservations. If an app has too few reservations, the master is asked for more,
 //! and offers them next.
 
-use super::{MatchInput, Placing, ranking::Ranking};
+use super::{MatchInput, Placing, ranking::Ranking, seed};
 use crate::{
     app::PathId,
     instances::Instance,
@@ -69,7 +69,7 @@ impl LaunchQueue {
         // Those that are not offered are waited for, and as many as are needed changed if the app needs more or less now.
         let unreserved = if blocked.is_some() { 0 } else { (missing as usize).saturating_sub(others.len()) };
         resident.change(&others, missing, batch, &mut placing);
-        let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally);
+        let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally, || seed(&item, input.now));
         for _ in 0..unreserved {
             let Some(rank) = ranking.best(batch, &demand.needs, &placing.tally) else { break };
             let Some(reservation) =

@@ -24,6 +24,8 @@ use std::{
 #[derive(Debug)]
 pub(crate) struct Batch {
     candidates: Vec<OfferedResources>,
+    /// How many candidates are whole agents.
+    whole: usize,
     absent: Option<Vec<AgentId>>,
     reservations: BTreeMap<ReservationId, usize>,
     roles: BTreeMap<String, FixedBitSet>,
@@ -56,6 +58,7 @@ impl Batch {
         let places =
             AgentIndex::new(candidates.iter().map(|candidate| Arc::clone(&candidate.offer().agent_info)).collect());
         Self {
+            whole: candidates.iter().filter(|candidate| candidate.is_whole()).count(),
             candidates,
             absent: None,
             reservations,
@@ -73,6 +76,11 @@ impl Batch {
 
     pub(crate) fn into_candidates(self) -> Vec<OfferedResources> {
         self.candidates
+    }
+
+    /// Whether a candidate is a whole agent, and no other is.
+    pub(crate) fn is_last_whole(&self, index: usize) -> bool {
+        self.whole == 1 && self.candidates[index].is_whole()
     }
 
     /// The known agents that are not in this batch. They are listed once, for all apps.
@@ -93,7 +101,9 @@ impl Batch {
     pub(crate) fn change<T>(&mut self, index: usize, change: impl FnOnce(&mut OfferedResources) -> T) -> T {
         let candidate = &mut self.candidates[index];
         let before: Vec<_> = self.free_ports.keys().map(|accepted| candidate.free_ports(*accepted)).collect();
+        let was_whole = candidate.is_whole();
         let result = change(candidate);
+        self.whole -= usize::from(was_whole && !candidate.is_whole());
         for ((accepted, ports), before) in self.free_ports.iter_mut().zip(before) {
             ports.take(index, &before.difference(&candidate.free_ports(*accepted)));
         }

@@ -12,6 +12,7 @@ use crate::{
     },
     reservations::{Claim, Reservation, Reservations},
 };
+use framework_core::placement::{self, Candidate};
 use proto_types::{
     AgentId, Offer, ReservationId, Resource, ResourceName, Resources, Role, Scalar,
     resources::{Ranges, Value},
@@ -38,6 +39,8 @@ pub(crate) struct OfferedResources {
     maintenance: Option<Timestamp>,
     /// Whether the agent has graphics processors, used or not.
     pub(crate) has_gpus: bool,
+    /// Whether all of the agent was offered.
+    was_whole: bool,
     pub(crate) launched: Vec<NewInstance>,
     /// The reservation that is to be made or changed there. Its offers are used up then.
     pub(crate) claim: Option<Claim>,
@@ -96,6 +99,7 @@ impl OfferedResources {
         for candidate in &mut candidates {
             candidate.separate_reservations(reservations);
             candidate.sum_up();
+            candidate.was_whole = placement::is_whole(&candidate.offer().agent_info, &candidate.left.quantities());
             candidate.offered =
                 Accepted { shared: !candidate.shared.is_empty(), reserved: !candidate.reserved.is_empty() };
         }
@@ -111,6 +115,7 @@ impl OfferedResources {
             offered: Accepted { shared: false, reserved: false },
             maintenance: settings.maintenance(offer.unavailability, now),
             has_gpus: offer.agent_info.resources.scalar(&ResourceName::Gpus) > Scalar::ZERO,
+            was_whole: false,
             offers: vec![offer],
             launched: Vec::new(),
             claim: None,
@@ -177,6 +182,16 @@ impl OfferedResources {
     /// Whether nothing is done with its offers yet.
     pub(crate) const fn is_untouched(&self) -> bool {
         self.launched.is_empty() && self.claim.is_none()
+    }
+
+    /// Whether a task that needs all of the agent could still start there.
+    pub(crate) const fn is_whole(&self) -> bool {
+        self.was_whole && self.is_untouched() && self.maintenance.is_none()
+    }
+
+    /// The agent as a placement strategy sees it.
+    pub(crate) fn for_strategy(&self) -> Candidate {
+        Candidate::new(&self.offer().agent_info, &self.left.quantities())
     }
 
     /// Takes a reservation, with its ports.

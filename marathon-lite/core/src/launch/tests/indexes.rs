@@ -31,12 +31,13 @@ fn place_and_compare(world: &World, batch: &mut Batch, spec: &RunSpec, count: u3
     };
     let demand = Demand::new(spec, context.settings, world.now);
     let (needs, mut placing) = (&demand.needs, Placing::new(InstanceCounts::new(spec)));
-    let mut ranking = Ranking::new(batch, needs, &placing.tally);
+    let mut ranking = Ranking::new(batch, needs, &placing.tally, || count.into());
     for number in 0..count {
+        let found = ranking.best(batch, needs, &placing.tally);
         let best = (0..batch.candidates().len())
-            .filter_map(|candidate| Rank::of(batch.candidates(), candidate, needs, &placing.tally))
+            .filter_map(|candidate| Rank::of(batch, candidate, needs, &placing.tally, &ranking.choice))
             .min();
-        assert_eq!(ranking.best(batch, needs, &placing.tally), best);
+        assert_eq!(found, best);
         let Some(best) = best else { break };
         let id = TaskId::new(format!("a.{number}")).unwrap();
         placing
@@ -68,7 +69,8 @@ proptest! {
         all.last_mut().unwrap().role = Role::any();
         let candidates = OfferedResources::gather(all, &world.reservations, world.queue.settings(), world.now);
         let mut batch = Batch::new(candidates, (31_000..31_010).collect());
-        for (mut body, count) in apps {
+        for (number, (mut body, count)) in apps.into_iter().enumerate() {
+            body["placementStrategy"] = json!(["default", "spread", "default", "binpack", "random"][(number + copies) % 5]);
             body["id"] = json!("/a");
             match count % 4 {
                 0 => body["labels"] = json!({crate::launch::Settings::GPU_LABEL: "unrestricted"}),

@@ -5,6 +5,7 @@ mod indexes;
 mod matching;
 mod placing;
 mod properties;
+mod strategies;
 mod task_info;
 mod waiting;
 pub(super) mod world;

@@ -12,7 +12,8 @@ const PROGRAMS: [&str; 24] = [
 ];
 
 /// Commands that start servers or choose their own cluster.
-const SERVERS: [&str; 9] = ["up", "demo", "login", "master", "agent", "marathon", "batch", "haproxy-gen", "dns"];
+const SERVERS: [&str; 10] =
+    ["up", "demo", "login", "master", "agent", "marathon", "batch", "docker", "haproxy-gen", "dns"];
 
 /// The flags of `proffer up` for its ports, and their defaults.
 const DEFAULTS: [(&str, &str); 5] = [

@@ -83,7 +83,7 @@ async fn start(ensemble: &Ensemble, postgres: &Postgres) -> Result<Cluster> {
         Role::Agent => format!("--master {} --attributes rack:{LANDMARK}", zookeeper("master")),
         Role::Marathon => format!("--zk {} --history {right} --secrets-dir secrets", zookeeper("marathon")),
         Role::Batch => format!("--zk {} --history {wrong}", zookeeper("batch")),
-        Role::HaproxyGen | Role::Dns => format!("--master {}", zookeeper("master")),
+        Role::HaproxyGen | Role::Dns | Role::Docker => format!("--master {}", zookeeper("master")),
     };
     Cluster::start(site, &Role::ALL[1..], |role| format!("--log debug {}", flags(role))).await
 }

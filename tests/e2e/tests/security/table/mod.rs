@@ -19,7 +19,7 @@ use e2e::{
 use futures::future::try_join_all;
 use objects::{OWNER, Objects, Session};
 use proffer_proto::v1::{WatchEvent, watch_event::Change};
-use proffer_server::gate::{GRPC, Route};
+use proffer_server::gate::{GRPC, Need, Route};
 use prost::Message;
 use prost_types::FileDescriptorSet;
 use reqwest::Response;
@@ -72,9 +72,10 @@ async fn each_route_admits_those_whom_the_table_names() -> Result<()> {
     let flags = |role| match role {
         Role::Agent => format!("--attributes owner:{OWNER}"),
         Role::Marathon => "--event-subscriber http_callback".to_owned(),
+        Role::Docker => "--wait 0s".to_owned(),
         _ => String::new(),
     };
-    let cluster = Cluster::start(ManualCluster::new()?, &Role::ALL[1..], flags).await?;
+    let cluster = Cluster::start(ManualCluster::new()?, &roles()[1..], flags).await?;
     let (callers, cases) = (callers(&cluster).await?, cases());
     let mut objects = Objects::create(&cluster).await?;
     // Failed logins are slowed down, so the stranger makes all calls at once.
@@ -121,8 +122,12 @@ async fn callers(cluster: &Cluster) -> Result<Vec<Caller>> {
     try_join_all(clients.into_iter().map(connect)).await
 }
 
+fn roles() -> Vec<Role> {
+    Role::ALL.into_iter().chain([Role::Docker]).collect()
+}
+
 fn cases() -> Vec<Case> {
-    let routes = Role::ALL.into_iter().flat_map(|role| role.routes().into_iter().map(move |route| (role, route)));
+    let routes = roles().into_iter().flat_map(|role| role.routes().into_iter().map(move |route| (role, route)));
     let of_route = |(role, route): (Role, Route)| {
         let variants = if route.method == GRPC { calls::variants(&route) } else { pages::variants(&route) };
         variants.iter().map(move |variant| Case { role, route, variant })
@@ -140,6 +145,9 @@ async fn ask(cluster: &Cluster, objects: &Objects, caller: &Caller, case: &Case)
             Some((path, form)) => caller.client.browse(method, &cluster.at(case.role, &path), form).await,
             None => caller.client.send(method, &cluster.at(case.role, &path), &body).await,
         };
+        if case.route.need == Need::Docker {
+            return Answer::of_gate(send().await?).await;
+        }
         // haproxy-gen cannot ask HAProxy while that reloads.
         let is_ready = |sent: &Result<Response>| !sent.as_ref().is_ok_and(|response| response.status() == 503);
         let response = until("the server is available", async || Some(send().await).filter(is_ready)).await??;

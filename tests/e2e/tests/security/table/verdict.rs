@@ -16,6 +16,8 @@ no    It is refused, or the object is hidden from the caller.
 
 The other user is a developer with a Unix user of their own, as whom the operator may not run anything. A yes for
 offers and for /v2/events does not tell whether they are filtered: the test looks for nothing of the other user in them.
+This cluster has no Docker engine, so the rows of Docker's API only show who is let through. The tests in
+tests/e2e/tests/docker check what each user sees and changes there.
 ";
 
 /// What came back.
@@ -39,6 +41,12 @@ impl Answer {
             _ if is_stream => Self::served(&[]),
             _ => Self::served(&response.bytes().await?),
         })
+    }
+
+    /// Only whether the gate has refused. Its refusals have the field `error`, and those of Docker's API do not.
+    pub(super) async fn of_gate(response: Response) -> Result<Self> {
+        let is_refusal = matches!(response.status(), StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN);
+        Ok(if is_refusal && response.text().await?.contains(r#""error":"#) { Self::Refused } else { Self::Failed })
     }
 
     pub(super) fn of_call(answer: Result<Vec<u8>, Status>) -> Result<Self> {

@@ -1,0 +1,111 @@
+//! `proffer docker connect`.
+
+use super::socket::Socket;
+use crate::{
+    interrupts::Interrupts,
+    output,
+    security::{login::LOGIN, token::join_commands::quoted},
+    usage,
+};
+use anyhow::{Context, Result, anyhow, bail};
+use clap::Args;
+use proffer_client::{
+    api_address::ApiAddress,
+    credentials::is_loopback,
+    discovery::{Instances, Wanted},
+    framework_api::{Answer, Servers},
+};
+use proffer_framework::{MasterAddress, operator::Operator};
+use reqwest::{Method, StatusCode};
+use std::{path::PathBuf, process::ExitCode};
+
+/// What `docker connect` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// Path of the socket. Default: in a new temporary directory.
+    #[arg(long, value_name = "PATH")]
+    socket: Option<PathBuf>,
+    /// Address of any instance of `proffer docker`, or several separated by commas. Default: ask the masters.
+    #[arg(long, value_name = "HOST:PORT", env = "PROFFER_DOCKER", hide_env_values = true, value_delimiter = ',')]
+    front: Vec<ApiAddress>,
+    /// Address of any master, or several separated by commas, or a zk:// address. The masters know where the framework
+    /// is. Default: the address of your latest login, or 127.0.0.1:5050.
+    #[arg(long, value_name = "HOST:PORT", env = "PROFFER_MASTER", hide_env_values = true)]
+    master: Option<String>,
+}
+
+pub(crate) async fn run(options: Options) -> Result<ExitCode> {
+    let front = options.instances()?;
+    let ping = Box::pin(ping(&front)).await?;
+    let address = front.find().await.map_err(|missing| anyhow!("{missing}"))?;
+    let mut interrupts = Interrupts::listen()?;
+    let socket = match &options.socket {
+        Some(path) => Socket::at(path, front).await.map_err(|error| usage(format!("--socket: {error:#}")))?,
+        None => Socket::within(None, front).await?,
+    };
+    let has_buildkit = ping.headers.get("builder-version").is_none_or(|version| version != "1");
+    let exports = exports(&socket.host(), address.url().host_str().unwrap_or_default(), has_buildkit);
+    output::text(&exports).context("cannot write to standard output")?;
+    eprintln!("# Connected to {}. Run these lines in another shell. Ctrl-C closes the socket.", address.authority());
+    interrupts.next().await;
+    Ok(ExitCode::SUCCESS)
+}
+
+impl Options {
+    fn instances(&self) -> Result<Instances> {
+        let named = self.master.as_deref().filter(|list| !list.is_empty());
+        let masters = match MasterAddress::list(named.unwrap_or(&LOGIN.master)) {
+            Ok(_) if named.is_none() && LOGIN.master.is_empty() && !self.front.is_empty() => None,
+            Ok(masters) => Some(Operator::of(masters).discovery().clone()),
+            Err(error) => return Err(usage(format!("--master: {error}"))),
+        };
+        let wanted =
+            Wanted { role: "docker", name: "docker".to_owned(), given: self.front.clone(), ..Wanted::default() };
+        Ok(Instances::new(wanted, masters))
+    }
+}
+
+/// Fails now if every client would: there is no front, or it refuses the user.
+async fn ping(front: &Instances) -> Result<Answer> {
+    let servers = Servers::of(front.clone()).on_wait(|why| eprintln!("proffer: waiting for `proffer docker`: {why}"));
+    let route = |server: &ApiAddress| {
+        let mut url = server.url().clone();
+        url.set_path("/_ping");
+        url
+    };
+    let answer = servers.ask(&Method::GET, route, None).await;
+    let answer = answer.map_err(|why| anyhow!("{why}; start `proffer docker`, or name its address with --front"))?;
+    match answer.status {
+        StatusCode::OK if answer.headers.contains_key("api-version") => Ok(answer),
+        StatusCode::OK | StatusCode::NOT_FOUND => bail!("the server at this address is not `proffer docker`"),
+        status => bail!("{}", answer.json()["message"].as_str().unwrap_or(status.as_str())),
+    }
+}
+
+/// The lines for a shell. `front` is the host at which ports are published.
+fn exports(socket: &str, front: &str, has_buildkit: bool) -> String {
+    let variables = [
+        Some(("DOCKER_HOST", socket)),
+        // Testcontainers would take this machine for the host of published ports, and mount this machine's socket.
+        (!is_loopback(front)).then_some(("TESTCONTAINERS_HOST_OVERRIDE", front)),
+        Some(("TESTCONTAINERS_DOCKER_SOCKET_OVERRIDE", "/var/run/docker.sock")),
+        // With buildx, clients ignore which builder the server recommends.
+        (!has_buildkit).then_some(("DOCKER_BUILDKIT", "0")),
+    ];
+    let lines = variables.into_iter().flatten().map(|(name, value)| format!("export {name}={}", quoted(value)));
+    lines.collect::<Vec<_>>().join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_shell_reads_the_variables_that_clients_need() {
+        let read = |lines: String| shlex::split(&lines).unwrap().into_iter().filter(|word| word != "export");
+        let mounted = "TESTCONTAINERS_DOCKER_SOCKET_OVERRIDE=/var/run/docker.sock";
+        assert!(read(exports("unix:///it's $here", "127.0.0.1", true)).eq(["DOCKER_HOST=unix:///it's $here", mounted]));
+        let remote = ["DOCKER_HOST=unix:///s", "TESTCONTAINERS_HOST_OVERRIDE=m1", mounted, "DOCKER_BUILDKIT=0"];
+        assert!(read(exports("unix:///s", "m1", false)).eq(remote));
+    }
+}

@@ -1,0 +1,4 @@
+//! Lets Docker's clients reach the Docker front.
+
+pub(crate) mod connect;
+pub(crate) mod socket;

@@ -1,0 +1,196 @@
+//! A private Unix socket that leads to the Docker front with the user's login. Docker's clients cannot send a token.
+
+use anyhow::{Context, Result, anyhow};
+use nix::sys::{
+    socket::{setsockopt, sockopt},
+    stat::{Mode, fchmod},
+};
+use proffer_client::{
+    api_address::ApiAddress,
+    channel::{self, Stream},
+    discovery::{Instances, RESTART_TIME, Retry},
+    tls::{self, Expected},
+};
+use std::{
+    fs, io,
+    os::unix::fs::FileTypeExt,
+    path::{Path, PathBuf},
+    time::Duration,
+};
+use tempfile::TempDir;
+use tokio::{
+    io::{AsyncWriteExt, copy, copy_bidirectional_with_sizes, sink},
+    net::{TcpStream, UnixListener, UnixSocket, UnixStream},
+    task::{AbortHandle, JoinSet},
+    time::{sleep, timeout},
+};
+
+/// The longest path of a Unix socket, in bytes.
+const PATH_BYTES_MAX: usize = 107;
+const BACKLOG: u32 = 1024;
+const BUFFER_BYTES: usize = 64 * 1024;
+/// How long an instance may take to accept a connection before another one is tried.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
+/// Before the next try when a connection could not be accepted, such as for want of descriptors.
+const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
+/// A follower may be silent for days, so only probes show that the front's machine is gone.
+const KEEPALIVE_SECONDS: u32 = 20;
+/// Each attached container holds two connections, and each connection two descriptors.
+const OPEN_FILES: u64 = 8192;
+
+/// It passes connections on until it is dropped. That closes them, and removes its file.
+#[derive(Debug)]
+pub(crate) struct Socket {
+    path: PathBuf,
+    serving: AbortHandle,
+    _directory: Option<TempDir>,
+}
+
+impl Socket {
+    /// Opens it at this path. It replaces a socket that nobody listens on, and nothing else.
+    pub(crate) async fn at(path: &Path, front: Instances) -> Result<Self> {
+        let path = std::path::absolute(path)?;
+        let listener = listen(&path).await.with_context(|| format!("cannot listen on {}", path.display()))?;
+        proffer_os::rlimits::raise_open_files_to(OPEN_FILES);
+        Ok(Self { path, serving: tokio::spawn(serve(listener, front)).abort_handle(), _directory: None })
+    }
+
+    /// Opens it in this directory, or in a temporary one if there is none or its path is too long for a socket.
+    pub(crate) async fn within(directory: Option<&Path>, front: Instances) -> Result<Self> {
+        let named = |directory: &Path| directory.join("docker.sock");
+        if let Some(path) = directory.map(named).filter(|path| path.as_os_str().len() <= PATH_BYTES_MAX) {
+            return Self::at(&path, front).await;
+        }
+        let directory = tempfile::Builder::new().prefix("proffer-docker-").tempdir();
+        let directory = directory.context("cannot create a temporary directory")?;
+        let mut socket = Self::at(&named(directory.path()), front).await?;
+        socket._directory = Some(directory);
+        Ok(socket)
+    }
+
+    /// The value for `DOCKER_HOST`.
+    pub(crate) fn host(&self) -> String {
+        format!("unix://{}", self.path.display())
+    }
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        self.serving.abort();
+        let _ = fs::remove_file(&self.path);
+    }
+}
+
+async fn listen(path: &Path) -> Result<UnixListener> {
+    if let Ok(existing) = fs::symlink_metadata(path) {
+        anyhow::ensure!(existing.file_type().is_socket(), "this file exists, and is not a socket");
+        let is_stale = |error: io::Error| error.kind() == io::ErrorKind::ConnectionRefused;
+        anyhow::ensure!(UnixStream::connect(path).await.is_err_and(is_stale), "another program listens there");
+        fs::remove_file(path)?;
+    }
+    let socket = UnixSocket::new_stream()?;
+    // The file takes its mode from the socket, so other users cannot connect at any moment.
+    fchmod(&socket, Mode::S_IRUSR | Mode::S_IWUSR)?;
+    socket.bind(path)?;
+    Ok(socket.listen(BACKLOG)?)
+}
+
+async fn serve(listener: UnixListener, front: Instances) {
+    let mut connections = JoinSet::new();
+    loop {
+        tokio::select! {
+            accepted = listener.accept() => match accepted {
+                Ok((client, _)) => drop(connections.spawn(pass_on(client, front.clone()))),
+                Err(_) => sleep(ACCEPT_PAUSE).await,
+            },
+            Some(_) = connections.join_next() => {}
+        }
+    }
+}
+
+/// Copies bytes in both directions. The end of one direction, such as that of standard input, leaves the other open.
+async fn pass_on(mut client: UnixStream, front: Instances) -> io::Result<()> {
+    let why = match Box::pin(connect(&front)).await {
+        Ok(mut server) => {
+            return copy_bidirectional_with_sizes(&mut client, &mut server, BUFFER_BYTES, BUFFER_BYTES).await.map(drop);
+        }
+        Err(why) => why,
+    };
+    let body = serde_json::json!({ "message": format!("cannot reach `proffer docker`: {why:#}") }).to_string();
+    let head = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close";
+    // Clients discard an answer that comes before their request.
+    client.readable().await?;
+    client.write_all(format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes()).await?;
+    client.shutdown().await?;
+    timeout(CONNECT_TIMEOUT, copy(&mut client, &mut sink())).await?.map(drop)
+}
+
+/// Connects to an instance. It waits for a restart or a failover.
+async fn connect(front: &Instances) -> Result<Stream> {
+    let mut retry = Retry::new(None);
+    loop {
+        let (why, retry_for) = match front.find().await {
+            Err(missing) => (anyhow!("{missing}"), missing.retry_for),
+            Ok(address) => match Box::pin(open(&address)).await {
+                Ok(stream) => return Ok(stream),
+                Err(error) => {
+                    front.give_up();
+                    let retry_for = if tls::is_rejection(&error) { Duration::ZERO } else { RESTART_TIME };
+                    (anyhow!("{}: {error}", address.authority()), retry_for)
+                }
+            },
+        };
+        if !retry.pause(retry_for, "").await {
+            return Err(why);
+        }
+    }
+}
+
+async fn open(address: &ApiAddress) -> io::Result<Stream> {
+    let url = address.url();
+    let (host, port) = (url.host_str().unwrap_or_default(), url.port_or_known_default().unwrap_or_default());
+    let stream = timeout(CONNECT_TIMEOUT, channel::stream(host, port, None, Expected::Framework)).await??;
+    let tcp: &TcpStream = match &stream {
+        Stream::Left(plain) => plain,
+        Stream::Right(secure) => secure.0.get_ref().0,
+    };
+    setsockopt(tcp, sockopt::KeepAlive, &true)?;
+    setsockopt(tcp, sockopt::TcpKeepIdle, &KEEPALIVE_SECONDS)?;
+    setsockopt(tcp, sockopt::TcpKeepInterval, &KEEPALIVE_SECONDS)?;
+    Ok(stream)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::fs::PermissionsExt;
+
+    async fn open_at(path: &Path) -> Result<Socket, String> {
+        Socket::at(path, Instances::at(Vec::new())).await.map_err(|error| format!("{error:#}"))
+    }
+
+    #[tokio::test]
+    async fn it_is_private_and_only_replaces_a_stale_socket() {
+        let directory = tempfile::tempdir().unwrap();
+        let (path, file) = (directory.path().join("socket"), directory.path().join("file"));
+        fs::write(&file, "kept").unwrap();
+        assert!(open_at(&file).await.unwrap_err().ends_with("is not a socket"));
+        assert_eq!(fs::read_to_string(&file).unwrap(), "kept");
+
+        UnixSocket::new_stream().unwrap().bind(&path).unwrap();
+        let socket = open_at(&path).await.unwrap();
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
+        assert!(open_at(&path).await.unwrap_err().ends_with("another program listens there"));
+        assert!(path.exists());
+        drop(socket);
+        assert!(!path.exists());
+    }
+
+    #[tokio::test]
+    async fn a_directory_with_a_long_path_is_not_used() {
+        let directory = tempfile::tempdir().unwrap();
+        let long = directory.path().join("a".repeat(PATH_BYTES_MAX));
+        let socket = Socket::within(Some(&long), Instances::at(Vec::new())).await.unwrap();
+        UnixStream::connect(&socket.path).await.unwrap();
+    }
+}

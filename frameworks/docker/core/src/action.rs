@@ -1,0 +1,109 @@
+//! What the front does.
+
+use crate::{Container, Network, RequestId, Volume};
+use proto_types::{AgentId, Labels, OfferId, TaskId, TaskStatus, reconcile::Query, scheduling::Acceptance, time::Wall};
+use std::{sync::Arc, time::Duration};
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum Action {
+    Accept(Acceptance),
+    /// Refuse offers for so long.
+    Decline(Vec<OfferId>, Duration),
+    Kill(TaskId),
+    Acknowledge(Box<TaskStatus>),
+    Suppress,
+    Revive,
+    /// Ask what became of these tasks, or of all tasks if the list is empty.
+    Reconcile(Vec<Query>),
+    /// Stop the container with this id at the agent's engine. The core repeats this until it sees the result.
+    StopContainer(AgentId, String),
+    /// The same for a removal, with `force` and with its anonymous volumes.
+    RemoveContainer(AgentId, String),
+    /// Log this, and record it in the history.
+    Record(Box<Event>),
+    Reply(RequestId, Result<Answer, Refusal>),
+}
+
+#[derive(Debug, Clone, PartialEq)]
+pub enum Answer {
+    Done,
+    Placed(Box<Placed>),
+    Network(Arc<Network>),
+    Volume(Arc<Volume>),
+}
+
+/// Where a new container goes, and what its agent's engine needs for it.
+#[derive(Debug, Clone, PartialEq)]
+pub struct Placed {
+    /// It has the key, the name, the agent, and one port for each request, in their order.
+    pub container: Arc<Container>,
+    /// These must overwrite the labels of the body. The container's record can be rebuilt from them.
+    pub labels: Labels,
+    /// The networks by the references of the placement.
+    pub networks: Vec<(String, Arc<Network>)>,
+    pub volumes: Vec<Arc<Volume>>,
+    /// The containers by the references in [`crate::Placement::beside`].
+    pub beside: Vec<(String, Arc<Container>)>,
+}
+
+/// Why nothing was done. The text is the message for the client.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    #[error("{0}")]
+    Invalid(String),
+    /// [`crate::Command::Place`] never gives this, because Docker's clients would pull the image.
+    #[error("{0}")]
+    NotFound(String),
+    #[error("{0}")]
+    Conflict(String),
+    #[error("Bind for 0.0.0.0:{0} failed: port is already allocated")]
+    PortTaken(u16),
+    /// There is no room, or an agent is away.
+    #[error("{0}")]
+    Unavailable(String),
+}
+
+/// Something that the front did to a container without being asked, or could not do.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Event {
+    pub id: String,
+    pub at: Wall,
+    /// `container_refused`, `container_adopted`, `container_stopped`, `container_removed` or `container_lost`.
+    pub kind: &'static str,
+    /// The container's name.
+    pub container: String,
+    pub agent: Option<AgentId>,
+    pub owner: String,
+    pub summary: String,
+    pub is_failure: bool,
+}
+
+impl Refusal {
+    /// The HTTP status that Docker's clients expect.
+    #[must_use]
+    pub const fn status(&self) -> u16 {
+        match self {
+            Self::Invalid(_) => 400,
+            Self::NotFound(_) => 404,
+            Self::Conflict(_) => 409,
+            Self::PortTaken(_) => 500,
+            Self::Unavailable(_) => 503,
+        }
+    }
+}
+
+impl durable_core::Action for Action {
+    fn waits(&self) -> bool {
+        match self {
+            Self::Accept(_)
+            | Self::Kill(_)
+            | Self::StopContainer(..)
+            | Self::RemoveContainer(..)
+            | Self::Record(_)
+            | Self::Reply(..) => true,
+            // A new leader reconciles every claim, so an update need not be stored.
+            Self::Acknowledge(_) => false,
+            Self::Decline(..) | Self::Suppress | Self::Revive | Self::Reconcile(_) => false,
+        }
+    }
+}

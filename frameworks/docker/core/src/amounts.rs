@@ -1,0 +1,86 @@
+//! What a container claims.
+
+use crate::Refusal;
+use proto_types::{Resource, ResourceName, Resources, Scalar};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+const MIB: u64 = 1 << 20;
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub struct Amounts {
+    pub millicpus: u64,
+    /// In MiB.
+    pub mem: u64,
+    pub gpus: u64,
+}
+
+impl Amounts {
+    /// Reads a `HostConfig`, or the body of an update. What it does not set comes from `defaults`.
+    pub fn of(host_config: &Value, defaults: Self) -> Result<Self, Refusal> {
+        let number = |field: &str| match &host_config[field] {
+            Value::Null => Ok(None),
+            // Docker takes 0 for "not set", and -1 for "unlimited".
+            value if value.as_i64().is_some_and(|number| number <= 0) => Ok(None),
+            value => value.as_u64().map(Some).ok_or_else(|| not_a_number(field, value)),
+        };
+        let mem = number("MemoryReservation")?.or(number("Memory")?).map(|bytes| bytes.div_ceil(MIB));
+        let period = number("CpuPeriod")?.unwrap_or(100_000);
+        let millicpus = (number("NanoCpus")?.map(|nano| nano.div_ceil(1_000_000)))
+            .or(number("CpuQuota")?.map(|quota| quota.saturating_mul(1000).div_ceil(period)))
+            .or(number("CpuShares")?.map(|shares| shares.saturating_mul(1000).div_ceil(1024)));
+        let requests = host_config["DeviceRequests"].as_array();
+        let gpus = requests.map(|requests| requests.iter().map(gpus_of).fold(0, u64::saturating_add));
+        Ok(Self {
+            millicpus: millicpus.unwrap_or(defaults.millicpus),
+            mem: mem.unwrap_or(defaults.mem),
+            gpus: gpus.unwrap_or(defaults.gpus),
+        })
+    }
+
+    /// Refuses an update that would need a larger claim than this one.
+    pub fn check_update(self, body: &Value) -> Result<(), Refusal> {
+        let wanted = Self::of(body, self)?;
+        match wanted.scalars().into_iter().zip(self.scalars()).find(|((_, wanted), (_, held))| wanted > held) {
+            None => Ok(()),
+            Some(((name, wanted), (_, held))) => Err(Refusal::Conflict(format!(
+                "the container claims {}, and an update cannot raise that to {}; create a new container",
+                describe(&name, held),
+                describe(&name, wanted)
+            ))),
+        }
+    }
+
+    #[must_use]
+    pub fn resources(self) -> Resources {
+        let scalars = self.scalars().into_iter().filter(|(_, amount)| *amount > Scalar::ZERO);
+        scalars.map(|(name, amount)| Resource::scalar(name, amount)).collect()
+    }
+
+    pub(crate) fn scalars(self) -> [(ResourceName, Scalar); 3] {
+        let milli = |milli: u64| Scalar::from_milli(milli.min(Scalar::MAX.milli()));
+        [
+            (ResourceName::Cpus, milli(self.millicpus)),
+            (ResourceName::Mem, milli(self.mem.saturating_mul(1000))),
+            (ResourceName::Gpus, milli(self.gpus.saturating_mul(1000))),
+        ]
+    }
+}
+
+/// An amount with its unit, such as `512 MiB of memory`.
+pub(crate) fn describe(name: &ResourceName, amount: Scalar) -> String {
+    match name {
+        ResourceName::Mem => format!("{amount} MiB of memory"),
+        _ => format!("{amount} {name}"),
+    }
+}
+
+/// The number of devices in a request. A request for all of them counts as one, because the agent is not chosen yet.
+fn gpus_of(request: &Value) -> u64 {
+    let listed = request["DeviceIDs"].as_array().map_or(0, Vec::len) as u64;
+    request["Count"].as_u64().unwrap_or(0).max(listed).max(1)
+}
+
+fn not_a_number(field: &str, value: &Value) -> Refusal {
+    Refusal::Invalid(format!("HostConfig.{field} must be a whole number, not {value}"))
+}

@@ -1,0 +1,173 @@
+//! Compares a container with its claim, and does what is due. It runs after each change of a container, and at the
+//! container's next deadline.
+
+use super::{Progress, SETTLE, START_WITHIN};
+use crate::{Action, Answer, ClaimState, Container, Key, Pool, Refusal, claims::REPEAT_AFTER};
+use proto_types::{time::Monotonic, wording::span};
+use std::time::Duration;
+
+/// Checks deadlines, and remembers the earliest one that is still ahead.
+struct Deadlines {
+    now: Monotonic,
+    next: Option<Monotonic>,
+}
+
+impl Deadlines {
+    fn has_passed(&mut self, at: Monotonic) -> bool {
+        if at > self.now {
+            self.next = Some(self.next.map_or(at, |next| next.min(at)));
+        }
+        at <= self.now
+    }
+
+    /// Whether a request is due for the first time, or due again. If so, its next time is set.
+    fn repeats(&mut self, at: &mut Option<Monotonic>) -> bool {
+        let is_due = at.is_none_or(|at| at <= self.now);
+        if is_due {
+            *at = Some(self.now + REPEAT_AFTER);
+        }
+        self.has_passed(at.unwrap_or(self.now));
+        is_due
+    }
+}
+
+impl Pool {
+    pub(crate) fn review_containers(&mut self) {
+        let containers = &mut self.containers;
+        while containers.timers.first().is_some_and(|(at, _)| *at <= self.now.monotonic) {
+            containers.to_review.extend(containers.timers.pop_first().map(|(_, key)| key));
+        }
+        while let Some(key) = self.containers.to_review.pop_first() {
+            let Some(container) = self.view.containers.get(&key).cloned() else { continue };
+            let mut deadlines = Deadlines { now: self.now.monotonic, next: None };
+            self.review(&container, &mut deadlines);
+            let Some(progress) = self.containers.progress.get_mut(&key) else { continue };
+            if let Some(old) = std::mem::replace(&mut progress.timer, deadlines.next) {
+                self.containers.timers.remove(&(old, key.clone()));
+            }
+            self.containers.timers.extend(deadlines.next.map(|at| (at, key)));
+        }
+    }
+
+    fn progress(&mut self, key: &Key) -> &mut Progress {
+        self.containers.progress.entry(key.clone()).or_default()
+    }
+
+    fn review(&mut self, container: &Container, deadlines: &mut Deadlines) {
+        let key = &container.key;
+        let is_current = self.view.nodes.get(&container.agent).is_some_and(|node| node.is_reporting());
+        if is_current && self.progress(key).missing_at.is_some_and(|at| deadlines.has_passed(at)) {
+            self.release_claim(key);
+            return self.forget(key);
+        }
+        self.review_starts(container, deadlines);
+        let has_starts = !self.progress(key).starts.is_empty();
+        if container.is_starting && !has_starts && deadlines.has_passed(self.progress(key).starting_until) {
+            self.change(key, |container| container.is_starting = false);
+        }
+        let needs_adoption = self.review_unclaimed(container, is_current, deadlines);
+        let wants_claim = container.claim.is_none() && (has_starts || needs_adoption);
+        if wants_claim && deadlines.has_passed(self.progress(key).claim_from) {
+            if !self.adopt_orphan(container) && self.progress(key).queued.is_none() {
+                self.progress(key).queued = Some(self.enqueue_claim(container));
+            }
+        } else if let Some(order) = self.progress(key).queued.take() {
+            self.queue.remove(order);
+        }
+        if is_current {
+            self.review_idle_claim(container, has_starts, deadlines);
+            self.review_age(container, deadlines);
+        }
+    }
+
+    /// Answers the requests that wait for the container's claim.
+    fn review_starts(&mut self, container: &Container, deadlines: &mut Deadlines) {
+        let key = &container.key;
+        let Some((_, deadline)) = self.progress(key).starts.first().copied() else { return };
+        let is_held =
+            container.claim.as_ref().is_some_and(|claim| claim.state == ClaimState::Held && !claim.lacks_ports);
+        if let Err(refusal) = self.view.ready(&container.agent) {
+            self.refuse_starts(key, &refusal);
+        } else if is_held || (container.state.runs() && container.claim.is_some()) {
+            let until = deadlines.now + START_WITHIN;
+            let progress = self.progress(key);
+            (progress.starting_until, progress.hold_until) = (until, until);
+            for (request, _) in std::mem::take(&mut progress.starts) {
+                self.reply(request, Ok(Answer::Done));
+            }
+        } else if deadlines.has_passed(deadline) {
+            let refusal = self.refuse_for_room((&container.name, &container.owner), self.why_unclaimed(container));
+            self.refuse_starts(key, &refusal);
+        }
+    }
+
+    pub(crate) fn refuse_starts(&mut self, key: &Key, refusal: &Refusal) {
+        let now = self.now.monotonic;
+        let progress = self.progress(key);
+        progress.starting_until = now;
+        for (request, _) in std::mem::take(&mut progress.starts) {
+            self.reply(request, Err(refusal.clone()));
+        }
+    }
+
+    /// Whether the container runs without a claim, and should get one. Stops it if that takes too long.
+    fn review_unclaimed(&mut self, container: &Container, is_current: bool, deadlines: &mut Deadlines) -> bool {
+        let key = &container.key;
+        let is_confirmed = container.claim.as_ref().is_some_and(|claim| claim.state != ClaimState::Launched);
+        if !is_current || !container.state.runs() || is_confirmed {
+            let progress = self.progress(key);
+            progress.stop_at = None;
+            if progress.unclaimed_since.take().is_some() {
+                self.view.unclaimed.remove(key);
+            }
+            return false;
+        }
+        let since = *self.progress(key).unclaimed_since.get_or_insert(deadlines.now);
+        self.view.unclaimed.entry(key.clone()).or_insert(self.now.wall);
+        // Only time with a master counts, because there are no offers without one.
+        let counted_from = if self.view.subscribed { since.max(self.subscribed_at) } else { deadlines.now };
+        let limit = self.config.adopt_within.max(SETTLE * 2);
+        if container.claim.is_some() || !deadlines.has_passed(counted_from + limit) {
+            return deadlines.has_passed(since + SETTLE);
+        }
+        if self.progress(key).stop_at.is_none() {
+            let (name, why) = (&container.name, self.why_unclaimed(container));
+            let summary = format!("container {name} is stopped after {} without a claim: {why}", span(limit));
+            self.record("container_stopped", container, summary);
+        }
+        if deadlines.repeats(&mut self.progress(key).stop_at) {
+            self.outbox.push(Action::StopContainer(container.agent.clone(), container.id.clone()));
+        }
+        false
+    }
+
+    /// Ends the claim of a container that does not run. A kill would stop a running one.
+    fn review_idle_claim(&mut self, container: &Container, has_starts: bool, deadlines: &mut Deadlines) {
+        let Some(claim) = container.claim.as_ref().filter(|_| !container.state.runs()) else { return };
+        let progress = self.progress(&container.key);
+        let is_due = match claim.state {
+            ClaimState::Ending => deadlines.has_passed(progress.kill_at),
+            _ if has_starts => claim.lacks_ports,
+            _ => deadlines.has_passed(progress.hold_until),
+        };
+        if is_due {
+            self.release_claim(&container.key);
+        }
+    }
+
+    fn review_age(&mut self, container: &Container, deadlines: &mut Deadlines) {
+        let applies = !container.has_restart_policy && !container.id.is_empty();
+        let Some(limit) = self.config.max_age.filter(|_| applies) else { return };
+        let age = Duration::from_millis(self.now.wall.0.saturating_sub(container.created_ms));
+        if !deadlines.has_passed(deadlines.now + limit.saturating_sub(age)) {
+            return;
+        }
+        if self.progress(&container.key).remove_at.is_none() {
+            let summary = format!("container {} is removed, because it is older than {}", container.name, span(limit));
+            self.record("container_removed", container, summary);
+        }
+        if deadlines.repeats(&mut self.progress(&container.key).remove_at) {
+            self.outbox.push(Action::RemoveContainer(container.agent.clone(), container.id.clone()));
+        }
+    }
+}

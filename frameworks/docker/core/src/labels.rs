@@ -1,0 +1,15 @@
+//! The labels that the front puts on what it creates at an engine.
+
+/// The cluster's id, a slash and random digits. Framework ids would not do, because they repeat in every cluster.
+pub const POOL: &str = "proffer.pool";
+/// The agent's hostname, for people.
+pub const AGENT: &str = "proffer.agent";
+/// The agent's id. Several agents may share an engine, so lists and events of an agent are filtered by this too.
+pub const AGENT_ID: &str = "proffer.agent-id";
+pub const OWNER: &str = proto_types::task::OWNER_LABEL;
+/// The container's [`crate::Key`].
+pub const KEY: &str = "proffer.container";
+/// The id of the container's first claim, which equals its key. The ids of later claims begin with it.
+pub const TASK: &str = "proffer.task";
+/// What the container claims and uses, with a signature. Images can have any labels, so only this one is trusted.
+pub const RECORD: &str = "proffer.record";

@@ -1,0 +1,174 @@
+//! The records of networks and volumes. They exist only here until a container uses them.
+
+use crate::{Key, Network, Pool, Refusal, Volume, names, store::Object};
+use proto_types::AgentId;
+use serde_json::Value;
+use std::sync::Arc;
+
+/// The largest body that is stored with a network or volume.
+const BODY_BYTES_MAX: usize = 64 << 10;
+
+/// The most networks, and the most volumes, of a pool. They claim no resources, so nothing else limits them.
+const RECORDS_MAX: usize = 50_000;
+
+impl Pool {
+    pub(crate) fn create_network(
+        &mut self,
+        owner: String,
+        name: String,
+        is_overlay: bool,
+        body: Value,
+    ) -> Result<Arc<Network>, Refusal> {
+        names::check("network", &name)?;
+        check_size("network", &body, self.view.networks.len())?;
+        if names::BUILT_IN_NETWORKS.contains(&name.as_str()) || self.view.network_names.contains_key(&name) {
+            return Err(Refusal::Conflict(format!("network with name {name} already exists")));
+        }
+        let (id, created_ms) = (self.ids.digits(64), self.now.wall.0);
+        Ok(self.put_network(Network { id, name, owner, created_ms, is_overlay, body, agent: None, engine_id: None }))
+    }
+
+    pub(crate) fn put_network(&mut self, network: Network) -> Arc<Network> {
+        let network = Arc::new(network);
+        self.unsaved.now(Object::Network(network.id.clone()));
+        self.view.network_names.insert(network.name.clone(), network.id.clone());
+        self.view.networks.insert(network.id.clone(), Arc::clone(&network));
+        network
+    }
+
+    fn network(&self, id: &str) -> Result<Arc<Network>, Refusal> {
+        self.view.networks.get(id).cloned().ok_or_else(|| Refusal::NotFound(format!("network {id} not found")))
+    }
+
+    pub(crate) fn network_created(&mut self, id: &str, engine_id: String) -> Result<(), Refusal> {
+        let network = self.network(id)?;
+        if network.engine_id.as_ref() != Some(&engine_id) {
+            self.put_network(Network { engine_id: Some(engine_id), ..Network::clone(&network) });
+        }
+        Ok(())
+    }
+
+    pub(crate) fn connect_network(&mut self, id: &str, key: &Key) -> Result<Arc<Network>, Refusal> {
+        let (network, container) = (self.network(id)?, self.container(key)?);
+        let node = self.view.ready(&container.agent)?;
+        let (name, here) = (&container.name, &node.hostname);
+        if let Some(agent) = network.agent.as_ref().filter(|agent| **agent != container.agent) {
+            let (network, there) = (&network.name, self.view.hostname(agent));
+            return Err(Refusal::Conflict(format!("network {network} is on {there}, container {name} is on {here}")));
+        }
+        if network.is_overlay && !node.engine.is_in_swarm() {
+            return Err(Refusal::Conflict(format!(
+                "container {name} is on {here}, whose engine has not joined the swarm of overlay network {}",
+                network.name
+            )));
+        }
+        if !container.networks.contains(id) {
+            self.change(key, |container| _ = container.networks.insert(id.to_owned()));
+            self.unsaved.now(Object::Container(key.clone()));
+        }
+        Ok(self.pin_network(network, &container.agent))
+    }
+
+    pub(crate) fn pin_network(&mut self, network: Arc<Network>, agent: &AgentId) -> Arc<Network> {
+        if network.is_overlay || network.agent.is_some() {
+            return network;
+        }
+        self.put_network(Network { agent: Some(agent.clone()), ..Network::clone(&network) })
+    }
+
+    pub(crate) fn remove_network(&mut self, id: String) {
+        if let Some(network) = self.view.networks.remove(&id) {
+            self.view.network_names.remove(&network.name);
+            self.unsaved.now(Object::Network(id));
+        }
+    }
+
+    pub(crate) fn create_volume(
+        &mut self,
+        owner: String,
+        reference: &str,
+        is_shared: bool,
+        body: Value,
+    ) -> Result<Arc<Volume>, Refusal> {
+        let (agent, name) = match reference.rsplit_once('/') {
+            Some((agent, name)) => (Some(self.agent_named(agent)?).filter(|_| !is_shared), name),
+            None => (None, reference),
+        };
+        let name = if name.is_empty() { self.ids.digits(64) } else { name.to_owned() };
+        let Some(volume) = self.own_volume(&owner, &name)? else {
+            check_size("volume", &body, self.view.volumes.len())?;
+            return Ok(self.put_volume(Volume { name, owner, created_ms: self.now.wall.0, is_shared, body, agent }));
+        };
+        match (&volume.agent, agent) {
+            (Some(there), Some(wanted)) if *there != wanted => {
+                Err(Refusal::Conflict(format!("volume {name} already exists on {}", self.view.hostname(there))))
+            }
+            (_, Some(wanted)) => Ok(self.pin_volume(volume, &wanted)),
+            (_, None) => Ok(volume),
+        }
+    }
+
+    fn agent_named(&self, name: &str) -> Result<AgentId, Refusal> {
+        let node = self.view.nodes.values().filter(|node| node.is_named(name)).max_by_key(|node| node.is_ready());
+        node.map(|node| node.id.clone()).ok_or_else(|| Refusal::Invalid(format!("the pool has no agent {name}")))
+    }
+
+    /// The owner's volume with this name, or `None` if the name is free.
+    pub(crate) fn own_volume(&self, owner: &str, name: &str) -> Result<Option<Arc<Volume>>, Refusal> {
+        names::check("volume", name)?;
+        match self.view.volumes.get(name) {
+            Some(volume) if volume.owner != owner => {
+                Err(Refusal::Conflict(format!("the volume name {name} is already in use by another user")))
+            }
+            Some(volume) => Ok(Some(Arc::clone(volume))),
+            None => check_size("volume", &Value::Null, self.view.volumes.len()).map(|()| None),
+        }
+    }
+
+    /// The volume for a container on this agent. It is recorded if it is new.
+    pub(crate) fn use_volume(&mut self, owner: &str, name: &str, agent: &AgentId) -> Arc<Volume> {
+        match self.view.volumes.get(name).cloned() {
+            Some(volume) => self.pin_volume(volume, agent),
+            None => self.put_volume(Volume {
+                name: name.to_owned(),
+                owner: owner.to_owned(),
+                created_ms: self.now.wall.0,
+                is_shared: false,
+                body: serde_json::json!({"Name": name}),
+                agent: Some(agent.clone()),
+            }),
+        }
+    }
+
+    fn pin_volume(&mut self, volume: Arc<Volume>, agent: &AgentId) -> Arc<Volume> {
+        if volume.is_shared || volume.agent.is_some() {
+            return volume;
+        }
+        self.put_volume(Volume { agent: Some(agent.clone()), ..Volume::clone(&volume) })
+    }
+
+    pub(crate) fn put_volume(&mut self, volume: Volume) -> Arc<Volume> {
+        let volume = Arc::new(volume);
+        self.unsaved.now(Object::Volume(volume.name.clone()));
+        self.view.volumes.insert(volume.name.clone(), Arc::clone(&volume));
+        volume
+    }
+
+    pub(crate) fn remove_volume(&mut self, name: String) {
+        if self.view.volumes.remove(&name).is_some() {
+            self.unsaved.now(Object::Volume(name));
+        }
+    }
+}
+
+fn check_size(kind: &str, body: &Value, existing: usize) -> Result<(), Refusal> {
+    if existing >= RECORDS_MAX {
+        return Err(Refusal::Unavailable(format!("the pool has {RECORDS_MAX} {kind}s; run `docker {kind} prune`")));
+    }
+    match body.to_string().len() {
+        0..=BODY_BYTES_MAX => Ok(()),
+        bytes => {
+            Err(Refusal::Invalid(format!("a {kind}'s description has at most {BODY_BYTES_MAX} bytes, not {bytes}")))
+        }
+    }
+}

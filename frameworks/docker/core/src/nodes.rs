@@ -1,0 +1,289 @@
+//! Starts the node executors, and follows the states of their engines.
+//!
+//! An executor only starts with a task. So each agent with an engine gets a tiny task that ends at once. That happens
+//! after the first request, and again whenever the agent has no tunnel.
+
+use crate::{
+    Answer, Engine, Network, Node, NodeReport, NodeState, Pool, RequestId, claims::backoff, store::Object,
+    view::has_engine_attribute,
+};
+use proto_types::{AgentId, AgentInfo, TaskId, time::Monotonic};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+/// How long an executor gets to open its tunnel, before it is assumed not to run.
+const CONNECT_WITHIN: Duration = Duration::from_secs(5);
+
+/// How long a request waits for the first engine.
+const FIRST_ENGINE_WITHIN: Duration = Duration::from_secs(20);
+
+/// After a request has waited so long, agents that have not announced an engine are tried too.
+const TRY_ALL_AFTER: Duration = Duration::from_secs(2);
+
+/// An agent that is away is forgotten after the first time if it has no containers, and else after the second.
+const FORGET_AFTER: (Duration, Duration) = (Duration::from_secs(600), Duration::from_secs(7 * 86_400));
+
+#[derive(Debug, Default)]
+pub(crate) struct Executors {
+    /// The agents that are not ready.
+    absent: BTreeMap<AgentId, Absence>,
+    /// The requests that wait for engines, and since when.
+    requests: VecDeque<(RequestId, Monotonic)>,
+}
+
+#[derive(Debug, Default)]
+struct Absence {
+    since: Monotonic,
+    /// When the executor may be launched.
+    launch_at: Monotonic,
+    /// Whether offers were asked for since then.
+    has_revived: bool,
+    launches: u32,
+    /// The task that is starting the executor, and the time of its launch.
+    task: Option<(TaskId, Monotonic)>,
+    has_released_claims: bool,
+}
+
+impl Absence {
+    fn new(since: Monotonic) -> Self {
+        Self { since, launch_at: since + CONNECT_WITHIN, ..Self::default() }
+    }
+}
+
+impl Executors {
+    pub(crate) fn has_requests(&self) -> bool {
+        !self.requests.is_empty()
+    }
+}
+
+impl Pool {
+    /// The agent's record, for changing. A new one is away.
+    pub(crate) fn add_node(&mut self, agent: &AgentId) -> &mut Node {
+        let now = self.now;
+        Arc::make_mut(self.view.nodes.entry(agent.clone()).or_insert_with(|| {
+            self.executors.absent.insert(agent.clone(), Absence::new(now.monotonic));
+            self.unsaved.later(Object::Node(agent.clone()));
+            Arc::new(Node {
+                id: agent.clone(),
+                hostname: agent.to_string(),
+                info: Arc::default(),
+                joined: now.wall,
+                state: NodeState::Away(String::new()),
+                since: now.wall,
+                engine: Arc::default(),
+                images: Arc::default(),
+                containers: 0,
+                claims: 0,
+            })
+        }))
+    }
+
+    pub(crate) fn describe_node(&mut self, agent: &AgentId, info: &Arc<AgentInfo>) {
+        if self.view.nodes.get(agent).is_some_and(|node| node.info != *info) {
+            let node = self.add_node(agent);
+            (node.hostname, node.info) = (info.hostname.clone(), Arc::clone(info));
+            self.unsaved.later(Object::Node(agent.clone()));
+        }
+    }
+
+    fn set_node_state(&mut self, agent: &AgentId, state: NodeState) {
+        let now = self.now;
+        let node = self.add_node(agent);
+        let is_new = std::mem::discriminant(&node.state) != std::mem::discriminant(&state);
+        node.state = state;
+        if !is_new {
+            return;
+        }
+        node.since = now.wall;
+        if node.is_ready() {
+            self.executors.absent.remove(agent);
+            self.offers.ask_again();
+        } else {
+            self.executors.absent.insert(agent.clone(), Absence::new(now.monotonic));
+        }
+        self.containers.review_agent(agent);
+    }
+
+    pub(crate) fn on_report(&mut self, agent: &AgentId, report: NodeReport) {
+        let is_reporting = self.view.nodes.get(agent).is_some_and(|node| node.is_reporting());
+        match report {
+            NodeReport::EngineUp { engine, containers } => {
+                self.set_node_state(agent, NodeState::Ready);
+                self.on_all_containers(agent, containers);
+                self.set_engine(agent, engine);
+            }
+            NodeReport::EngineChanged(engine) if is_reporting => self.set_engine(agent, engine),
+            NodeReport::Container(container) if is_reporting => drop(self.on_container(agent, container)),
+            NodeReport::EngineChanged(_) | NodeReport::Container(_) => {}
+            NodeReport::Removed(id) => self.on_container_removed(agent, &id),
+            NodeReport::Images(images) => self.add_node(agent).images = Arc::new(images),
+            NodeReport::EngineDown(why) => {
+                self.set_node_state(agent, NodeState::EngineDown(why));
+                self.compare_versions();
+            }
+            NodeReport::Disconnected if self.view.nodes.contains_key(agent) => {
+                self.set_node_state(agent, NodeState::Away(String::new()));
+                self.compare_versions();
+            }
+            NodeReport::Disconnected => {}
+        }
+        self.answer_engine_requests();
+    }
+
+    fn set_engine(&mut self, agent: &AgentId, engine: Engine) {
+        self.add_node(agent).engine = Arc::new(engine);
+        self.offers.ask_again();
+        self.compare_versions();
+    }
+
+    /// Leaves out the engines that cannot speak the version of the oldest one.
+    fn compare_versions(&mut self) {
+        let reporting = || self.view.nodes.values().filter(|node| node.is_reporting());
+        let Some(pool) = reporting().filter_map(|node| node.engine.api_version()).min() else { return };
+        let state = |node: &Node| match node.engine.min_api_version().filter(|least| *least > pool) {
+            None => NodeState::Ready,
+            Some(least) => NodeState::LeftOut(format!(
+                "its engine needs API version {}.{}, but the oldest engine of the pool has {}.{}",
+                least.0, least.1, pool.0, pool.1
+            )),
+        };
+        let changed = reporting().filter(|node| node.state != state(node));
+        let changed: Vec<_> = changed.map(|node| (node.id.clone(), state(node))).collect();
+        changed.into_iter().for_each(|(agent, state)| self.set_node_state(&agent, state));
+    }
+
+    /// An executor or a whole agent is lost. Only the tunnel says whether the engine can still be reached.
+    pub(crate) fn on_failure(&mut self, agent: &AgentId, is_executor: bool, message: String) {
+        let Some(node) = self.view.nodes.get(agent) else { return };
+        if !matches!(node.state, NodeState::Away(_)) {
+            return;
+        }
+        self.set_node_state(agent, NodeState::Away(if is_executor { message } else { String::new() }));
+        if let Some(absence) = self.executors.absent.get_mut(agent).filter(|absence| absence.launches == 0) {
+            absence.launch_at = self.now.monotonic;
+        }
+    }
+
+    pub(crate) fn on_executor_task_failed(&mut self, task: &TaskId, why: &str) {
+        let mut absent = self.executors.absent.iter_mut();
+        let found =
+            absent.find_map(|(agent, absence)| absence.task.take_if(|(own, _)| own == task).map(|_| agent.clone()));
+        if let Some(agent) = found {
+            self.on_failure(&agent, true, format!("its node executor did not start: {why}"));
+        }
+    }
+
+    /// Whether an offer of this agent should be used to start its executor.
+    pub(crate) fn needs_executor(&self, agent: &AgentId, info: &AgentInfo) -> bool {
+        let now = self.now.monotonic;
+        let waits_since =
+            self.executors.requests.front().map(|(_, since)| *since).into_iter().chain(self.queue.oldest());
+        let tries_all = waits_since.min().is_some_and(|since| now >= since + TRY_ALL_AFTER);
+        let Some(node) = self.view.nodes.get(agent) else {
+            return self.wants_offers() && (tries_all || has_engine_attribute(info));
+        };
+        matches!(node.state, NodeState::Away(_))
+            && (tries_all || node.should_have_engine())
+            && self.executors.absent.get(agent).is_some_and(|absence| absence.launch_at <= now)
+    }
+
+    pub(crate) fn on_executor_launched(&mut self, agent: &AgentId, info: &Arc<AgentInfo>, task: TaskId) {
+        self.add_node(agent);
+        self.describe_node(agent, info);
+        let (now, absence) = (self.now.monotonic, self.executors.absent.entry(agent.clone()).or_default());
+        absence.launches += 1;
+        absence.launch_at =
+            now + CONNECT_WITHIN + backoff(absence.launches.saturating_mul(2), Duration::from_secs(240));
+        (absence.has_revived, absence.task) = (false, Some((task, now)));
+    }
+
+    pub(crate) fn connect_engines(&mut self, request: RequestId) {
+        self.executors.requests.push_back((request, self.now.monotonic));
+        self.offers.ask_again();
+        self.answer_engine_requests();
+    }
+
+    /// Answers once an engine is ready and the others had time to connect, so that the first request sees all of them.
+    fn answer_engine_requests(&mut self) {
+        if self.executors.requests.is_empty() {
+            return;
+        }
+        let now = self.now.monotonic;
+        let is_connecting = |(agent, absence): (&AgentId, &Absence)| {
+            let since = absence.task.as_ref().map_or(absence.since, |(_, launched)| *launched);
+            let is_silent = self.view.nodes.get(agent).is_some_and(|node| node.state == NodeState::Away(String::new()));
+            is_silent && absence.launches <= 1 && now < since + CONNECT_WITHIN
+        };
+        let has_engine = self.view.engines().next().is_some();
+        let is_complete = has_engine && !self.executors.absent.iter().any(is_connecting);
+        let is_due = |(_, since): &mut (RequestId, Monotonic)| is_complete || now >= *since + FIRST_ENGINE_WITHIN;
+        while let Some((request, _)) = self.executors.requests.pop_front_if(is_due) {
+            self.reply(request, if has_engine { Ok(Answer::Done) } else { Err(self.view.no_engine()) });
+        }
+    }
+
+    pub(crate) fn check_nodes(&mut self) {
+        let now = self.now.monotonic;
+        let (mut lost, mut down) = (Vec::new(), Vec::new());
+        for (agent, absence) in &mut self.executors.absent {
+            let Some(node) = self.view.nodes.get(agent) else { continue };
+            let lasted = now.since(absence.since);
+            match node.state {
+                NodeState::Away(_) if lasted >= if node.containers == 0 { FORGET_AFTER.0 } else { FORGET_AFTER.1 } => {
+                    lost.push(agent.clone());
+                    absence.since = now;
+                }
+                NodeState::Away(_) if absence.launch_at <= now && !absence.has_revived => {
+                    absence.has_revived = true;
+                    self.offers.ask_again();
+                }
+                NodeState::EngineDown(_) if lasted >= self.config.adopt_within / 2 && !absence.has_released_claims => {
+                    absence.has_released_claims = true;
+                    down.push(agent.clone());
+                }
+                _ => {}
+            }
+        }
+        lost.iter().for_each(|agent| self.forget_node(agent));
+        // If containers have survived their engine, they get new claims when it is back.
+        for key in down.iter().flat_map(|agent| self.containers.on_agent(agent)).collect::<Vec<_>>() {
+            self.release_claim(&key);
+        }
+        self.answer_engine_requests();
+    }
+
+    /// An operator has said that the agent will not return.
+    pub(crate) fn on_agent_gone(&mut self, agent: &AgentId) {
+        if self.view.nodes.get(agent).is_some_and(|node| node.containers > 0 && !node.is_reporting()) {
+            self.lose_containers(agent);
+        }
+    }
+
+    /// If the agent returns after all, its containers are found by their labels.
+    fn lose_containers(&mut self, agent: &AgentId) {
+        for key in self.containers.on_agent(agent) {
+            let Ok(container) = self.container(&key) else { continue };
+            let summary = format!("container {} is lost with agent {}", container.name, self.view.hostname(agent));
+            self.record("container_lost", &container, summary);
+            self.forget(&key);
+        }
+        let pinned = self.view.networks.values().filter(|network| network.agent.as_ref() == Some(agent));
+        for network in pinned.cloned().collect::<Vec<_>>() {
+            self.put_network(Network { agent: None, engine_id: None, ..Network::clone(&network) });
+        }
+    }
+
+    /// Volumes stay pinned, because an empty volume of the same name would hide that their data is missing.
+    fn forget_node(&mut self, agent: &AgentId) {
+        self.lose_containers(agent);
+        if !self.view.volumes.values().any(|volume| volume.agent.as_ref() == Some(agent)) {
+            self.view.nodes.remove(agent);
+            self.executors.absent.remove(agent);
+            self.offers.forget_agent(agent);
+            self.unsaved.later(Object::Node(agent.clone()));
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Chooses the agent for a new container.
+
+use super::{offers::covers, pins::Pins, queue::NewContainer};
+use crate::{Node, Placement, Pool, Port, conditions::Condition};
+use framework_core::{Packing, placement::Candidate};
+use proto_types::AgentId;
+use std::{collections::BTreeSet, time::Duration};
+
+/// The offers of several agents can arrive one by one. A container waits this long for a better agent that had room.
+const BETTER_OFFER_WITHIN: Duration = Duration::from_millis(150);
+
+pub(super) enum Choice {
+    Agent(AgentId, Vec<Port>),
+    /// A better agent is expected to be offered in a moment.
+    Later,
+    NoRoom,
+}
+
+/// An agent that meets a container's conditions.
+pub(super) struct Allowed<'a> {
+    pub(super) node: &'a Node,
+    unmet_wishes: usize,
+}
+
+/// What counts before the strategy, the most important first. Less is better.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Drawbacks {
+    has_port_rival: bool,
+    unmet_wishes: usize,
+    is_far: bool,
+    lacks_image: bool,
+}
+
+impl Pool {
+    pub(super) fn allowed_agents(&self, placement: &Placement, pins: &Pins) -> Vec<Allowed<'_>> {
+        let (conditions, needs_swarm) = (&placement.conditions, pins.overlay().is_some());
+        let matching = |affinity| (affinity, self.agents_matching(&placement.owner, affinity));
+        let affinities: Vec<(&Condition, BTreeSet<AgentId>)> = conditions.affinities.iter().map(matching).collect();
+        let unmet = |node: &Node, wishes: bool| {
+            let selected = affinities.iter().filter(|(affinity, _)| affinity.is_wish == wishes);
+            selected.filter(|(affinity, agents)| agents.contains(&node.id) == affinity.is_negated).count()
+        };
+        (self.view.engines())
+            .filter(|node| pins.agent.as_ref().is_none_or(|(agent, _)| *agent == node.id))
+            .filter(|node| !needs_swarm || node.engine.is_in_swarm())
+            .filter(|node| conditions.unmet_constraint(node).is_none() && unmet(node, false) == 0)
+            .map(|node| Allowed { node, unmet_wishes: conditions.unmet_wishes(node) + unmet(node, true) })
+            .collect()
+    }
+
+    pub(super) fn choose(&mut self, new: &NewContainer, pins: &Pins) -> Choice {
+        loop {
+            let Some((agent, ports)) = self.best_agent(new, pins) else { return Choice::NoRoom };
+            if self.offers.held.contains_key(&agent) {
+                return Choice::Agent(agent, ports);
+            }
+            if self.now.monotonic < new.since + BETTER_OFFER_WITHIN {
+                return Choice::Later;
+            }
+            // Others use it now. Nobody waits for it again until it is offered.
+            self.offers.forget_agent(&agent);
+        }
+    }
+
+    /// The best agent by the held offers, or by the last offer for agents that have none.
+    fn best_agent(&self, new: &NewContainer, pins: &Pins) -> Option<(AgentId, Vec<Port>)> {
+        let placement = &new.placement;
+        let mut fitting = Vec::new();
+        for Allowed { node, unmet_wishes } in self.allowed_agents(placement, pins) {
+            let held = self.offers.held.get(&node.id).map(|offered| &offered.left);
+            let Some(left) = held.or_else(|| Some(&self.offers.last_seen.get(&node.id)?.0)) else { continue };
+            let Some(ports) = self.fit(node, placement, left) else { continue };
+            let drawbacks = Drawbacks {
+                has_port_rival: ports.iter().any(|port| self.port_rivals(&node.id, port).next().is_some()),
+                unmet_wishes,
+                is_far: placement.near.as_ref() != Some(&node.id),
+                lacks_image: !placement.image_on.contains(&node.id),
+            };
+            let candidate = Candidate::new(&node.info, &left.left().quantities()).with_tasks(node.claims);
+            fitting.push((drawbacks, ((&node.id, ports), candidate)));
+        }
+        let least = fitting.iter().map(|(drawbacks, _)| *drawbacks).min()?;
+        let best = fitting.into_iter().filter(|(drawbacks, _)| *drawbacks == least).map(|(_, candidate)| candidate);
+        self.config.strategy.choose(best, new.seed).map(|(agent, ports)| (agent.clone(), ports))
+    }
+
+    /// The container's ports on this agent, if everything fits.
+    fn fit(&self, node: &Node, placement: &Placement, left: &Packing) -> Option<Vec<Port>> {
+        if !covers(left.left(), placement.amounts) {
+            return None;
+        }
+        let ports = self.choose_ports(&node.id, &placement.ports, left.left()).ok()?;
+        self.take_ports((&node.id, &node.info), &ports, &mut left.clone()).ok()?;
+        Some(ports)
+    }
+}

@@ -1,0 +1,161 @@
+//! Puts the tasks for waiting containers and missing executors on the held offers.
+
+use super::{
+    Order,
+    choose::Choice,
+    pins::Pins,
+    queue::{NewContainer, Waiter},
+};
+use crate::{
+    Amounts, Answer, Claim, ClaimState, Container, ContainerState, Key, Placed, Pool, Port,
+    containers::{Progress, SETTLE, signed_labels},
+    store::Object,
+};
+use proto_types::{AgentId, KillPolicy, Labels, Resources, TaskId, TaskInfo, task::OWNER_LABEL};
+use std::{sync::Arc, time::Duration};
+
+/// What `docker stop` gives a container by default.
+const GRACE: Duration = Duration::from_secs(10);
+
+/// Every task needs some resource. The task that starts an executor takes the first of these that is offered.
+const EXECUTOR_TASK: [Amounts; 2] =
+    [Amounts { millicpus: 0, mem: 1, gpus: 0 }, Amounts { millicpus: 1, mem: 0, gpus: 0 }];
+
+fn task(id: String, name: &str, resources: Resources) -> TaskInfo {
+    TaskInfo {
+        id: TaskId::new(id).expect("keys and random digits are valid in ids"),
+        name: name.to_owned(),
+        resources,
+        command: Default::default(),
+        container: None,
+        health_check: None,
+        kill_policy: KillPolicy { drain: None, grace: Some(GRACE) },
+        max_completion_time: None,
+        labels: Labels::new(),
+        data: Vec::new(),
+        discovery: None,
+    }
+}
+
+impl Pool {
+    pub(super) fn start_executors(&mut self) {
+        let absent = self.offers.held.iter().filter(|(agent, offered)| self.needs_executor(agent, &offered.info));
+        for agent in absent.map(|(agent, _)| agent.clone()).collect::<Vec<_>>() {
+            let Some(offered) = self.offers.held.get_mut(&agent) else { continue };
+            let Some(resources) = EXECUTOR_TASK.iter().find_map(|least| offered.left.take(&least.resources())) else {
+                continue;
+            };
+            let task = task(format!("node-{}", self.ids.digits(16)), "docker-node", resources);
+            let (id, info) = (task.id.clone(), Arc::clone(&offered.info));
+            offered.tasks.push(Arc::new(task));
+            self.on_executor_launched(&agent, &info, id);
+        }
+    }
+
+    /// Serves the queue in its order. Says whether a container waits for the offer of a better agent.
+    pub(super) fn place_waiters(&mut self) -> bool {
+        let mut heads = self.queue.heads();
+        while let Some(order) = heads.pop_first() {
+            let Some((group, waiter)) = self.queue.get(order) else { continue };
+            if !self.offers.have_room(group.0.as_ref(), group.1) {
+                continue;
+            }
+            heads.extend(self.queue.after(&group, order));
+            match waiter {
+                Waiter::Existing(key) => self.claim_again(order, &key),
+                Waiter::New(new) => {
+                    if self.place_or_await_offer(order, &new) {
+                        return true;
+                    }
+                }
+            }
+        }
+        false
+    }
+
+    fn place_or_await_offer(&mut self, order: Order, new: &NewContainer) -> bool {
+        // Containers that were placed meanwhile may have pinned its networks and volumes.
+        let answer = match self.pins(&new.placement) {
+            Err(refusal) => Err(refusal),
+            Ok(pins) => match self.choose(new, &pins) {
+                Choice::Later => return true,
+                Choice::NoRoom => return false,
+                Choice::Agent(agent, ports) => Ok(Answer::Placed(Box::new(self.place(new, pins, &agent, ports)))),
+            },
+        };
+        self.queue.remove(order);
+        self.reply(new.request, answer);
+        false
+    }
+
+    fn place(&mut self, new: &NewContainer, pins: Pins, agent: &AgentId, ports: Vec<Port>) -> Placed {
+        let (placement, now) = (&new.placement, self.now.monotonic);
+        let picked = placement.ports.iter().zip(&ports).rfind(|(request, _)| request.host_ports.is_none());
+        if let Some((_, port)) = picked {
+            self.containers.ports.last_picked = port.host_port;
+        }
+        let pin = |(reference, network)| (reference, self.pin_network(network, agent));
+        let networks: Vec<_> = pins.networks.into_iter().map(pin).collect();
+        let volumes = placement.volumes.iter().map(|name| self.use_volume(&placement.owner, name, agent)).collect();
+        let mut container = Container {
+            key: Key(self.ids.digits(24)),
+            id: String::new(),
+            name: new.name.clone(),
+            owner: placement.owner.clone(),
+            agent: agent.clone(),
+            created_ms: self.now.wall.0,
+            state: ContainerState::Created,
+            image: placement.image.clone(),
+            command: placement.command.clone(),
+            labels: placement.labels.clone(),
+            amounts: placement.amounts,
+            ports,
+            networks: networks.iter().map(|(_, network)| network.id.clone()).collect(),
+            volumes: placement.volumes.iter().cloned().collect(),
+            auto_remove: placement.auto_remove,
+            has_restart_policy: placement.has_restart_policy,
+            claim: None,
+            is_starting: false,
+        };
+        container.claim = self.launch_claim(&container, container.key.0.clone());
+        let container = self.insert(container, Progress::placed(now, self.config.created_for));
+        self.unsaved.now(Object::Container(container.key.clone()));
+        Placed { labels: signed_labels(self, &container), container, networks, volumes, beside: pins.beside }
+    }
+
+    fn claim_again(&mut self, order: Order, key: &Key) {
+        let Ok(container) = self.container(key) else { return };
+        let id = format!("{key}.{}", self.ids.digits(8));
+        let Some(claim) = self.launch_claim(&container, id) else { return };
+        self.queue.remove(order);
+        let progress = self.containers.progress.entry(key.clone()).or_default();
+        (progress.queued, progress.hold_until) = (None, self.now.monotonic + SETTLE);
+        // A container that holds one of its ports now does not run, so there is nothing to wait for.
+        self.change(key, |container| container.claim = Some(Claim { lacks_ports: false, ..claim }));
+        self.unsaved.now(Object::Container(key.clone()));
+    }
+
+    /// Adds a claim to the held offer of the container's agent, if it fits.
+    fn launch_claim(&mut self, container: &Container, id: String) -> Option<Claim> {
+        let offered = self.offers.held.get(&container.agent)?;
+        let mut left = offered.left.clone();
+        let mut resources = left.take(&container.amounts.resources())?;
+        let (ports, lacks_ports) = match self.take_ports((&container.agent, &offered.info), &container.ports, &mut left)
+        {
+            Ok(taken) => taken,
+            // It has the port already. Stopping it would help nobody.
+            Err(_) if container.state.runs() => (Resources::default(), false),
+            Err(_) => return None,
+        };
+        resources.add(&ports);
+        let mut task = task(id, &container.name, resources);
+        task.labels.insert(OWNER_LABEL.to_owned(), container.owner.clone());
+        task.data = container.key.0.clone().into_bytes();
+        let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports };
+        let offered = self.offers.held.get_mut(&container.agent)?;
+        offered.left = left;
+        offered.tasks.push(Arc::new(task));
+        self.view.refused = None;
+        Some(claim)
+    }
+}

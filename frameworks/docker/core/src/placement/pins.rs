@@ -1,0 +1,58 @@
+//! Finds the agent to which networks, volumes and other containers tie a new container.
+
+use crate::{Container, Network, Placement, Pool, Refusal, names::BUILT_IN_NETWORKS};
+use proto_types::AgentId;
+use std::sync::Arc;
+
+#[derive(Debug, Default)]
+pub(super) struct Pins {
+    /// The only possible agent, and what is there, such as `volume data`.
+    pub(super) agent: Option<(AgentId, String)>,
+    pub(super) networks: Vec<(String, Arc<Network>)>,
+    pub(super) beside: Vec<(String, Arc<Container>)>,
+}
+
+impl Pins {
+    pub(super) fn overlay(&self) -> Option<&Network> {
+        self.networks.iter().map(|(_, network)| network.as_ref()).find(|network| network.is_overlay)
+    }
+}
+
+impl Pool {
+    pub(super) fn pins(&self, placement: &Placement) -> Result<Pins, Refusal> {
+        let (owner, mut pins) = (&placement.owner, Pins::default());
+        let invalid = |refusal: Refusal| Refusal::Invalid(refusal.to_string());
+        let networks = placement.networks.iter();
+        for reference in networks.filter(|name| !name.is_empty() && !BUILT_IN_NETWORKS.contains(&name.as_str())) {
+            let network = self.view.network(owner, reference).map_err(invalid)?;
+            self.pin(&mut pins, network.agent.as_ref(), format!("network {}", network.name))?;
+            pins.networks.push((reference.clone(), Arc::clone(network)));
+        }
+        for name in &placement.volumes {
+            let agent = self.own_volume(owner, name)?.and_then(|volume| volume.agent.clone());
+            self.pin(&mut pins, agent.as_ref(), format!("volume {name}"))?;
+        }
+        for reference in &placement.beside {
+            let container = self.view.container(owner, reference).map_err(invalid)?;
+            self.pin(&mut pins, Some(&container.agent), format!("container {}", container.name))?;
+            pins.beside.push((reference.clone(), Arc::clone(container)));
+        }
+        if let Some((agent, what)) = &pins.agent {
+            let there = self.view.hostname(agent);
+            self.view.ready(agent).map_err(|why| Refusal::Unavailable(format!("{what} is on {there}, but {why}")))?;
+        }
+        Ok(pins)
+    }
+
+    fn pin(&self, pins: &mut Pins, agent: Option<&AgentId>, what: String) -> Result<(), Refusal> {
+        match (&pins.agent, agent) {
+            (Some((first, other)), Some(agent)) if first != agent => {
+                let (there, here) = (self.view.hostname(first), self.view.hostname(agent));
+                return Err(Refusal::Conflict(format!("{other} is on {there}, {what} is on {here}")));
+            }
+            (None, Some(agent)) => pins.agent = Some((agent.clone(), what)),
+            _ => {}
+        }
+        Ok(())
+    }
+}

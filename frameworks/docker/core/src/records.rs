@@ -1,0 +1,200 @@
+//! The records of containers, networks and volumes, in the form in which they are stored.
+
+use crate::{
+    Amounts,
+    store::{optional_text, text},
+};
+use proto_types::{AgentId, Labels, TaskId};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use std::{collections::BTreeSet, fmt, ops::RangeInclusive};
+
+/// The front's own name for a container. It exists before the engine's id does, and never changes.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Key(pub String);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Container {
+    pub key: Key,
+    /// The engine's id. It is empty while the container is being created. Lookups never return such a container.
+    pub id: String,
+    /// Without a slash.
+    pub name: String,
+    pub owner: String,
+    #[serde(with = "text")]
+    pub agent: AgentId,
+    pub created_ms: u64,
+    /// The state at the agent's last report.
+    pub state: ContainerState,
+    pub image: String,
+    pub command: String,
+    /// The client's labels.
+    pub labels: Labels,
+    pub amounts: Amounts,
+    pub ports: Vec<Port>,
+    /// The pool's ids of its networks.
+    pub networks: BTreeSet<String>,
+    pub volumes: BTreeSet<String>,
+    pub auto_remove: bool,
+    pub has_restart_policy: bool,
+    pub claim: Option<Claim>,
+    /// Whether a start was allowed, and its result is not known yet.
+    #[serde(skip)]
+    pub is_starting: bool,
+}
+
+/// The engine's `State.Status`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ContainerState {
+    Created,
+    Running,
+    Paused,
+    Restarting,
+    Removing,
+    Exited,
+    #[serde(other)]
+    Dead,
+}
+
+/// The task that holds a container's resources.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Claim {
+    #[serde(with = "text")]
+    pub task: TaskId,
+    pub state: ClaimState,
+    /// Whether another container held one of its ports at the launch. Such a claim is replaced at the start.
+    pub lacks_ports: bool,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum ClaimState {
+    /// The node executor has not confirmed it yet.
+    Launched,
+    Held,
+    /// It is being killed.
+    Ending,
+}
+
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Protocol {
+    #[default]
+    Tcp,
+    Udp,
+    Sctp,
+}
+
+/// A port that a client wants published.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct PortRequest {
+    pub container_port: u16,
+    pub protocol: Protocol,
+    /// The client's `HostIp`. The core only keeps it.
+    pub host_ip: String,
+    /// The numbers to choose from, usually one. Without them, the number comes from the agent's offer.
+    pub host_ports: Option<RangeInclusive<u16>>,
+}
+
+/// A published port. The front and the engine use the same number.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Port {
+    pub container_port: u16,
+    pub protocol: Protocol,
+    pub host_ip: String,
+    pub host_port: u16,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Network {
+    /// The pool's id: 64 hexadecimal digits.
+    pub id: String,
+    /// Unique in the pool.
+    pub name: String,
+    pub owner: String,
+    pub created_ms: u64,
+    pub is_overlay: bool,
+    /// The body of the client's request.
+    pub body: Value,
+    /// The agent of a local network, from its first container on.
+    #[serde(with = "optional_text")]
+    pub agent: Option<AgentId>,
+    /// The engine's id, once an engine has created the network.
+    pub engine_id: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Volume {
+    /// Unique in the pool.
+    pub name: String,
+    pub owner: String,
+    pub created_ms: u64,
+    /// Whether its data is on shared storage. Such a volume pins no container.
+    pub is_shared: bool,
+    /// The body of the client's request, or only the name if a container has named the volume first.
+    pub body: Value,
+    /// The agent of a volume that is not shared, from its first container on.
+    #[serde(with = "optional_text")]
+    pub agent: Option<AgentId>,
+}
+
+impl fmt::Display for Key {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(&self.0)
+    }
+}
+
+impl Container {
+    /// Whether its published ports are in use.
+    #[must_use]
+    pub const fn is_active(&self) -> bool {
+        self.state.runs() || self.is_starting
+    }
+}
+
+impl ContainerState {
+    const ALL: [Self; 7] =
+        [Self::Created, Self::Running, Self::Paused, Self::Restarting, Self::Removing, Self::Exited, Self::Dead];
+
+    /// Reads the engine's word. An unknown one counts as `dead`.
+    #[must_use]
+    pub fn of(word: &str) -> Self {
+        Self::ALL.into_iter().find(|state| state.name() == word).unwrap_or(Self::Dead)
+    }
+
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Created => "created",
+            Self::Running => "running",
+            Self::Paused => "paused",
+            Self::Restarting => "restarting",
+            Self::Removing => "removing",
+            Self::Exited => "exited",
+            Self::Dead => "dead",
+        }
+    }
+
+    /// Whether a container in this state needs a claim.
+    #[must_use]
+    pub const fn runs(self) -> bool {
+        matches!(self, Self::Running | Self::Paused | Self::Restarting)
+    }
+}
+
+impl Protocol {
+    #[must_use]
+    pub fn of(word: &str) -> Option<Self> {
+        [Self::Tcp, Self::Udp, Self::Sctp].into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(word))
+    }
+
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Tcp => "tcp",
+            Self::Udp => "udp",
+            Self::Sctp => "sctp",
+        }
+    }
+}

@@ -1,0 +1,166 @@
+//! Stores the records, and rebuilds a new leader's state from them.
+//!
+//! What engines report again after a restart is only stored at the next tick, or together with a write that cannot
+//! wait. So `docker run` waits for one write.
+
+use crate::{Config, Container, Key, Network, Pool, Volume, secret::Secret};
+use durable_core::RESTORED_KEY;
+use proto_types::{AgentId, FrameworkId, Now, ids::InvalidId, time::Wall};
+use serde::{Deserialize, Serialize};
+use serde_json::from_slice;
+use std::{collections::BTreeSet, str::Utf8Error, sync::Arc};
+
+const FRAMEWORK: &str = "framework";
+const POOL: &str = "pool";
+const SECRET: &str = "secret";
+
+/// A stored object that this program cannot read. Going on without it could lose a volume.
+#[derive(Debug, thiserror::Error)]
+#[error("the stored object {key:?} cannot be read: {why}; a newer version may have written it")]
+pub struct Unreadable {
+    key: String,
+    why: Malformed,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum Malformed {
+    #[error(transparent)]
+    Text(#[from] Utf8Error),
+    #[error(transparent)]
+    Json(#[from] serde_json::Error),
+    #[error(transparent)]
+    Id(#[from] InvalidId),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Object {
+    Container(Key),
+    Network(String),
+    Volume(String),
+    Node(AgentId),
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Unsaved {
+    objects: BTreeSet<Object>,
+    /// Whether they are stored with the current input.
+    pub(crate) is_due: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+struct StoredNode {
+    hostname: String,
+    joined_ms: u64,
+}
+
+impl Unsaved {
+    pub(crate) fn later(&mut self, object: Object) {
+        self.objects.insert(object);
+    }
+
+    pub(crate) fn now(&mut self, object: Object) {
+        self.objects.insert(object);
+        self.is_due = true;
+    }
+}
+
+impl Pool {
+    /// Continues from everything that is stored.
+    pub fn recover<K: AsRef<str>, V: AsRef<[u8]>>(
+        config: Config,
+        objects: impl IntoIterator<Item = (K, V)>,
+        now: Now,
+    ) -> Result<Self, Unreadable> {
+        let (mut pool, mut containers) = (Self::new(config, now), Vec::new());
+        for (key, bytes) in objects {
+            let key = key.as_ref();
+            pool.read(key, bytes.as_ref(), &mut containers).map_err(|why| Unreadable { key: key.to_owned(), why })?;
+        }
+        containers.into_iter().for_each(|container| pool.recover_container(container));
+        pool.unsaved = Unsaved::default();
+        Ok(pool)
+    }
+
+    fn read(&mut self, key: &str, bytes: &[u8], containers: &mut Vec<Container>) -> Result<(), Malformed> {
+        match key.split_once('/').unwrap_or((key, "")) {
+            (FRAMEWORK, "") => self.view.framework = Some(FrameworkId::new(std::str::from_utf8(bytes)?)?),
+            (POOL, "") => self.view.pool = std::str::from_utf8(bytes)?.to_owned(),
+            (SECRET, "") => self.secret = Secret(std::str::from_utf8(bytes)?.to_owned()),
+            // Ids are random, and the engines report their containers. So a restore needs no further step.
+            (RESTORED_KEY, "") => self.outbox.remove(&RESTORED_KEY),
+            ("containers", _) => containers.push(from_slice(bytes)?),
+            ("networks", _) => drop(self.put_network(from_slice::<Network>(bytes)?)),
+            ("volumes", _) => drop(self.put_volume(from_slice::<Volume>(bytes)?)),
+            ("nodes", agent) => {
+                let StoredNode { hostname, joined_ms } = from_slice(bytes)?;
+                let agent = AgentId::new(agent)?;
+                let node = self.add_node(&agent);
+                (node.hostname, node.joined) = (hostname, Wall(joined_ms));
+            }
+            _ => {}
+        }
+        Ok(())
+    }
+
+    pub(crate) fn save_identity(&mut self, framework: &FrameworkId) {
+        self.outbox.put(&FRAMEWORK, framework.as_str().into());
+        if self.view.pool.is_empty() {
+            self.view.pool = format!("{}/{}", (self.config.cluster)(), self.ids.digits(12));
+        }
+        self.outbox.put(&POOL, self.view.pool.as_str().into());
+        self.outbox.put(&SECRET, self.secret.0.as_str().into());
+    }
+
+    pub(crate) fn save(&mut self) {
+        if !std::mem::take(&mut self.unsaved.is_due) {
+            return;
+        }
+        let view = &self.view;
+        for object in std::mem::take(&mut self.unsaved.objects) {
+            let (key, value) = match object {
+                Object::Container(key) => (format!("containers/{key}"), view.containers.get(&key).map(to_json)),
+                Object::Network(id) => (format!("networks/{id}"), view.networks.get(&id).map(to_json)),
+                Object::Volume(name) => (format!("volumes/{name}"), view.volumes.get(&name).map(to_json)),
+                Object::Node(agent) => {
+                    let stored = view.nodes.get(&agent).map(Arc::as_ref);
+                    let stored =
+                        stored.map(|node| StoredNode { hostname: node.hostname.clone(), joined_ms: node.joined.0 });
+                    (format!("nodes/{agent}"), stored.as_ref().map(to_json))
+                }
+            };
+            self.outbox.write(durable_core::ObjectWrite { key, value });
+        }
+    }
+}
+
+fn to_json(record: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(record).expect("the keys of all maps in records are text")
+}
+
+/// Stores an id as text.
+pub(crate) mod text {
+    use serde::{Deserialize, Deserializer, Serializer, de::Error};
+    use std::{fmt::Display, str::FromStr};
+
+    pub(crate) fn serialize<S: Serializer>(id: &impl Display, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(id)
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: FromStr<Err: Display>>(input: D) -> Result<T, D::Error> {
+        String::deserialize(input)?.parse().map_err(Error::custom)
+    }
+}
+
+/// Stores an optional agent id as text.
+pub(crate) mod optional_text {
+    use proto_types::AgentId;
+    use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+
+    pub(crate) fn serialize<S: Serializer>(id: &Option<AgentId>, serializer: S) -> Result<S::Ok, S::Error> {
+        id.as_ref().map(AgentId::as_str).serialize(serializer)
+    }
+
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<Option<AgentId>, D::Error> {
+        Option::<String>::deserialize(input)?.map(AgentId::new).transpose().map_err(Error::custom)
+    }
+}

@@ -1,0 +1,12 @@
+//! The core in a small world with a master, agents and engines.
+
+mod agent;
+mod claims;
+mod faults;
+mod names;
+mod nodes;
+mod placement;
+mod ports;
+mod scale;
+mod store;
+mod world;

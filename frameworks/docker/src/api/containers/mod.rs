@@ -1,0 +1,121 @@
+//! The endpoints below `/containers` and `/exec`. An engine only gets the full id of a container that the caller owns.
+
+mod away;
+mod create;
+mod exec;
+mod lifecycle;
+mod list;
+mod mounts;
+mod ports;
+mod references;
+
+pub(crate) use create::create;
+pub(crate) use exec::{Execs, exec, pass_exec};
+pub(crate) use lifecycle::{prune, remove, rename, restart, start, update};
+pub(crate) use list::{inspect, list, listed};
+
+use super::{Call, Failure};
+use crate::engines::Reply;
+use axum::{
+    Json,
+    body::Body,
+    extract::Request,
+    http::{Method, StatusCode, header},
+    response::{IntoResponse, Response},
+};
+use docker_front_core::{Command, Container, labels};
+use futures::future::join_all;
+use proto_types::AgentId;
+use serde_json::Value;
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use tokio::time::timeout;
+
+/// How long one agent may hold up an answer that is merged from several.
+const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// The caller's container with this name or id, if its agent serves requests.
+pub(crate) fn find(call: &Call, reference: &str) -> Result<Arc<Container>, Failure> {
+    let view = call.term.view();
+    let container = view.container(call.owner().as_str(), reference)?;
+    view.ready(&container.agent)?;
+    Ok(Arc::clone(container))
+}
+
+/// Passes a request on to the container's engine, and streams the answer.
+pub(crate) async fn pass(call: Call, mut request: Request) -> Result<Response, Failure> {
+    let container = find(&call, &call.name)?;
+    // Only an upload has a body.
+    if request.method() != Method::PUT {
+        *request.body_mut() = Body::empty();
+        request.headers_mut().remove(header::CONTENT_LENGTH);
+        request.headers_mut().remove(header::TRANSFER_ENCODING);
+    }
+    let request = call.retarget(request, &["containers", &container.id, call.action]);
+    let response = call.term.engines.pass(&container.agent, request).await?;
+    let is_fatal = call.param("signal").is_none_or(|signal| ["KILL", "SIGKILL", "9"].contains(&signal));
+    if (call.action == "stop" || call.action == "kill" && is_fatal) && response.status() == StatusCode::NO_CONTENT {
+        lifecycle::await_report_of_end(&call, &container).await;
+    }
+    Ok(response)
+}
+
+fn respond(reply: Reply) -> Response {
+    match reply.body {
+        Value::Null => reply.status.into_response(),
+        Value::String(message) => Failure::new(reply.status, message).into_response(),
+        body => (reply.status, Json(body)).into_response(),
+    }
+}
+
+fn succeeded(reply: Reply) -> Result<Value, Failure> {
+    if reply.status.is_success() { Ok(reply.body) } else { Err(Failure::new(reply.status, reply.message())) }
+}
+
+/// The engine's description of a container. The pool forgets a container that its engine does not know.
+async fn describe(call: &Call, container: &Container) -> Result<Value, Failure> {
+    let reply = call.term.engines.get(&container.agent, &call.url(&["containers", &container.id, "json"])).await?;
+    if reply.status == StatusCode::NOT_FOUND {
+        call.term.ask(Command::Removed(container.key.clone())).await?;
+    }
+    succeeded(reply)
+}
+
+/// Sends a request with filters to each agent that has containers of the caller. The filters are narrowed to those
+/// containers. An agent that does not answer has no reply.
+async fn ask_agents(call: &Call, method: Method, action: &str) -> Result<Vec<(AgentId, Option<Reply>)>, Failure> {
+    let (view, filters, owner) = (call.term.view(), call.filters()?, call.owner().as_str());
+    let mut agents: BTreeSet<&AgentId> = view.containers_of(owner).map(|container| &container.agent).collect();
+    if agents.is_empty() {
+        // An engine must still check the filters.
+        agents.extend(view.engines().next().map(|node| &node.id));
+    }
+    let ask = |agent: &AgentId| {
+        let (mut call, mut filters, agent, method) = (call.clone(), filters.clone(), agent.clone(), method.clone());
+        let own = [(labels::POOL, view.pool()), (labels::AGENT_ID, agent.as_str()), (labels::OWNER, owner)];
+        filters.entry("label".to_owned()).or_default().extend(own.map(|(key, value)| format!("{key}={value}")));
+        call.set_filters(&filters);
+        let (url, is_ready) = (call.url(&["containers", action]), view.ready(&agent).is_ok());
+        async move {
+            let limit = if method == Method::GET { MERGE_TIMEOUT } else { Duration::MAX };
+            let ask = || timeout(limit, call.term.engines.call(&agent, method, &url, None));
+            let reply = if is_ready { ask().await.ok().and_then(Result::ok) } else { None };
+            (agent, reply)
+        }
+    };
+    let asked: Vec<_> = agents.into_iter().map(ask).collect();
+    Ok(join_all(asked).await)
+}
+
+fn items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+/// Empty if the value is missing or no string.
+fn text(value: &Value) -> &str {
+    value.as_str().unwrap_or_default()
+}
+
+/// Whether this has the form of the ids of containers, commands and anonymous volumes.
+fn is_id(text: &str) -> bool {
+    text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}

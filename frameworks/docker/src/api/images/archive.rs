@@ -1,0 +1,272 @@
+//! Changes one file of a tar archive while the archive passes through: the Dockerfile of a build, or the names of saved
+//! images.
+
+use crate::api::Failure;
+use axum::body::Body;
+use bytes::Bytes;
+use futures::{TryStreamExt, stream};
+use serde_json::{Value, json};
+use std::{
+    io::{self, BufWriter, Read, Write},
+    path::{Component, Path, PathBuf},
+};
+use tar::{Archive, EntryType, Header};
+use tokio::{
+    io::AsyncRead,
+    runtime::Handle,
+    sync::{mpsc, oneshot},
+};
+use tokio_util::io::StreamReader;
+
+const BLOCK: u64 = 512;
+/// Where the header of a tar file has the word `ustar`.
+const MAGIC: std::ops::Range<usize> = 257..262;
+const CHUNK: usize = 64 << 10;
+/// The limit for the file that is changed, which is held in memory.
+const MAX_FILE: u64 = 4 << 20;
+const MANIFEST: &str = "manifest.json";
+/// Files from which an engine takes names and parents of images.
+const INDEXES: [&str; 5] = [MANIFEST, "repositories", "index.json", "oci-layout", "json"];
+
+/// Passes a body through `change`, uncompressed. If that fails, the new body breaks off and the receiver has the cause.
+pub(super) fn rewrite(
+    body: Body,
+    change: impl FnOnce(&mut dyn Read, &mut dyn Write) -> io::Result<()> + Send + 'static,
+) -> Result<(Body, oneshot::Receiver<io::Error>), Failure> {
+    let input = Blocking(Handle::current(), StreamReader::new(body.into_data_stream().map_err(io::Error::other)));
+    let (chunks, mut received) = mpsc::channel(4);
+    let (failed, cause) = oneshot::channel();
+    // A slow client must not hold a thread of the runtime's pool, which the store needs.
+    let thread = std::thread::Builder::new().name("archive".to_owned()).spawn(move || {
+        let mut output = BufWriter::with_capacity(CHUNK, Chunks(chunks.clone()));
+        let result = uncompressed(input).and_then(|mut input| {
+            change(&mut input, &mut output)?;
+            io::copy(&mut input.take(MAX_FILE), &mut io::sink())?;
+            output.flush()
+        });
+        if let Err(error) = result
+            && !chunks.is_closed()
+        {
+            let broken = io::Error::new(error.kind(), error.to_string());
+            let _ = failed.send(error);
+            let _ = chunks.blocking_send(Err(broken));
+        }
+    });
+    thread.map_err(|error| Failure::unavailable(format!("the front cannot start a thread: {error}")))?;
+    Ok((Body::from_stream(stream::poll_fn(move |context| received.poll_recv(context))), cause))
+}
+
+struct Blocking<R>(Handle, R);
+
+impl<R: AsyncRead + Unpin> Read for Blocking<R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        self.0.block_on(tokio::io::AsyncReadExt::read(&mut self.1, buffer))
+    }
+}
+
+struct Chunks(mpsc::Sender<io::Result<Bytes>>);
+
+impl Write for Chunks {
+    fn write(&mut self, data: &[u8]) -> io::Result<usize> {
+        self.0.blocking_send(Ok(Bytes::copy_from_slice(data))).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        Ok(data.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+fn uncompressed(mut input: impl Read + 'static) -> io::Result<Box<dyn Read>> {
+    let mut magic = [0; 2];
+    input.read_exact(&mut magic)?;
+    let input = io::Cursor::new(magic).chain(input);
+    Ok(if magic == [0x1f, 0x8b] { Box::new(flate2::read::MultiGzDecoder::new(input)) } else { Box::new(input) })
+}
+
+/// Copies a build's context, with the text of one file changed. A context in another format passes as it is.
+pub(super) fn change_file(
+    input: &mut dyn Read,
+    output: &mut dyn Write,
+    file: &Path,
+    change: impl Fn(&str) -> String,
+) -> io::Result<()> {
+    let mut start = Vec::new();
+    (&mut *input).take(BLOCK).read_to_end(&mut start)?;
+    let mut input = start.as_slice().chain(input);
+    if start.get(MAGIC) != Some(b"ustar") {
+        return io::copy(&mut input, output).map(drop);
+    }
+    for entry in Archive::new(input).entries()?.raw(true) {
+        let mut entry = entry?;
+        let mut header = entry.header().clone();
+        if header.entry_type().is_file() && entry.size() <= MAX_FILE && plain(&header.path()?) == plain(file) {
+            let mut data = Vec::new();
+            entry.read_to_end(&mut data)?;
+            let data = str::from_utf8(&data).map(|text| change(text).into_bytes()).unwrap_or(data);
+            header.set_size(data.len() as u64);
+            header.set_cksum();
+            append(output, &header, &mut data.as_slice())?;
+        } else {
+            append(output, &header, &mut entry)?;
+        }
+    }
+    finish(output)
+}
+
+/// Copies saved images, with their tags changed.
+///
+/// The result names images only in its last entry, which replaces whatever links have put in its place. All headers are
+/// written anew, so that an engine cannot read the archive differently.
+pub(super) fn rename_images(
+    input: &mut dyn Read,
+    output: &mut dyn Write,
+    rename: impl Fn(&str) -> io::Result<String>,
+) -> io::Result<()> {
+    let mut manifest = None;
+    for entry in Archive::new(input).entries()?.raw(true) {
+        let mut entry = entry?;
+        let (kind, path) = (entry.header().entry_type(), plain(&entry.header().path()?));
+        if kind.is_file() && path == Path::new(MANIFEST) {
+            manifest = Some(serde_json::from_reader::<_, Vec<Value>>(entry.take(MAX_FILE))?);
+        } else if INDEXES.iter().any(|index| path.ends_with(index)) {
+            continue;
+        } else if kind.is_file() {
+            append(output, &header(kind, &path, entry.size(), None)?, &mut entry)?;
+        } else if kind.is_symlink() && path.ends_with("layer.tar") {
+            // An engine saves a repeated layer as a link to the first.
+            let target = entry.header().link_name()?.unwrap_or_default();
+            append(output, &header(kind, &path, 0, Some(&target))?, &mut io::empty())?;
+        }
+    }
+    let manifest = manifest.ok_or_else(|| io::Error::other("it has no manifest.json, which `docker save` writes"))?;
+    let mut images = Vec::new();
+    for image in &manifest {
+        let tags = image["RepoTags"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let tags = tags.map(&rename).collect::<io::Result<Vec<_>>>()?;
+        images.push(json!({"Config": image["Config"], "Layers": image["Layers"], "RepoTags": tags}));
+    }
+    let data = serde_json::to_vec(&images)?;
+    append(output, &header(EntryType::Regular, Path::new(MANIFEST), data.len() as u64, None)?, &mut data.as_slice())?;
+    finish(output)
+}
+
+fn plain(path: &Path) -> PathBuf {
+    path.components().filter(|part| !matches!(part, Component::CurDir | Component::RootDir)).collect()
+}
+
+/// Fails for a path with `..`.
+fn header(kind: EntryType, path: &Path, size: u64, target: Option<&Path>) -> io::Result<Header> {
+    let mut header = Header::new_gnu();
+    header.set_entry_type(kind);
+    header.set_path(path)?;
+    header.set_size(size);
+    header.set_mode(0o644);
+    target.map(|target| header.set_link_name(target)).transpose()?;
+    header.set_cksum();
+    Ok(header)
+}
+
+// `tar::Builder` would end an archive properly when it is dropped after an error.
+fn append(output: &mut dyn Write, header: &Header, data: &mut dyn Read) -> io::Result<()> {
+    output.write_all(header.as_bytes())?;
+    let size = header.entry_size()?;
+    if io::copy(data, output)? != size {
+        return Err(io::Error::other("it ends in the middle of a file"));
+    }
+    io::copy(&mut io::repeat(0).take(size.next_multiple_of(BLOCK) - size), output).map(|_| ())
+}
+
+fn finish(output: &mut dyn Write) -> io::Result<()> {
+    output.write_all(&[0; 2 * BLOCK as usize])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proptest::prelude::*;
+
+    const SAVED: &str =
+        r#"[{"Config":"c.json","Layers":["a/layer.tar"],"RepoTags":["app:1"],"repotags":["b"],"Parent":"p"}]"#;
+
+    /// A text that starts with `->` makes a link.
+    fn archive(files: &[(&str, &str)]) -> Vec<u8> {
+        let mut archive = Vec::new();
+        for (path, text) in files {
+            let (kind, target, text) = match text.strip_prefix("->") {
+                Some(target) => (EntryType::Symlink, Some(Path::new(target)), ""),
+                None => (EntryType::Regular, None, *text),
+            };
+            let header = header(kind, Path::new(path), text.len() as u64, target).unwrap();
+            append(&mut archive, &header, &mut text.as_bytes()).unwrap();
+        }
+        finish(&mut archive).unwrap();
+        archive
+    }
+
+    fn renamed(mut archive: &[u8]) -> io::Result<Vec<u8>> {
+        let mut output = Vec::new();
+        rename_images(&mut archive, &mut output, |tag| Ok(format!("own/{tag}"))).map(|()| output)
+    }
+
+    #[test]
+    fn only_the_new_manifest_names_images() {
+        let layers = [("a/layer.tar", "data"), ("b/layer.tar", "->../a/layer.tar")];
+        let others = [("repositories", "{}"), ("index.json", "{}"), ("here", "->."), ("here/manifest.json", SAVED)];
+        let output = renamed(&archive(&[&[(MANIFEST, SAVED)], &layers[..], &others[..]].concat())).unwrap();
+        let mut entries = Archive::new(output.as_slice());
+        let last = entries.entries().unwrap().last().unwrap().unwrap();
+        let text = str::from_utf8(&output[last.raw_file_position() as usize..][..last.size() as usize]).unwrap();
+        let expected = json!([{"Config": "c.json", "Layers": ["a/layer.tar"], "RepoTags": ["own/app:1"]}]);
+        assert_eq!(serde_json::from_str::<Value>(text).unwrap(), expected);
+        assert_eq!(output, archive(&[layers[0], layers[1], (MANIFEST, text)]));
+    }
+
+    #[test]
+    fn a_link_is_no_manifest() {
+        let error = renamed(&archive(&[("other", SAVED), (MANIFEST, "->other")])).unwrap_err();
+        assert!(error.to_string().contains("no manifest.json"), "{error}");
+    }
+
+    #[tokio::test]
+    async fn a_compressed_context_passes_with_one_file_changed() {
+        let large = "x".repeat(10 * CHUNK + 1);
+        let mut compressed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
+        compressed.write_all(&archive(&[("a/Dockerfile", "a"), ("Dockerfile", "b"), ("large", &large)])).unwrap();
+        let (body, _) = rewrite(compressed.finish().unwrap().into(), |input, output| {
+            change_file(input, output, Path::new("./Dockerfile"), |text| text.repeat(600))
+        })
+        .unwrap();
+        let expected = archive(&[("a/Dockerfile", "a"), ("Dockerfile", &"b".repeat(600)), ("large", &large)]);
+        assert!(axum::body::to_bytes(body, usize::MAX).await.unwrap() == expected);
+    }
+
+    #[test]
+    fn a_context_in_another_format_passes() {
+        let (context, mut output) = (b"BZh9".repeat(300), Vec::new());
+        change_file(&mut context.as_slice(), &mut output, Path::new("Dockerfile"), str::to_owned).unwrap();
+        assert_eq!(output, context);
+    }
+
+    #[tokio::test]
+    async fn a_truncated_archive_breaks_off_with_its_cause() {
+        let truncated = archive(&[("file", &"x".repeat(1000))])[..1000].to_vec();
+        let copy =
+            |input: &mut dyn Read, output: &mut dyn Write| change_file(input, output, Path::new("a"), str::to_owned);
+        let (body, cause) = rewrite(truncated.into(), copy).unwrap();
+        assert!(axum::body::to_bytes(body, usize::MAX).await.is_err());
+        assert_eq!(cause.await.unwrap().to_string(), "it ends in the middle of a file");
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig { rng_seed: prop::test_runner::RngSeed::Fixed(1), ..Default::default() })]
+
+        #[test]
+        fn a_damaged_archive_never_keeps_a_tag(position in 0..2048usize, byte: u8) {
+            let mut damaged = archive(&[("a/layer.tar", "data"), (MANIFEST, SAVED)]);
+            damaged[position] = byte;
+            let output = renamed(&damaged).unwrap_or_default();
+            prop_assert!(!String::from_utf8_lossy(&output).contains("\"app:1"));
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! Builds. All go to one agent, which has the cache.
+
+use super::{BUILT_BY, archive, build_agent, dockerfile, find, names::Name, namespace, pass, upload};
+use crate::api::{Call, Failure};
+use axum::{extract::Request, response::Response};
+use docker_front_core::{Conditions, access};
+use serde::de::DeserializeOwned;
+use serde_json::json;
+use std::{collections::BTreeMap, path::PathBuf};
+use tokio::runtime::Handle;
+
+pub(super) fn needs_classic_builder() -> Failure {
+    Failure::forbidden("BuildKit needs the permission privileged; set DOCKER_BUILDKIT=0 to use the classic builder")
+}
+
+/// Serves `/grpc` and `/session`. The front cannot check these streams, which can set any tag and use the host's network.
+pub(crate) async fn buildkit(call: Call, request: Request) -> Result<Response, Failure> {
+    if !call.is_privileged() {
+        return Err(needs_classic_builder());
+    }
+    pass(&call, &build_agent(&call)?, request, &[call.action]).await
+}
+
+pub(crate) async fn build(mut call: Call, request: Request) -> Result<Response, Failure> {
+    if call.param("version") == Some("2") {
+        return buildkit(Call { action: "build", ..call }, request).await;
+    }
+    access::build(&call.caller, &call.query)?;
+    let mut arguments: BTreeMap<String, Option<String>> = json_parameter(&call, "buildargs")?;
+    let constraints: Vec<String> = (arguments.extract_if(.., |name, _| name.starts_with("constraint:")))
+        .map(|(name, value)| format!("{name}={}", value.unwrap_or_default()))
+        .collect();
+    let conditions = Conditions::parse(constraints.iter().map(String::as_str))?;
+    let agent = call.term.view().build_agent(&conditions)?.id.clone();
+    call.set_param("buildargs", Some(json!(arguments).to_string()));
+    keep_apart(&mut call)?;
+    if call.param("remote").is_some() {
+        return pass(&call, &agent, request, &["build"]).await;
+    }
+    let file = PathBuf::from(call.param("dockerfile").unwrap_or("Dockerfile"));
+    let arguments = arguments.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+    let (lookup, target, runtime) = (call.clone(), agent.clone(), Handle::current());
+    // The engine reports a base image that is missing in the end.
+    let stored = move |name: &str| {
+        runtime.block_on(async {
+            let image = find::find(&lookup, name).await.ok()?;
+            find::copy(&lookup, &image, &target).await.ok()?;
+            (image.tag.is_some() && image.name != name).then_some(image.name)
+        })
+    };
+    upload(&call, &agent, request, &["build"], move |input, output| {
+        archive::change_file(input, output, &file, |text| dockerfile::with_private_names(text, &arguments, &stored))
+    })
+    .await
+}
+
+/// Gives the build of a caller without `privileged` private tags, and a private cache.
+fn keep_apart(call: &mut Call) -> Result<(), Failure> {
+    let Some(namespace) = namespace(call) else { return Ok(()) };
+    // If any source is named, the builder only reuses the steps of the sources. Otherwise it would reuse a step of
+    // another user, who may have given it a different result.
+    let mut sources = vec![format!("{}none", namespace.prefix())];
+    for source in json_parameter::<Vec<String>>(call, "cachefrom")? {
+        sources.extend(super::engine_names(call, &source));
+    }
+    for (_, tag) in call.query.iter_mut().filter(|(name, tag)| name == "t" && !tag.is_empty()) {
+        *tag = namespace.stored(&Name::from_parameters(tag, "")?).tagged();
+        sources.push(tag.clone());
+    }
+    let mut labels: BTreeMap<String, String> = json_parameter(call, "labels")?;
+    labels.insert(BUILT_BY.to_owned(), call.owner().to_string());
+    call.set_param("labels", Some(json!(labels).to_string()));
+    call.set_param("cachefrom", Some(json!(sources).to_string()));
+    Ok(())
+}
+
+fn json_parameter<T: DeserializeOwned + Default>(call: &Call, name: &str) -> Result<T, Failure> {
+    let value = serde_json::from_str::<Option<T>>(call.param(name).unwrap_or("null"));
+    Ok(value.map_err(|error| Failure::invalid(format!("{name}: {error}")))?.unwrap_or_default())
+}

@@ -1,0 +1,107 @@
+//! The images of all engines as one list.
+
+use super::{BUILT_BY, find, namespace, visible_names};
+use crate::api::{
+    Call, Failure,
+    records::{success, text},
+};
+use axum::{
+    Json,
+    extract::Request,
+    http::Method,
+    response::{IntoResponse, Response},
+};
+use serde_json::Value;
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+};
+
+/// What older engines list for an image without a tag.
+const NO_TAG: &str = "<none>:<none>";
+
+pub(crate) async fn list(mut call: Call, _: Request) -> Result<Response, Failure> {
+    let mut filters = call.filters()?;
+    // docker-py still sends a name in this old parameter.
+    if let Some(pattern) = call.param("filter") {
+        filters.entry("reference".to_owned()).or_default().push(pattern.to_owned());
+    }
+    if let Some((namespace, patterns)) = namespace(&call).zip(filters.get_mut("reference")) {
+        patterns.extend(patterns.clone().iter().map(|pattern| namespace.pattern(pattern)));
+    }
+    call.set_param("filter", None);
+    call.set_filters(&filters);
+    Ok(Json(shown(&call, merged(&call).await?)).into_response())
+}
+
+/// The caller's images for `docker system df`.
+pub(crate) async fn usage(call: &Call) -> Result<Vec<Value>, Failure> {
+    let call = Call { query: Vec::new(), ..call.clone() };
+    let mut images = shown(&call, merged(&call).await?);
+    // Engines only count these in their own `df`, which reads every volume and container.
+    for image in &mut images {
+        (image["SharedSize"], image["Containers"]) = ((-1).into(), (-1).into());
+    }
+    Ok(images)
+}
+
+pub(super) fn tags(image: &Value) -> impl Iterator<Item = &str> {
+    image["RepoTags"].as_array().into_iter().flatten().filter_map(Value::as_str).filter(|tag| *tag != NO_TAG)
+}
+
+/// All images that fit the query, newest first, with the names that the engines store. Old copies are left out.
+pub(super) async fn merged(call: &Call) -> Result<Vec<Value>, Failure> {
+    let (mut lists, mut failure) = (Vec::new(), None);
+    for (_, reply) in call.term.engines.all(Method::GET, &call.url(&["images", "json"])).await {
+        match reply.map_err(Failure::from).and_then(success) {
+            Ok(Value::Array(list)) => lists.push(list),
+            answer => failure = answer.err(),
+        }
+    }
+    if let Some(failure) = failure.filter(|_| lists.is_empty()) {
+        return Err(failure);
+    }
+    let (mut images, mut versions) = (BTreeMap::new(), BTreeMap::<String, BTreeSet<String>>::new());
+    for image in lists.into_iter().flatten() {
+        let id = text(&image, "Id").unwrap_or_default().to_owned();
+        for tag in tags(&image) {
+            versions.entry(tag.to_owned()).or_default().insert(id.clone());
+        }
+        // A copy has no digests.
+        if image["RepoDigests"].as_array().is_some_and(|all| !all.is_empty()) || !images.contains_key(&id) {
+            images.insert(id, image);
+        }
+    }
+    let mut names = BTreeMap::<String, Vec<String>>::new();
+    for (tag, ids) in versions {
+        let current = if ids.len() > 1 { find::locate(call, &tag).await?.map(|image| image.id) } else { None };
+        for id in ids {
+            let is_current = current.as_ref().is_none_or(|current| *current == id);
+            names.entry(id).or_default().extend(is_current.then(|| tag.clone()));
+        }
+    }
+    images.retain(|id, image| {
+        let Some(names) = names.get(id) else { return true };
+        image["RepoTags"] = names.clone().into();
+        !names.is_empty()
+    });
+    let mut images: Vec<Value> = images.into_values().collect();
+    images.sort_by_key(|image| Reverse(image["Created"].as_i64()));
+    Ok(images)
+}
+
+/// Keeps what the caller may see, under the caller's names. A private tag hides the shared one of the same name.
+fn shown(call: &Call, mut images: Vec<Value>) -> Vec<Value> {
+    let Some(namespace) = namespace(call) else { return images };
+    let own: BTreeSet<String> = images.iter().flat_map(tags).filter_map(|tag| namespace.own(tag)).collect();
+    images.retain_mut(|image| {
+        if tags(image).next().is_none() {
+            return image["Labels"][BUILT_BY] == call.owner().as_str();
+        }
+        let names = visible_names(call, &tags(image).filter(|tag| !own.contains(*tag)).collect());
+        let is_visible = !names.is_empty();
+        image["RepoTags"] = names.into();
+        is_visible
+    });
+    images
+}

@@ -1,0 +1,125 @@
+//! Merges the events of all engines. A stream goes on when agents join, leave and return.
+
+use super::visible::{Visible, translate_filters};
+use crate::api::{Call, Failure};
+use axum::{
+    body::Body,
+    extract::Request,
+    http::header,
+    response::{IntoResponse, Response},
+};
+use futures::{StreamExt, TryStreamExt, future::join_all, stream};
+use proffer_client::datetime;
+use proto_types::AgentId;
+use serde_json::Value;
+use std::{collections::BTreeSet, convert::Infallible, future::ready, io, time::Duration};
+use tokio::{io::AsyncBufReadExt, sync::mpsc, task::JoinSet};
+use tokio_util::io::StreamReader;
+
+/// Events that may wait for a slow client. Then its streams from the engines wait too.
+const WAITING_MAX: usize = 64;
+
+/// Before an engine whose stream has ended is asked again.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+const NANOS: u64 = 1_000_000_000;
+
+type Sender = mpsc::Sender<(AgentId, Value)>;
+
+pub(in crate::api) async fn events(mut call: Call, _: Request) -> Result<Response, Failure> {
+    translate_filters(&mut call)?;
+    let begun_ms = datetime::now();
+    let agents: Vec<AgentId> = call.term.view().engines().map(|node| node.id.clone()).collect();
+    // Clients act as soon as they have the head of the answer, so the engines must be listening by then.
+    let answers = join_all(agents.iter().map(|agent| subscribe(&call, agent))).await;
+    let mut opened = Vec::new();
+    for (agent, answer) in agents.into_iter().zip(answers) {
+        match answer {
+            Some(refusal) if !refusal.status().is_success() => return Ok(refusal),
+            answer => opened.push((agent, answer)),
+        }
+    }
+    if call.param("since").is_none() {
+        call.set_param("since", Some(timestamp(begun_ms * 1_000_000)));
+    }
+    let is_past = until_ms(&call).is_some_and(|until| until <= begun_ms);
+    let (sender, mut receiver) = mpsc::channel(WAITING_MAX);
+    tokio::spawn(call.term.over().run_until_cancelled_owned(follow_all(call.clone(), opened, sender)));
+    let mut visible = Visible::new(call);
+    let events = stream::poll_fn(move |context| receiver.poll_recv(context))
+        .filter_map(move |(agent, event)| ready(visible.show(&agent, event)));
+    let events = if is_past {
+        // An engine only remembers its last few hundred events.
+        let mut all: Vec<Value> = events.collect().await;
+        all.sort_by_key(|event| event["timeNano"].as_u64());
+        stream::iter(all).boxed()
+    } else {
+        events.boxed()
+    };
+    let lines = events.map(|event| Ok::<_, Infallible>(format!("{event}\n")));
+    Ok(([(header::CONTENT_TYPE, "application/json")], Body::from_stream(lines)).into_response())
+}
+
+async fn subscribe(call: &Call, agent: &AgentId) -> Option<Response> {
+    call.term.engines.send(agent, call.retarget(Request::default(), &["events"])).await.ok()
+}
+
+/// Follows each agent until the client has gone, or until the time in `until`.
+async fn follow_all(call: Call, opened: Vec<(AgentId, Option<Response>)>, sender: Sender) {
+    let (mut followed, mut followers, mut views) = (BTreeSet::new(), JoinSet::new(), call.term.views());
+    for (agent, answer) in opened {
+        followed.insert(agent.clone());
+        followers.spawn(follow(call.clone(), agent, answer, sender.clone()));
+    }
+    views.mark_changed();
+    loop {
+        tokio::select! {
+            () = sender.closed() => return,
+            ended = followers.join_next(), if call.param("until").is_some() => {
+                if ended.is_none() {
+                    return;
+                }
+            }
+            Ok(()) = views.changed() => {}
+        }
+        for node in call.term.view().engines().filter(|node| followed.insert(node.id.clone())) {
+            followers.spawn(follow(call.clone(), node.id.clone(), None, sender.clone()));
+        }
+    }
+}
+
+/// Sends one engine's events. After a break, it asks for those since the last one.
+async fn follow(mut call: Call, agent: AgentId, mut opened: Option<Response>, sender: Sender) {
+    loop {
+        if opened.is_none() {
+            opened = subscribe(&call, &agent).await.filter(|answer| answer.status().is_success());
+        }
+        if let Some(answer) = opened.take() {
+            let mut lines = StreamReader::new(answer.into_body().into_data_stream().map_err(io::Error::other)).lines();
+            while let Ok(Some(line)) = lines.next_line().await {
+                let Ok(event) = serde_json::from_str::<Value>(&line) else { continue };
+                if let Some(nanos) = event["timeNano"].as_u64() {
+                    call.set_param("since", Some(timestamp(nanos.saturating_add(1))));
+                }
+                if sender.send((agent.clone(), event)).await.is_err() {
+                    return;
+                }
+            }
+        }
+        if until_ms(&call).is_some_and(|until| until <= datetime::now()) {
+            return;
+        }
+        tokio::time::sleep(RETRY_PAUSE).await;
+    }
+}
+
+/// Engines have checked the form, which is seconds with an optional fraction.
+fn until_ms(call: &Call) -> Option<u64> {
+    let until = call.param("until")?;
+    let seconds: u64 = until.split('.').next()?.parse().unwrap_or_default();
+    Some(seconds.saturating_mul(1000))
+}
+
+fn timestamp(nanos: u64) -> String {
+    format!("{}.{:09}", nanos / NANOS, nanos % NANOS)
+}

@@ -1,0 +1,119 @@
+//! The endpoints that describe the pool as one engine.
+
+mod events;
+mod visible;
+
+pub(super) use events::events;
+
+use super::{Call, Failure, containers, images, volumes};
+use axum::{
+    Json,
+    extract::Request,
+    response::{IntoResponse, Response},
+};
+use docker_front_core::{Conditions, ContainerState, Node, View};
+use proto_types::release::VERSION;
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+
+pub(super) async fn ping(call: Call, _: Request) -> Result<Response, Failure> {
+    let view = call.term.view();
+    let (major, minor) = oldest_engine(&view)?.engine.api_version().unwrap_or_default();
+    let version = [("api-version", format!("{major}.{minor}"))];
+    let headers = [
+        ("ostype", "linux"),
+        ("docker-experimental", "false"),
+        // The front cannot check what BuildKit is asked to do.
+        ("builder-version", if call.is_privileged() { "2" } else { "1" }),
+        ("swarm", "inactive"),
+        ("cache-control", "no-cache, no-store, must-revalidate"),
+    ];
+    Ok((version, headers, "OK").into_response())
+}
+
+pub(super) async fn version(call: Call, _: Request) -> Result<Response, Failure> {
+    let view = call.term.view();
+    let mut version = object(&oldest_engine(&view)?.engine.version);
+    if let Some((major, minor)) = view.engines().filter_map(|node| node.engine.min_api_version()).max() {
+        version["MinAPIVersion"] = format!("{major}.{minor}").into();
+    }
+    if let Some(components) = version["Components"].as_array_mut() {
+        components.push(json!({"Name": "Proffer", "Version": VERSION}));
+    }
+    Ok(Json(version).into_response())
+}
+
+pub(super) async fn info(call: Call, _: Request) -> Result<Response, Failure> {
+    let view = call.term.view();
+    let mut info = object(&oldest_engine(&view)?.engine.info);
+    let states: Vec<ContainerState> = view.containers_of(call.owner().as_str()).map(|one| one.state).collect();
+    let count = |wanted: &[ContainerState]| states.iter().filter(|state| wanted.contains(state)).count();
+    let (running, paused) =
+        (count(&[ContainerState::Running, ContainerState::Restarting]), count(&[ContainerState::Paused]));
+    // Agents may share an engine. Its id alone is not enough, because cloned machines have the same.
+    let identity = |info: &Value| ["ID", "Name", "DockerRootDir"].map(|key| info[key].to_string());
+    let engines: BTreeMap<_, _> = view.engines().map(|node| (identity(&node.engine.info), &node.engine.info)).collect();
+    let sum = |key: &str| engines.values().filter_map(|info| info[key].as_u64()).sum::<u64>();
+    let mut agents: Vec<[String; 2]> =
+        view.nodes.values().map(|node| [node.hostname.clone(), describe(node)]).collect();
+    agents.sort();
+    let of_pool = [
+        ("ID", json!(view.pool())),
+        ("Name", json!(call.term.name)),
+        ("Containers", json!(states.len())),
+        ("ContainersRunning", json!(running)),
+        ("ContainersPaused", json!(paused)),
+        ("ContainersStopped", json!(states.len() - running - paused)),
+        ("Images", json!(images::usage(&call).await?.len())),
+        ("NCPU", json!(sum("NCPU"))),
+        ("MemTotal", json!(sum("MemTotal"))),
+        ("DriverStatus", json!(agents)),
+        ("SystemTime", json!(proffer_client::datetime::show(proffer_client::datetime::now()))),
+        ("Swarm", json!({"NodeID": "", "NodeAddr": "", "LocalNodeState": "inactive", "ControlAvailable": false})),
+        (
+            "Warnings",
+            view.nodes.values().filter_map(|node| node.trouble()).map(|why| format!("WARNING: {why}")).collect(),
+        ),
+    ];
+    for (key, value) in of_pool {
+        info[key] = value;
+    }
+    Ok(Json(info).into_response())
+}
+
+pub(super) async fn disk_usage(call: Call, _: Request) -> Result<Response, Failure> {
+    let query = ["all", "size"].map(|name| (name.to_owned(), "1".to_owned())).to_vec();
+    let with_sizes = Call { query, ..call.clone() };
+    let (containers, images) = tokio::try_join!(containers::listed(&with_sizes), images::usage(&call))?;
+    let volumes = volumes::usage(&call);
+    let layers: u64 = images.iter().filter_map(|image| image["Size"].as_u64()).sum();
+    let usage =
+        json!({"LayersSize": layers, "Images": images, "Containers": containers, "Volumes": volumes, "BuildCache": []});
+    Ok(Json(usage).into_response())
+}
+
+/// Checks a login at a registry. The client stores it, and sends it with each pull.
+pub(super) async fn auth(call: Call, request: Request) -> Result<Response, Failure> {
+    let agent = call.term.view().build_agent(&Conditions::default())?.id.clone();
+    Ok(call.term.engines.pass(&agent, call.retarget(request, &["auth"])).await?)
+}
+
+/// The agent whose engine decides the pool's version of the API.
+fn oldest_engine(view: &View) -> Result<&Node, Failure> {
+    match view.engines().min_by_key(|node| node.engine.api_version()) {
+        Some(node) => Ok(node),
+        None => Err(view.no_engine().into()),
+    }
+}
+
+/// A copy to which keys can be added, whatever an engine has answered.
+fn object(value: &Value) -> Value {
+    value.as_object().cloned().unwrap_or_default().into()
+}
+
+fn describe(node: &Node) -> String {
+    let version = node.engine.version["Version"].as_str().unwrap_or_default();
+    node.trouble().unwrap_or_else(|| {
+        format!("ready, Docker {version}, {}", proto_types::wording::count(node.claims as u64, "claim"))
+    })
+}

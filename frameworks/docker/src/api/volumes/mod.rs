@@ -1,0 +1,180 @@
+//! Named volumes. A volume is only a record until its first container, and stays on that container's agent.
+
+use super::{
+    Call, Failure,
+    records::{self, Listed, object, success, text},
+};
+use axum::{
+    Json,
+    extract::Request,
+    http::{Method, StatusCode},
+    response::{IntoResponse, Response},
+};
+use docker_front_core::{Answer, Command, Volume, access};
+use proto_types::AgentId;
+use serde_json::{Value, json};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// The file systems of the driver `local` that show the same data on all machines.
+const SHARED_TYPES: [&str; 5] = ["nfs", "nfs4", "cifs", "ceph", "glusterfs"];
+
+/// Creates the caller's volume at an agent's engine, unless it is there.
+pub(crate) async fn ensure(call: &Call, volume: &Volume, agent: &AgentId) -> Result<(), Failure> {
+    // An engine answers with the existing volume, if it has one of that name.
+    let body = records::labelled(call, &volume.name, &volume.body);
+    let reply = call.term.engines.call(agent, Method::POST, "/volumes/create", Some(&body)).await?;
+    let details = success(reply).map_err(records::never_not_found)?;
+    if may_use(call, &details) {
+        return Ok(());
+    }
+    Err(records::name_is_taken(call, "volume", &volume.name, agent))
+}
+
+fn may_use(call: &Call, details: &Value) -> bool {
+    call.is_privileged() || records::is_own(call, details)
+}
+
+/// Records a volume with the checked body of its creation, unless the caller has one of that name.
+pub(crate) async fn find_or_create(call: &Call, name: &str, body: Value) -> Result<Arc<Volume>, Failure> {
+    let (owner, name) = (call.owner().to_string(), name.to_owned());
+    let is_shared = text(&body["DriverOpts"], "type").is_some_and(|kind| SHARED_TYPES.contains(&kind));
+    match call.term.ask(Command::CreateVolume { owner, name, is_shared, body }).await? {
+        Answer::Volume(volume) => Ok(volume),
+        _ => Err(Failure::internal("the volume was not recorded")),
+    }
+}
+
+pub(crate) async fn create(call: Call, request: Request) -> Result<Response, Failure> {
+    let body = access::volume(&call.caller, &super::body(request).await?)?;
+    let name = text(&body, "Name").unwrap_or_default().to_owned();
+    let is_new = call.term.view().volume(call.owner().as_str(), &name).is_err();
+    let volume = find_or_create(&call, &name, body).await?;
+    if let Some(agent) = volume.agent.as_ref().filter(|_| is_new)
+        && let Err(failure) = ensure(&call, &volume, agent).await
+    {
+        if call.term.view().volume_user(&volume.name).is_none() {
+            call.term.ask(Command::RemoveVolume(volume.name.clone())).await?;
+        }
+        return Err(failure);
+    }
+    Ok((StatusCode::CREATED, Json(describe(&call, &volume))).into_response())
+}
+
+pub(crate) async fn list(call: Call, _: Request) -> Result<Response, Failure> {
+    let volumes = records::filter(&call, &["name", "label", "driver", "dangling"], listed(&call))?;
+    Ok(Json(json!({"Volumes": volumes, "Warnings": null})).into_response())
+}
+
+/// The caller's volumes for `docker system df`. Their sizes are unknown.
+pub(crate) fn usage(call: &Call) -> Vec<Value> {
+    let with_usage = |Listed { mut details, is_used, .. }| {
+        details["UsageData"] = json!({"Size": -1, "RefCount": u8::from(is_used)});
+        details
+    };
+    listed(call).into_iter().map(with_usage).collect()
+}
+
+pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure> {
+    let volume = call.term.view().volume(call.owner().as_str(), &call.name)?.clone();
+    let mut shown = describe(&call, &volume);
+    if let Some(agent) = &volume.agent
+        && let Ok(Some(details)) = records::inspect(&call, agent, &call.path(&["volumes", &volume.name])).await
+        && may_use(&call, &details)
+    {
+        shown["Mountpoint"] = details["Mountpoint"].clone();
+    }
+    Ok(Json(shown).into_response())
+}
+
+pub(crate) async fn remove(call: Call, _: Request) -> Result<Response, Failure> {
+    match delete(&call, &call.name).await {
+        Err(failure) if failure.status != StatusCode::NOT_FOUND || !call.flag("force") => Err(failure),
+        _ => Ok(StatusCode::NO_CONTENT.into_response()),
+    }
+}
+
+pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
+    let mut filters = call.filters()?;
+    let all = filters.remove("all").unwrap_or_default().iter().any(|value| value == "true" || value == "1");
+    // Since version 1.42 of the API, named volumes stay unless the client asks for all.
+    let minor = call.version.strip_prefix("/v1.").and_then(|minor| minor.parse().ok());
+    let all = all || minor.or(call.term.view().api_version().map(|(_, minor)| minor)).is_some_and(|minor| minor < 42);
+    let unused = listed(&call).into_iter().filter(|volume| !volume.is_used).collect();
+    let mut deleted = Vec::new();
+    for volume in records::filter(&call, &["label", "label!", "all"], unused)? {
+        let name = text(&volume, "Name").unwrap_or_default();
+        if (all || is_anonymous(name)) && delete(&call, name).await.is_ok() {
+            deleted.push(name.to_owned());
+        }
+    }
+    if call.is_privileged() && filters.is_empty() {
+        deleted.extend(prune_anonymous(&call).await);
+    }
+    Ok(Json(json!({"VolumesDeleted": deleted, "SpaceReclaimed": 0})).into_response())
+}
+
+/// Removes the volumes that engines have made for containers that are gone. They have no owner.
+async fn prune_anonymous(call: &Call) -> Vec<String> {
+    let (engines, mut deleted) = (&call.term.engines, Vec::new());
+    for (agent, reply) in engines.all(Method::GET, "/volumes").await {
+        let Ok(reply) = reply else { continue };
+        for name in reply.body["Volumes"].as_array().into_iter().flatten().filter_map(|one| text(one, "Name")) {
+            if is_anonymous(name) && !call.term.view().volumes.contains_key(name) {
+                // An engine refuses a volume in use.
+                let reply = engines.call(&agent, Method::DELETE, &call.path(&["volumes", name]), None).await;
+                deleted.extend(reply.is_ok_and(|reply| reply.status.is_success()).then(|| name.to_owned()));
+            }
+        }
+    }
+    deleted
+}
+
+fn is_anonymous(name: &str) -> bool {
+    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+async fn delete(call: &Call, reference: &str) -> Result<(), Failure> {
+    let view = call.term.view();
+    let volume = view.volume(call.owner().as_str(), reference)?;
+    if let Some(container) = view.volume_user(&volume.name) {
+        return Err(Failure::conflict(format!("remove {}: volume is in use - [{}]", volume.name, container.id)));
+    }
+    let is_there = |agent: &&AgentId| match &volume.agent {
+        Some(pinned) => pinned == *agent,
+        None => volume.is_shared && view.ready(agent).is_ok(),
+    };
+    let agents: Vec<&AgentId> = view.nodes.keys().filter(is_there).collect();
+    let path = call.path(&["volumes", &volume.name]);
+    for agent in agents {
+        view.ready(agent)?;
+        if records::inspect(call, agent, &path).await?.is_some_and(|details| may_use(call, &details)) {
+            success(call.term.engines.call(agent, Method::DELETE, &path, None).await?)?;
+        }
+    }
+    call.term.ask(Command::RemoveVolume(volume.name.clone())).await?;
+    Ok(())
+}
+
+fn listed(call: &Call) -> Vec<Listed> {
+    let view = call.term.view();
+    let used: BTreeSet<&String> = view.containers.values().flat_map(|container| &container.volumes).collect();
+    (view.volumes_of(call.owner().as_str()))
+        .map(|volume| Listed {
+            details: describe(call, volume),
+            is_used: used.contains(&volume.name),
+            is_builtin: false,
+        })
+        .collect()
+}
+
+fn describe(call: &Call, volume: &Volume) -> Value {
+    json!({
+        "Name": volume.name,
+        "Driver": text(&volume.body, "Driver").unwrap_or("local"),
+        "Mountpoint": "",
+        "CreatedAt": records::time(volume.created_ms),
+        "Labels": records::shown_labels(call, &volume.body, volume.agent.as_ref()),
+        "Options": object(&volume.body["DriverOpts"]),
+        "Scope": "local",
+    })
+}

@@ -1,0 +1,164 @@
+//! The engines of the agents, as the front reaches them through tunnels.
+//!
+//! Paths include the query, and go to the engine as they are: the caller adds `/v1.NN` and encodes what users wrote.
+
+mod accept;
+mod http;
+mod links;
+
+pub(crate) use http::{Reply, exchange, json_request};
+pub(crate) use links::Setup;
+
+use crate::{
+    api::Failure,
+    tunnel::{Stream, Target},
+};
+use axum::{
+    body::Body,
+    http::{HeaderMap, HeaderValue, Method, Request, Response, StatusCode, Uri, Version, header},
+};
+use hyper::upgrade::OnUpgrade;
+use hyper_util::rt::TokioIo;
+use links::Links;
+use proffer_server::gate::Hold;
+use proto_types::AgentId;
+use serde_json::Value;
+use std::{error::Error as _, io, sync::Arc, time::Duration};
+use tokio::{io::AsyncReadExt, time::timeout};
+
+/// How long one agent may hold up an answer that is merged from all.
+const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
+
+const PATH_BYTES_MAX: u64 = 4096;
+
+/// The engines during one term. Cheap to clone.
+#[derive(Clone)]
+pub(crate) struct Engines(Arc<Links>);
+
+/// Why an engine gave no answer. Each case is a 503.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum Error {
+    #[error("agent {0} is away; try again when it is back")]
+    Away(AgentId),
+    #[error("the Docker engine of agent {0} does not answer")]
+    Engine(AgentId),
+    #[error("the request to the Docker engine of agent {0} failed: {cause}", cause = proffer_client::exit::chain(.1))]
+    Broken(AgentId, io::Error),
+}
+
+impl Error {
+    fn of(agent: &AgentId, error: io::Error) -> Self {
+        let cause = error.get_ref().and_then(|inner| inner.downcast_ref::<hyper::Error>()?.source()?.downcast_ref());
+        match cause.map(io::Error::kind) {
+            Some(io::ErrorKind::ConnectionRefused) => Self::Engine(agent.clone()),
+            _ => Self::Broken(agent.clone(), error),
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        Self::unavailable(error.to_string())
+    }
+}
+
+impl std::fmt::Debug for Engines {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_tuple("Engines").field(&self.agents()).finish()
+    }
+}
+
+impl Engines {
+    pub(crate) async fn get(&self, agent: &AgentId, path: &str) -> Result<Reply, Error> {
+        self.call(agent, Method::GET, path, None).await
+    }
+
+    /// Sends JSON, and reads the whole answer. It waits for as long as the engine takes.
+    pub(crate) async fn call(
+        &self,
+        agent: &AgentId,
+        method: Method,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Reply, Error> {
+        let failed = |error| Error::of(agent, error);
+        let response = self.send(agent, json_request(method, path, body).map_err(failed)?).await?;
+        Reply::read(response).await.map_err(failed)
+    }
+
+    /// Asks all linked agents at once. An engine that hangs counts as one that does not answer.
+    pub(crate) async fn all(&self, method: Method, path: &str) -> Vec<(AgentId, Result<Reply, Error>)> {
+        let method = &method;
+        let ask = |agent: AgentId| async move {
+            let reply = timeout(MERGE_TIMEOUT, self.call(&agent, method.clone(), path, None)).await;
+            let reply = reply.unwrap_or_else(|_| Err(Error::Engine(agent.clone())));
+            (agent, reply)
+        };
+        futures::future::join_all(self.agents().into_iter().map(ask)).await
+    }
+
+    /// Sends a request, and returns when the answer's head has arrived. Both bodies are streamed. The caller's
+    /// credentials stay here. A changed body must come without the old `Content-Length`.
+    pub(crate) async fn send(&self, agent: &AgentId, mut request: Request<Body>) -> Result<Response<Body>, Error> {
+        let stream = self.stream(agent, &Target::Engine)?;
+        *request.uri_mut() = request.uri().path_and_query().cloned().map_or_else(Uri::default, Uri::from);
+        *request.version_mut() = Version::HTTP_11;
+        let headers = request.headers_mut();
+        for name in [header::AUTHORIZATION, header::COOKIE, header::EXPECT] {
+            headers.remove(name);
+        }
+        headers.insert(header::HOST, HeaderValue::from_static("docker"));
+        let mut response = exchange(stream, request).await.map_err(|error| Error::of(agent, error))?;
+        if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+            remove_framing(response.headers_mut());
+        }
+        Ok(response)
+    }
+
+    /// Like [`Self::send`], and joins both connections if the engine upgrades. The request must keep its extensions.
+    pub(crate) async fn pass(&self, agent: &AgentId, mut request: Request<Body>) -> Result<Response<Body>, Error> {
+        let client = request.extensions_mut().remove::<OnUpgrade>();
+        let hold = request.extensions_mut().remove::<Hold>().unwrap_or_default();
+        let mut response = self.send(agent, request).await?;
+        if let Some(client) = client.filter(|_| response.status() == StatusCode::SWITCHING_PROTOCOLS) {
+            let engine = hyper::upgrade::on(&mut response);
+            tokio::spawn(async move {
+                tokio::select! {
+                    _ = join(client, engine) => {}
+                    () = hold.lost() => {}
+                }
+            });
+        }
+        Ok(response)
+    }
+
+    /// Opens a `docker.sock` for the container with this key, and returns its path on the agent. Its clients reach the
+    /// front. It exists until the container is removed.
+    pub(crate) async fn socket_for(&self, agent: &AgentId, key: &str) -> Result<String, Error> {
+        let mut path = String::new();
+        let mut stream = self.stream(agent, &Target::Socket(key.to_owned()))?.take(PATH_BYTES_MAX);
+        let cause = |_| io::Error::other("the node executor cannot open a docker.sock; its log says why");
+        stream.read_to_string(&mut path).await.map_err(|error| Error::Broken(agent.clone(), cause(error)))?;
+        Ok(path)
+    }
+
+    /// Connects to a port that a container publishes. The stream fails unless the container runs and has the port.
+    pub(crate) fn connect_port(&self, agent: &AgentId, container: &str, port: u16) -> Result<Stream, Error> {
+        self.stream(agent, &Target::Port(container.to_owned(), port))
+    }
+}
+
+/// The client's connection has its own.
+fn remove_framing(headers: &mut HeaderMap) {
+    headers.remove(header::CONNECTION);
+    headers.remove(header::TRANSFER_ENCODING);
+}
+
+async fn join(client: OnUpgrade, engine: OnUpgrade) -> Option<()> {
+    let (client, engine) = tokio::try_join!(client, engine).ok()?;
+    let parts = engine.downcast::<TokioIo<Stream>>().ok()?;
+    let mut stream = parts.io.into_inner();
+    stream.unread(&parts.read_buf);
+    stream.relay(TokioIo::new(client)).await;
+    Some(())
+}

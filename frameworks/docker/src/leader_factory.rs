@@ -1,0 +1,71 @@
+//! Starts the driver and its background tasks when this instance becomes the leader.
+
+use crate::{
+    Options,
+    api::{Execs, InFlight},
+    driver::{DockerShell, Message},
+    engines::{Engines, Setup},
+    ports::Ports,
+    term::Term,
+};
+use coordination::Objects;
+use docker_front_core::{Input, NodeReport, Pool, Publish};
+use durable_core::Machine;
+use framework_durable::{DurableCore, Error, Inbox, Instance, LeaderFactory, NewTerm};
+use proffer_framework::Framework;
+use proto_types::AgentId;
+use std::{sync::Arc, time::Duration};
+use tokio::sync::mpsc;
+
+/// How long an answer may take besides its wait for room, including the time to store it.
+const TIMEOUT: Duration = Duration::from_secs(30);
+
+pub(crate) struct DockerLeaderFactory {
+    pub(crate) options: Options,
+}
+
+impl LeaderFactory for DockerLeaderFactory {
+    type Shell = DockerShell;
+
+    fn begin_term(
+        &self,
+        instance: &Instance<Term>,
+        objects: Objects,
+    ) -> Result<(NewTerm<DockerShell>, Framework), Error> {
+        let (options, config) = (&self.options, self.options.core());
+        let builder = instance.framework(&options.instance, objects.epoch().0).roles([&options.role]);
+        let framework = builder.build().map_err(Error::Framework)?;
+        let stored = objects.list("").map(|(key, object)| (key, &*object.value));
+        let core = Pool::recover(config.clone(), stored, framework_durable::now())
+            .map_err(|error| Error::Stored(error.into()))?;
+        let (common, messages) = framework_durable::Term::new(core.view(), framework.handle(), config.wait + TIMEOUT);
+        let durable = DurableCore::new(core, objects, framework.handle());
+        let (engines, reports) = Engines::new(Setup {
+            address: instance.leadership.address().to_owned(),
+            keyring: Arc::clone(instance.member.credential().keyring()),
+            executor: config.executor_id,
+            stop: common.over(),
+        });
+        let ip = (options.publish == Publish::Front).then_some(instance.bound.ip());
+        let term = Arc::new(Term {
+            ports: Ports::start(engines.clone(), common.views(), ip, common.over()),
+            common,
+            engines,
+            in_flight: InFlight::default(),
+            execs: Execs::default(),
+            name: options.instance.framework_name.clone(),
+            defaults: config.defaults,
+            names: options.names,
+        });
+        tokio::spawn(term.over().run_until_cancelled_owned(forward(reports, term.inbox().clone())));
+        let owners = Box::pin(crate::owners::watch(Arc::clone(&term), instance.member.clone()));
+        tokio::spawn(term.over().run_until_cancelled_owned(owners));
+        Ok((NewTerm { shell: DockerShell::new(Arc::clone(&term)), durable, term, messages }, framework))
+    }
+}
+
+async fn forward(mut reports: mpsc::Receiver<(AgentId, NodeReport)>, inbox: Inbox<Message>) {
+    while let Some((agent, report)) = reports.recv().await
+        && inbox.put(Message::Input(Box::new(Input::Node { agent, report }))).await
+    {}
+}

@@ -1,0 +1,234 @@
+//! The containers of one agent, and the tasks that claim resources for them. Both follow the engine.
+
+use docker_front_core::{ContainerState, Engine, Image, NodeReport, ReportedContainer, labels};
+use proffer_framework::executor::report;
+use proto_types::{KillPolicy, TaskId, TaskState, TaskStatus};
+use std::collections::{BTreeMap, btree_map::Entry};
+
+#[derive(Debug, Default)]
+pub(super) struct State {
+    /// The engine, or why it does not answer. None: it was not asked yet.
+    engine: Option<Result<Engine, String>>,
+    images: Option<Vec<Image>>,
+    /// By key.
+    containers: BTreeMap<String, ReportedContainer>,
+    /// By the container's key. It has two while the front replaces one.
+    claims: BTreeMap<String, Vec<Claim>>,
+    keys: BTreeMap<TaskId, String>,
+    /// What the front has to be told.
+    pub reports: Vec<NodeReport>,
+    /// What the agent has to be told.
+    pub updates: Vec<TaskStatus>,
+    /// The keys that have neither a container nor a claim any more.
+    pub unused: Vec<String>,
+}
+
+#[derive(Debug)]
+struct Claim {
+    task: TaskId,
+    state: TaskState,
+    policy: KillPolicy,
+}
+
+/// A container as the engine shows it.
+#[derive(Debug, Clone)]
+pub(super) struct Observed {
+    pub container: ReportedContainer,
+    pub exit_code: Option<i32>,
+}
+
+pub(super) fn key_of(container: &ReportedContainer) -> &str {
+    container.labels.get(labels::KEY).map_or("", String::as_str)
+}
+
+impl State {
+    /// The reports with which a tunnel begins.
+    pub(super) fn snapshot(&self) -> Vec<NodeReport> {
+        let engine = self.engine.clone().map(|engine| match engine {
+            Ok(engine) => NodeReport::EngineUp { engine, containers: self.containers.values().cloned().collect() },
+            Err(why) => NodeReport::EngineDown(why),
+        });
+        engine.into_iter().chain(self.images.clone().map(NodeReport::Images)).collect()
+    }
+
+    pub(super) fn containers(&self) -> impl Iterator<Item = &ReportedContainer> {
+        self.containers.values()
+    }
+
+    pub(super) fn container(&self, key: &str) -> Option<&ReportedContainer> {
+        self.containers.get(key)
+    }
+
+    /// A task without a key only starts the executor.
+    pub(super) fn launch(&mut self, task: TaskId, key: String, policy: KillPolicy) {
+        if key.is_empty() {
+            self.updates.push(report(&task, TaskState::Finished, "the node executor has started"));
+            return;
+        }
+        let runs = self.containers.get(&key).is_some_and(|container| container.state.runs());
+        let state = if runs { TaskState::Running } else { TaskState::Starting };
+        self.updates.push(report(&task, state, ""));
+        self.keys.insert(task.clone(), key.clone());
+        self.claims.entry(key).or_default().push(Claim { task, state, policy });
+    }
+
+    /// Returns the id of the container to stop and the policy, unless the task could end at once.
+    pub(super) fn kill(&mut self, task: &TaskId, policy: KillPolicy) -> Option<(String, KillPolicy)> {
+        let key = self.keys.get(task)?;
+        let claims = self.claims.get_mut(key)?;
+        let has_other = claims.iter().any(|claim| claim.task != *task && claim.state != TaskState::Killing);
+        let Some(container) = self.containers.get(key).filter(|container| container.state.runs() && !has_other) else {
+            self.killed(task, "the claim was given back");
+            return None;
+        };
+        let claim = claims.iter_mut().find(|claim| claim.task == *task)?;
+        if std::mem::replace(&mut claim.state, TaskState::Killing) != TaskState::Killing {
+            self.updates.push(report(task, TaskState::Killing, "stopping the container"));
+        }
+        let own = claim.policy;
+        Some((
+            container.id.clone(),
+            KillPolicy { drain: policy.drain.or(own.drain), grace: policy.grace.or(own.grace) },
+        ))
+    }
+
+    pub(super) fn has(&self, task: &TaskId) -> bool {
+        self.keys.contains_key(task)
+    }
+
+    /// Ends a task, unless it has ended.
+    pub(super) fn killed(&mut self, task: &TaskId, message: &str) {
+        if let Some(key) = self.keys.get(task).cloned() {
+            self.end(&key, |claim| (claim.task == *task).then(|| report(task, TaskState::Killed, message)));
+        }
+    }
+
+    /// Returns the ids of all containers. Their tasks will end as KILLED.
+    pub(super) fn shut_down(&mut self) -> Vec<String> {
+        for claim in self.claims.values_mut().flatten() {
+            claim.state = TaskState::Killing;
+        }
+        self.containers.values().map(|container| container.id.clone()).collect()
+    }
+
+    pub(super) fn kill_all(&mut self, message: &str) {
+        for task in self.keys.keys().cloned().collect::<Vec<_>>() {
+            self.killed(&task, message);
+        }
+    }
+
+    /// The engine answers, and has these containers, the oldest first.
+    pub(super) fn engine_up(&mut self, engine: Engine, listed: Vec<Observed>) {
+        let before = std::mem::take(&mut self.containers);
+        for Observed { container, exit_code } in listed {
+            let key = key_of(&container).to_owned();
+            if let Entry::Vacant(entry) = self.containers.entry(key.clone()) {
+                let state = entry.insert(container).state;
+                self.follow(&key, state, exit_code);
+            }
+        }
+        for key in before.keys() {
+            if !self.containers.contains_key(key) {
+                self.end_removed(key);
+            }
+        }
+        let containers = self.containers.values().cloned().collect();
+        self.reports.push(NodeReport::EngineUp { engine: engine.clone(), containers });
+        self.engine = Some(Ok(engine));
+    }
+
+    /// Claims stay, because containers may outlive the engine's process. Returns whether this is news.
+    pub(super) fn engine_down(&mut self, why: String) -> bool {
+        let is_news = !matches!(self.engine, Some(Err(_)));
+        if is_news {
+            self.reports.push(NodeReport::EngineDown(why.clone()));
+            self.engine = Some(Err(why));
+        }
+        is_news
+    }
+
+    pub(super) fn engine_info(&mut self, info: serde_json::Value) {
+        let Some(Ok(engine)) = &mut self.engine else { return };
+        let swarm = |engine: &Engine| (engine.is_in_swarm(), engine.is_swarm_manager());
+        let before = swarm(engine);
+        engine.info = info;
+        if swarm(engine) != before {
+            self.reports.push(NodeReport::EngineChanged(engine.clone()));
+        }
+    }
+
+    pub(super) fn images(&mut self, images: Vec<Image>) {
+        if self.images.as_ref() != Some(&images) {
+            self.reports.push(NodeReport::Images(images.clone()));
+            self.images = Some(images);
+        }
+    }
+
+    /// A container that has another one's key is ignored: those of a build have the labels of their image.
+    pub(super) fn observe(&mut self, Observed { container, exit_code }: Observed) {
+        let (key, state) = (key_of(&container).to_owned(), container.state);
+        if self.containers.get(&key).is_some_and(|known| known.id != container.id || *known == container) {
+            return;
+        }
+        self.reports.push(NodeReport::Container(container.clone()));
+        self.containers.insert(key.clone(), container);
+        self.follow(&key, state, exit_code);
+    }
+
+    pub(super) fn removed(&mut self, key: &str, id: &str) {
+        if self.containers.get(key).is_some_and(|known| known.id == id) {
+            self.containers.remove(key);
+            self.reports.push(NodeReport::Removed(id.to_owned()));
+            self.end_removed(key);
+        }
+    }
+
+    fn follow(&mut self, key: &str, state: ContainerState, exit_code: Option<i32>) {
+        if !state.runs() {
+            // A claim that is still STARTING waits for the next start.
+            self.end(key, |claim| (claim.state != TaskState::Starting).then(|| exited(claim, exit_code)));
+            return;
+        }
+        for claim in self.claims.get_mut(key).into_iter().flatten().filter(|claim| claim.state == TaskState::Starting) {
+            claim.state = TaskState::Running;
+            self.updates.push(report(&claim.task, TaskState::Running, ""));
+        }
+    }
+
+    fn end_removed(&mut self, key: &str) {
+        self.end(key, |claim| Some(report(&claim.task, TaskState::Killed, "the container was removed")));
+    }
+
+    /// Ends the claims of a container for which there is a last status.
+    fn end(&mut self, key: &str, last_status: impl Fn(&Claim) -> Option<TaskStatus>) {
+        let mut claims = self.claims.remove(key).unwrap_or_default();
+        claims.retain(|claim| {
+            let Some(status) = last_status(claim) else { return true };
+            self.keys.remove(&claim.task);
+            self.updates.push(status);
+            false
+        });
+        if !claims.is_empty() {
+            self.claims.insert(key.to_owned(), claims);
+        } else if !self.containers.contains_key(key) {
+            self.unused.push(key.to_owned());
+        }
+    }
+}
+
+fn exited(claim: &Claim, exit_code: Option<i32>) -> TaskStatus {
+    let state = match exit_code {
+        _ if claim.state == TaskState::Killing => TaskState::Killed,
+        Some(0) => TaskState::Finished,
+        _ => TaskState::Failed,
+    };
+    let code = exit_code.map(|code| format!(" with code {code}")).unwrap_or_default();
+    let mut status = report(&claim.task, state, format!("the container exited{code}"));
+    // Engines report a signal as shells do.
+    status.signal = exit_code.filter(|code| (129..=192).contains(code)).map(|code| code - 128);
+    status.exit_code = exit_code;
+    status
+}
+
+#[cfg(test)]
+mod tests;

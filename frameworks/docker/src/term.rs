@@ -1,0 +1,64 @@
+//! What the Docker front adds to a term of leadership.
+
+use crate::{
+    api::{Execs, Failure, InFlight},
+    driver::Message,
+    engines::Engines,
+    options::Names,
+    ports::Ports,
+};
+use docker_front_core::{Amounts, Answer, Command, Node, NodeState, View};
+use framework_durable::{backup::Release, proxy::RequestError};
+use proto_types::problem::Problem;
+use std::{ops::Deref, sync::Arc};
+
+pub(crate) struct Term {
+    /// The view, and the ways to the driver and the master.
+    pub(crate) common: framework_durable::Term<View, Message>,
+    pub(crate) engines: Engines,
+    pub(crate) ports: Ports,
+    pub(crate) in_flight: InFlight,
+    pub(crate) execs: Execs,
+    /// The framework's name.
+    pub(crate) name: String,
+    /// What a container claims if its owner sets no amounts.
+    pub(crate) defaults: Amounts,
+    pub(crate) names: Names,
+}
+
+impl Deref for Term {
+    type Target = framework_durable::Term<View, Message>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.common
+    }
+}
+
+impl Term {
+    /// Puts a command to the core, and waits until the result is stored.
+    ///
+    /// # Errors
+    /// Why it was not done, or that nobody knows yet.
+    pub(crate) async fn ask(&self, command: Command) -> Result<Answer, Failure> {
+        Ok(self.request(|answer| Message::Command { command, answer }).await??)
+    }
+
+    /// Starts the node executors at the pool's first request, and waits for those that have not reported in this term yet.
+    /// The core limits that wait.
+    pub(crate) async fn await_engines(&self) -> Result<(), Failure> {
+        let is_expected =
+            |node: &Arc<Node>| node.state == NodeState::Away(String::new()) && node.engine.version.is_null();
+        let view = self.view();
+        if view.nodes.is_empty() || view.nodes.values().any(is_expected) {
+            self.ask(Command::ConnectEngines).await?;
+        }
+        Ok(())
+    }
+}
+
+/// The front does not wait for an operator after a restore, because the engines tell it which containers exist.
+impl Release for Term {
+    async fn release(&self) -> Result<Option<Problem>, RequestError> {
+        Ok(None)
+    }
+}

@@ -1,0 +1,218 @@
+//! Placement strategies: which agent gets a task that fits on several.
+//!
+//! The scheduler decides where a task fits and may run. [`Strategy::choose`] then picks the agent for one task, and a
+//! [`Ranking`] picks agents for many.
+
+use proto_types::{AgentInfo, Offer, ResourceName, resources::Quantities};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+    str::FromStr,
+};
+
+/// The free share of an agent on which nothing runs.
+const ALL_FREE: u64 = 1_000_000;
+
+/// How to choose among the agents on which a task fits.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[non_exhaustive]
+pub enum Strategy {
+    /// The agent with the fewest tasks, as counted by [`Candidate::with_tasks`]. Among those, the emptiest.
+    Spread,
+    /// The fullest agent, so that the others stay free for large tasks.
+    Binpack,
+    /// Any agent, each with the same probability.
+    Random,
+}
+
+/// The text names no strategy.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("must be spread, binpack or random, but is '{}'", .0.escape_debug())]
+pub struct UnknownStrategy(String);
+
+/// What a strategy knows about an agent. How full the agent is depends on its scarcer resource, CPUs or memory.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Candidate {
+    tasks: u64,
+    /// The free share, the free CPUs and the free memory.
+    room: [u64; 3],
+}
+
+/// A candidate's position in a [`Ranking`]. The lowest score is the best, and none is below the default.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Score(u64, [u64; 3]);
+
+/// Candidates in the order of a strategy, under numbers of your choice. Each call takes logarithmic time.
+///
+/// Put a task on the [`best`](Self::best) candidate, and [`set`](Self::set) that candidate again.
+/// [`remove`](Self::remove) it when no more tasks fit.
+#[derive(Debug, Clone)]
+pub struct Ranking {
+    strategy: Strategy,
+    draws: Draws,
+    /// For `Random`: the score of the candidate that got the last task.
+    reached: u64,
+    scores: BTreeMap<usize, Score>,
+    order: BTreeSet<(Score, usize)>,
+}
+
+impl Strategy {
+    /// All strategies.
+    pub const ALL: &[Self] = &[Self::Spread, Self::Binpack, Self::Random];
+
+    /// The name that users write.
+    #[must_use]
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Spread => "spread",
+            Self::Binpack => "binpack",
+            Self::Random => "random",
+        }
+    }
+
+    /// Returns the key of the best candidate, or of the first among equals. Only `Random` uses the seed. Give each call
+    /// another one; a counter is enough.
+    pub fn choose<K>(self, candidates: impl IntoIterator<Item = (K, Candidate)>, seed: u64) -> Option<K> {
+        let mut draws = Draws::new(seed);
+        let scored = candidates.into_iter().map(|(key, candidate)| (self.score(candidate, || draws.interval()), key));
+        scored.min_by_key(|(score, _)| *score).map(|(_, key)| key)
+    }
+
+    fn score(self, candidate: Candidate, draw: impl FnOnce() -> u64) -> Score {
+        match self {
+            Self::Spread => Score(candidate.tasks, candidate.room.map(|room| u64::MAX - room)),
+            Self::Binpack => Score(0, candidate.room),
+            Self::Random => Score(draw(), [0; 3]),
+        }
+    }
+}
+
+impl FromStr for Strategy {
+    type Err = UnknownStrategy;
+
+    /// Ignores letter case and surrounding white space.
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let found = Self::ALL.iter().find(|strategy| strategy.name().eq_ignore_ascii_case(text.trim()));
+        found.copied().ok_or_else(|| UnknownStrategy(text.to_owned()))
+    }
+}
+
+impl fmt::Display for Strategy {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.pad(self.name())
+    }
+}
+
+impl Candidate {
+    /// An agent of which `free` is available.
+    #[must_use]
+    pub fn new(agent: &AgentInfo, free: &Quantities) -> Self {
+        let names = [ResourceName::Cpus, ResourceName::Mem];
+        let share = |name: &ResourceName| {
+            let scaled = u128::from(free.get(name).milli()) * u128::from(ALL_FREE);
+            u64::try_from(scaled.checked_div(agent.resources.scalar(name).milli().into())?).ok()
+        };
+        let share = names.iter().filter_map(share).fold(ALL_FREE, u64::min);
+        let [cpus, mem] = names.map(|name| free.get(&name).milli());
+        Self { tasks: 0, room: [share, cpus, mem] }
+    }
+
+    /// The agent of an offer, of which the offer's usable resources are available.
+    #[must_use]
+    pub fn of(offer: &Offer) -> Self {
+        Self::new(&offer.agent_info, &crate::usable(offer).quantities())
+    }
+
+    /// Sets how many of the tasks that should be spread are on the agent already. Default: 0.
+    #[must_use]
+    pub const fn with_tasks(self, tasks: usize) -> Self {
+        Self { tasks: tasks as u64, ..self }
+    }
+}
+
+/// Whether `free` contains all CPUs, memory and GPUs of the agent.
+#[must_use]
+pub fn is_whole(agent: &AgentInfo, free: &Quantities) -> bool {
+    [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus]
+        .iter()
+        .all(|name| free.get(name) >= agent.resources.scalar(name))
+}
+
+impl Ranking {
+    /// An empty ranking. Only [`Strategy::Random`] uses the seed.
+    #[must_use]
+    pub fn new(strategy: Strategy, seed: u64) -> Self {
+        Self { strategy, draws: Draws::new(seed), reached: 0, scores: BTreeMap::new(), order: BTreeSet::new() }
+    }
+
+    /// Adds a candidate, or updates one that got a task.
+    pub fn set(&mut self, number: usize, candidate: Candidate) {
+        if let Some(Score(reached, _)) = self.score(number) {
+            self.reached = reached;
+            self.remove(number);
+        }
+        // Each candidate's next turn comes after an exponentially distributed interval. Such intervals have no memory,
+        // so every choice is uniform although the other candidates keep their scores.
+        let score = self.strategy.score(candidate, || self.reached.saturating_add(self.draws.interval()));
+        self.scores.insert(number, score);
+        self.order.insert((score, number));
+    }
+
+    /// Removes a candidate.
+    pub fn remove(&mut self, number: usize) {
+        if let Some(score) = self.scores.remove(&number) {
+            self.order.remove(&(score, number));
+        }
+    }
+
+    /// The best candidate, or the one with the lowest number among equals.
+    #[must_use]
+    pub fn best(&self) -> Option<usize> {
+        self.iter().next()
+    }
+
+    /// All candidates, the best first.
+    pub fn iter(&self) -> impl Iterator<Item = usize> {
+        self.order.iter().map(|(_, number)| *number)
+    }
+
+    /// A candidate's score, for schedulers that rank by other criteria first.
+    #[must_use]
+    pub fn score(&self, number: usize) -> Option<Score> {
+        self.scores.get(&number).copied()
+    }
+}
+
+/// Pseudo-random numbers that follow from a seed (`SplitMix64`).
+#[derive(Debug, Clone)]
+struct Draws(u64);
+
+impl Draws {
+    fn new(seed: u64) -> Self {
+        Self(Self(seed).number())
+    }
+
+    fn number(&mut self) -> u64 {
+        self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.0 ^ (self.0 >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    }
+
+    /// An exponentially distributed number: the negative logarithm of a uniform one, with 24 binary places. Integers
+    /// give the same result on every machine.
+    fn interval(&mut self) -> u64 {
+        let number = self.number().max(1);
+        let zeros = number.leading_zeros();
+        let (mut mantissa, mut logarithm) = ((number << zeros) >> 32, 0);
+        for _ in 0..24 {
+            let squared = (mantissa * mantissa) >> 31;
+            let digit = squared >> 32;
+            (mantissa, logarithm) = (squared >> digit, (logarithm << 1) | digit);
+        }
+        (u64::from(zeros + 1) << 24) - logarithm
+    }
+}
+
+#[cfg(test)]
+mod tests;

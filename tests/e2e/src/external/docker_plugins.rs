@@ -1,0 +1,32 @@
+//! Installs the current Compose and buildx from conda-forge, because Debian 12 has neither.
+
+use super::python::succeed;
+use anyhow::{Context, Result};
+use nix::fcntl::{Flock, FlockArg};
+use std::{
+    env,
+    fs::{self, File},
+    path::PathBuf,
+    process::Command,
+};
+
+const PACKAGES: [&str; 2] = ["docker-compose=5.5.1", "docker-buildx=0.34.1"];
+
+/// The directory with `docker-compose` and `docker-buildx`. micromamba fills it once, in the user's cache.
+pub fn directory() -> Result<PathBuf> {
+    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cache")));
+    let cache = cache.context("find the cache directory")?.join("proffer-tests/docker");
+    fs::create_dir_all(&cache).context("make a directory for Docker's plugins")?;
+    let lock = File::create(cache.join("lock")).context("make a lock")?;
+    let _turn = Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("wait for a lock")?;
+    let home = cache.join(PACKAGES.join("-").replace('=', "-"));
+    let complete = home.join("complete");
+    if !complete.exists() {
+        // An interrupted installation may have left a part.
+        let _ = fs::remove_dir_all(&home);
+        let create = ["create", "--yes", "--quiet", "--channel", "conda-forge", "--prefix"];
+        succeed(Command::new("micromamba").args(create).arg(&home).args(PACKAGES))?;
+        File::create(complete).context("note that the plugins are complete")?;
+    }
+    Ok(home.join("bin"))
+}

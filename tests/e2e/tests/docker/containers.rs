@@ -1,0 +1,71 @@
+//! Containers that refer to each other, to ports and to directories, and lists that are merged from several agents.
+
+use anyhow::Result;
+use e2e::docker::{Client, PoolPlan, TEST_HOST};
+use nix::sys::signal::Signal;
+
+/// The newest first.
+const NAMES: &str = "docker ps --format '{{.Names}}'";
+
+#[tokio::test]
+async fn containers_find_their_neighbours_and_are_listed_as_one_engine_would() -> Result<()> {
+    e2e::require_pool!();
+    let mut pool = PoolPlan::default().start().await?;
+    let docker = pool.docker.clone();
+    docker.write("context/Dockerfile", "ARG IMAGE\nFROM $IMAGE\nEXPOSE 80\nVOLUME /www\nLABEL proffer.sandbox=/\n")?;
+    docker
+        .run(
+            "docker build --build-arg IMAGE -t site context
+             docker run -d --name a -P -e constraint:node==node2 site sh -c 'echo a >/www/name; httpd -f -h /www'
+             docker run -d --name b -e constraint:node==node1 --label kind=b $IMAGE sleep 600
+             docker create --name c -e constraint:node==node2 $IMAGE true",
+        )
+        .await?;
+    docker.prints("docker inspect -f '{{index .Config.Labels \"proffer.sandbox\"}}' a", "").await?;
+    let port = docker.run("docker port a 80 | sed -n '1s/.*://p'").await?;
+    docker.eventually(&format!("curl -fsS http://{TEST_HOST}:{port}/name"), "a").await?;
+    for (options, names) in [
+        ("--all", "c b a"),
+        ("--last 2", "c b"),
+        ("--all --filter since=a", "c b"),
+        ("--last 1 --filter before=c", "b"),
+        ("--filter ancestor=site", "a"),
+    ] {
+        docker.prints(&format!("{NAMES} {options} | xargs"), names).await?;
+    }
+    docker.fails("docker ps --filter colour=red", 1, "colour").await?;
+    neighbours_and_directories(&docker).await?;
+    changes(&docker).await?;
+
+    pool.engines[0].end(Signal::SIGKILL).await?;
+    let statuses = "docker ps --filter label=kind=b --format '{{.Names}} {{.Status}}'";
+    docker.eventually(statuses, "d Up (agent away)").await?;
+    docker.prints(&format!("{NAMES} --filter name=^a$"), "a").await?;
+    docker.fails("docker logs d", 1, "does not answer").await?;
+    docker.prints("docker exec a cat /www/name", "a").await
+}
+
+async fn neighbours_and_directories(docker: &Client) -> Result<()> {
+    docker.prints("docker run --rm --volumes-from node2/a:ro $IMAGE cat /www/name", "a").await?;
+    docker.prints("docker run --rm --network container:a $IMAGE wget -qO- http://127.0.0.1/name", "a").await?;
+    docker.prints("docker run --rm --link a:web $IMAGE wget -qO- http://web/name", "a").await?;
+    docker.fails("docker run --rm --link a --link b $IMAGE true", 125, "node1").await?;
+    // Compose hands an anonymous volume on like this.
+    let volume = "$(docker inspect -f '{{(index .Mounts 0).Name}}' a)";
+    docker.prints(&format!("docker run --rm -v {volume}:/old $IMAGE cat /old/name"), "a").await?;
+
+    docker.prints("echo here >file; docker run --rm -v $PWD:/host:ro $IMAGE cat /host/file", "here").await?;
+    docker.fails("docker run --rm -v $PWD/missing:/host $IMAGE true", 125, "does not exist").await?;
+    // The name and the port are free as soon as the client has ended.
+    docker.run("for _ in 1 2 3; do docker run --rm --name once -p 8000:80 $IMAGE true; done").await.map(drop)
+}
+
+async fn changes(docker: &Client) -> Result<()> {
+    docker.fails("docker rename b a", 1, "already in use").await?;
+    docker.prints("docker rename b d; docker inspect -f '{{.Name}}' d", "/d").await?;
+    docker.fails("docker update --cpus 2 d", 1, "cannot raise").await?;
+    docker.run("docker update --memory 64m --memory-swap -1 --restart on-failure d").await?;
+    docker.prints("docker inspect -f '{{.HostConfig.Memory}}' d", "67108864").await?;
+    docker.run("docker container prune --force --filter label=kind=other; docker container inspect c").await?;
+    docker.run("docker container prune --force; docker create --name c $IMAGE true; docker rm c").await.map(drop)
+}

@@ -1,0 +1,180 @@
+//! Images, networks and volumes over two engines.
+
+use anyhow::Result;
+use e2e::{
+    cluster::Security,
+    docker::{Client, Pool, PoolPlan},
+    process::Process,
+};
+use serde_json::json;
+use std::path::Path;
+
+/// Prints the file `/version` of an image on both agents.
+async fn both_run(docker: &Client, image: &str, version: &str) -> Result<()> {
+    let run = |node| format!("docker run --rm --network none -e constraint:node=={node} {image} cat /version");
+    let (first, second) = (run("node1"), run("node2"));
+    tokio::try_join!(docker.prints(&first, version), docker.prints(&second, version)).map(drop)
+}
+
+async fn build(docker: &Client, base: &str, version: &str, flags: &str) -> Result<String> {
+    docker.write("context/Dockerfile", &format!("FROM {base}\nCOPY version /\n"))?;
+    docker.write("context/version", version)?;
+    docker.run(&format!("DOCKER_BUILDKIT=0 docker build {flags} context")).await
+}
+
+/// Each machine gets the same registry at `localhost:5000`, the only place where an engine accepts one without TLS.
+async fn registry(pool: &Pool) -> Result<Vec<Process>> {
+    let directory = &pool.docker.directory;
+    let storage = json!({"filesystem": {"rootdirectory": directory.join("registry")}});
+    let settings = json!({"version": "0.1", "storage": storage, "http": {"addr": "0.0.0.0:5000"}});
+    pool.docker.write("registry.yml", &settings.to_string())?;
+    let arguments = ["serve".to_owned(), directory.join("registry.yml").display().to_string()];
+    let mut processes = Vec::new();
+    for machine in &pool.machines {
+        let name = format!("registry-{}", machine.name);
+        processes.push(machine.start(&name, directory, Path::new("docker-registry"), &arguments, &[])?);
+        pool.docker.eventually(&format!(": </dev/tcp/{}/5000", machine.address), "").await?;
+    }
+    Ok(processes)
+}
+
+#[tokio::test]
+async fn every_agent_runs_the_current_image_of_a_name() -> Result<()> {
+    e2e::require_pool!();
+    let pool = PoolPlan::default().start().await?;
+    let docker = &pool.docker;
+    docker.eventually("docker images --format '{{.Repository}}'", "proffer-test/busybox").await?;
+
+    // One of the two builds is at the later agent, and one needs its base copied.
+    for node in ["node1", "node2"] {
+        build(
+            docker,
+            "proffer-test/busybox",
+            node,
+            &format!("-t app -t app:{node} --build-arg constraint:node=={node}"),
+        )
+        .await?;
+        both_run(docker, "app", node).await?;
+    }
+    docker.run("docker tag app:node1 app").await?;
+    docker.prints("docker images -q app:latest", &docker.run("docker images -q app:node1").await?).await?;
+    both_run(docker, "app", "node1").await?;
+
+    docker
+        .run("docker run --name c -e constraint:node==node2 app sh -c 'echo changed >/version'; docker commit c app")
+        .await?;
+    both_run(docker, "app", "changed").await?;
+    docker
+        .run("docker rm c; docker save app >app.tar; docker rmi app app:node1 app:node2; docker image prune -f")
+        .await?;
+    docker.prints("for engine in $ENGINE1 $ENGINE2; do docker -H $engine images -q app; done", "").await?;
+    docker.fails("docker rmi app", 1, "No such image: app").await?;
+    docker
+        .prints(
+            "docker load -q <app.tar | sort",
+            "Loaded image: app:latest\nLoaded image: app:node1\nLoaded image: app:node2",
+        )
+        .await?;
+    both_run(docker, &docker.run("docker images -q app:node2").await?, "node2").await
+}
+
+#[tokio::test]
+async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
+    e2e::require_pool!(Program("docker-registry"));
+    let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
+    let _registry = registry(&pool).await?;
+    let (alice, bob, admin) = (pool.user("alice", "docker").await?, pool.user("bob", "docker").await?, &pool.docker);
+    let name = "localhost:5000/app";
+    admin.eventually("docker images --format '{{.Repository}}'", "proffer-test/busybox").await?;
+    build(admin, "proffer-test/busybox", "shared", &format!("-t {name}")).await?;
+    alice.fails(&format!("docker pull {name}"), 1, "did not come from a registry").await?;
+    admin.run(&format!("docker push {name}; docker rmi {name}")).await?;
+    // This pulls it.
+    bob.prints(&format!("docker run --rm {name} cat /version"), "shared").await?;
+    bob.run(&format!("docker pull {name}")).await?;
+    bob.fails(&format!("docker rmi {name}"), 1, "needs the permission privileged").await?;
+    let shared = admin.run(&format!("docker images -q {name}")).await?;
+
+    let printed = build(&alice, "proffer-test/busybox", "alice", "-t base").await?;
+    assert!(printed.contains("Successfully tagged base:latest"), "{printed}");
+    let own = build(&alice, "base", "alice", "-q -t derived").await?;
+    assert_eq!(build(&alice, "base", "alice", "-q -t derived").await?, own, "the second build uses the cache");
+    for replace in [
+        format!("docker tag derived {name}"),
+        format!("docker save {name} >app.tar; docker rmi {name}; gzip <app.tar | docker load"),
+        format!("docker create --name c derived true; docker commit c {name}"),
+        format!("docker export c | docker import - {name}; docker rm c"),
+    ] {
+        alice.run(&replace).await?;
+        assert_ne!(alice.run(&format!("docker images -q {name}")).await?, shared, "{replace}");
+        admin.prints(&format!("docker images -q {name}"), &shared).await?;
+    }
+    both_run(&alice, name, "alice").await?;
+    both_run(&bob, name, "shared").await?;
+    alice.fails(&format!("docker push {name}"), 1, "needs the permission privileged").await?;
+    alice.fails("echo no archive | docker load", 1, "no valid tar").await?;
+
+    let list = "docker images --format '{{.Repository}}' | sort | xargs";
+    alice.prints(list, "base derived localhost:5000/app proffer-test/busybox").await?;
+    bob.prints(list, "localhost:5000/app proffer-test/busybox").await?;
+    for reference in ["derived", "proffer.invalid/alice/derived", &own] {
+        bob.fails(&format!("docker tag {reference} mine"), 1, "No such image").await?;
+    }
+    bob.run("docker image prune -af").await?;
+    alice.prints("docker inspect -f '{{.RepoTags}}' derived", "[derived:latest]").await?;
+    alice.run("docker image prune -af").await?;
+    admin.prints(&format!("docker image prune -f >/dev/null; {list}"), "localhost:5000/app proffer-test/busybox").await
+}
+
+#[tokio::test]
+async fn networks_and_volumes_stay_with_their_first_container() -> Result<()> {
+    e2e::require_pool!();
+    let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
+    let docker = pool.user("alice", "docker").await?;
+    let on_engines = "for engine in $ENGINE1 $ENGINE2; do \
+                      docker -H $engine volume ls -q; docker -H $engine network ls -f type=custom --format '{{.Name}}'; \
+                      echo .; done | xargs";
+    docker.eventually("docker images --format '{{.Repository}}'", "proffer-test/busybox").await?;
+    let id = docker.run("docker network create --label a=b net").await?;
+    docker.run("docker volume create data; docker network create spare; docker volume create node1/chosen").await?;
+    docker.prints(on_engines, "chosen . .").await?;
+
+    docker.run("docker run -d --name db -e constraint:node==node2 -v data:/mnt -v /tmp $IMAGE sleep 600").await?;
+    docker.run("docker exec db sh -c 'echo kept >/mnt/file'; docker network connect --alias store net db").await?;
+    docker.run("docker run --rm --network net $IMAGE ping -c 1 store").await?;
+    docker.prints("docker run --rm -v data:/mnt $IMAGE cat /mnt/file", "kept").await?;
+    docker.fails("docker run --rm -v data:/a -v chosen:/b $IMAGE true", 125, "chosen is on node1").await?;
+    docker
+        .prints("docker network inspect -f '{{.Id}} {{range .Containers}}{{.Name}}{{end}}' net", &format!("{id} db"))
+        .await?;
+    docker.prints("docker network ls --no-trunc -q -f label=a=b", &id).await?;
+    docker.prints("docker network ls --format '{{.Name}}' | xargs", "bridge host net none spare").await?;
+    docker.fails("docker network rm net", 1, "active endpoints").await?;
+    docker.fails("docker volume rm data", 1, "volume is in use").await?;
+    docker.prints("docker network prune -f | xargs", "Deleted Networks: spare").await?;
+
+    // Compose hands anonymous volumes on by name.
+    let anonymous = "$(docker inspect -f '{{range .Mounts}}{{if eq .Destination \"/tmp\"}}{{.Name}}{{end}}{{end}}' db)";
+    docker.run(&format!("docker run --rm --network net -v {anonymous}:/tmp $IMAGE true")).await?;
+
+    // The engine would connect the container to whichever network has the name by then.
+    docker.run("docker network create gone; docker create --name late --network gone $IMAGE true").await?;
+    docker.run("docker network disconnect gone late; docker network rm gone").await?;
+    let error = docker.fails("docker start late", 1, "not found").await?;
+    assert!(!error.contains("network gone not found"), "the request has reached the engine: {error}");
+
+    // These belong to another framework.
+    pool.engine(0).run("docker volume create foreign; docker network create foreign").await?;
+    docker.run("docker network create foreign").await?;
+    for flag in ["-v foreign:/mnt", "--network foreign"] {
+        docker
+            .fails(&format!("docker run --rm -e constraint:node==node1 {flag} $IMAGE true"), 125, "not yours")
+            .await?;
+    }
+    docker.run("docker network disconnect net db; docker network rm net foreign; docker rm -f db").await?;
+    docker.run("docker volume rm data; docker volume rm -f missing foreign chosen; docker volume prune -f").await?;
+    docker.prints("docker volume ls -q", "").await?;
+    pool.docker.run("docker volume prune -f").await?;
+    docker.prints(on_engines, "foreign foreign . .").await?;
+    docker.fails("docker network create -d overlay wide", 1, "docker swarm init").await.map(drop)
+}

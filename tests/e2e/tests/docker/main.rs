@@ -1,0 +1,13 @@
+//! The cluster as one Docker engine, with unmodified clients and an engine on each agent.
+
+mod cli;
+mod compose;
+mod connect;
+mod containers;
+mod faults;
+mod images;
+mod overlay;
+mod steps;
+mod system;
+mod testcontainers;
+mod users;

@@ -1,0 +1,4 @@
+ARG IMAGE
+FROM $IMAGE
+COPY serve.sh /
+CMD ["sh", "/serve.sh"]

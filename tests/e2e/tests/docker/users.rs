@@ -1,0 +1,129 @@
+//! What a user with only the permission `docker` can do, and what that user cannot see or reach.
+
+use anyhow::{Result, ensure};
+use e2e::{
+    cluster::Security,
+    docker::{Client, PoolPlan, TEST_HOST},
+};
+
+const NAMES: &str = "docker ps --all --format '{{.Names}}' | sort | xargs";
+const NEEDS_PRIVILEGED: &str = "lacks the permission privileged";
+
+/// `data` belongs to root, so the service only works with the image's own user.
+const PROJECT: &str = r#"
+version: "2.4"
+services:
+  db:
+    image: ${IMAGE}
+    command: sh -c 'echo secret >/data/row && exec httpd -f -p 5432 -h /data'
+    volumes: [data:/data]
+    restart: unless-stopped
+    mem_limit: 64m
+    logging: {options: {max-size: 1m}}
+  web:
+    build: {context: ., args: [IMAGE]}
+    command: sh -c 'until wget -q -O /tmp/row http://db:5432/row; do sleep 0.1; done; exec httpd -f -p 80 -h /tmp'
+    ports: ["8000:80"]
+    depends_on: [db]
+    tmpfs: /tmp
+    cap_drop: [NET_RAW]
+volumes:
+  data:
+"#;
+
+#[tokio::test]
+async fn a_user_runs_a_compose_file_and_reaches_neither_other_users_nor_the_machine() -> Result<()> {
+    e2e::require_pool!(Program("/usr/bin/docker-compose"));
+    let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
+    let (ann, joe) = (pool.user("ann", "docker").await?, pool.user("joe", "docker").await?);
+    ann.write("shop/docker-compose.yml", PROJECT)?;
+    ann.write("shop/Dockerfile", "ARG IMAGE\nFROM $IMAGE\nRUN touch /built\n")?;
+    ann.run("cd shop; /usr/bin/docker-compose up -d").await?;
+    ann.eventually(&format!("curl -fsS http://{TEST_HOST}:8000/row"), "secret").await?;
+
+    joe.run("docker run -d --name own -v /var/run/docker.sock:/var/run/docker.sock $IMAGE sleep 600").await?;
+    others_are_hidden(&ann, &joe).await?;
+    the_machine_is_out_of_reach(&joe).await?;
+
+    // The other user's tag does not change what this one runs.
+    joe.run("docker exec own touch /replaced; docker commit own $IMAGE; docker run --rm $IMAGE ls /replaced").await?;
+    ann.fails("docker run --rm $IMAGE ls /replaced", 1, "No such file").await?;
+
+    joe.run("docker rm -f own; docker system prune --force --all --volumes").await?;
+    ann.prints(NAMES, "shop_db_1 shop_web_1").await?;
+    ann.run("cd shop; /usr/bin/docker-compose down --timeout 0 --volumes").await?;
+    pool.claims_are(&[]).await
+}
+
+async fn others_are_hidden(ann: &Client, joe: &Client) -> Result<()> {
+    let id = ann.run("docker inspect --format '{{.Id}}' shop_db_1").await?;
+    let agent = ann.run("docker inspect --format '{{.Node.Name}}' shop_db_1").await?;
+    joe.prints(NAMES, "own").await?;
+    joe.prints("docker volume ls -q; docker network ls -q --filter type=custom", "").await?;
+    for reference in ["shop_db_1", &id] {
+        for command in ["container inspect _", "logs _", "exec _ true", "stop _", "rename _ mine", "commit _"] {
+            joe.fails(&format!("docker {}", command.replace('_', reference)), 1, "No such container").await?;
+        }
+    }
+    let network = ann.run("docker network inspect --format '{{.Id}}' shop_default").await?;
+    for (option, name) in [
+        ("--volumes-from ", id.as_str()),
+        ("--network container:", &id),
+        ("--pid container:", &id),
+        ("--ipc container:", &id),
+        ("--link ", "shop_db_1"),
+        ("--network ", "shop_default"),
+        ("--network ", &network),
+        ("--mount target=/data,source=", "shop_data"),
+    ] {
+        joe.fails(&format!("docker run -e constraint:node=={agent} {option}{name} $IMAGE true"), 125, name).await?;
+    }
+    joe.fails("docker network connect shop_default own", 1, "not found").await?;
+
+    let exec = post(ann, "/containers/shop_db_1/exec", r#"{"Cmd": ["true"]}"#).await?;
+    let exec = serde_json::from_str::<serde_json::Value>(&exec)?["Id"].as_str().unwrap_or_default().to_owned();
+    let refused = post(joe, &format!("/exec/{exec}/start"), r#"{"Detach": true}"#).await?;
+    ensure!(refused.contains("No such exec instance"), "{refused}");
+    ensure!(post(ann, &format!("/exec/{exec}/start"), r#"{"Detach": true}"#).await?.is_empty());
+
+    // The socket in a container leads to the pool, with the rights of the container's owner.
+    let socket =
+        "pid=$(docker inspect -f '{{.State.Pid}}' own); export DOCKER_HOST=unix:///proc/$pid/root/var/run/docker.sock";
+    joe.prints(&format!("{socket}; {NAMES}"), "own").await?;
+    joe.fails(&format!("{socket}; docker run --privileged $IMAGE true"), 125, NEEDS_PRIVILEGED).await.map(drop)
+}
+
+async fn the_machine_is_out_of_reach(joe: &Client) -> Result<()> {
+    for option in [
+        "--privileged",
+        "--network host",
+        "--pid host",
+        "--cap-add SYS_ADMIN",
+        "--device /dev/null",
+        "--security-opt systempaths=unconfined",
+        "-v $HOME:/host",
+        "--mount type=bind,source=$HOME,target=/host",
+        "--mount target=/host,volume-opt=type=none,volume-opt=o=bind,volume-opt=device=$HOME",
+    ] {
+        joe.fails(&format!("docker run --rm {option} $IMAGE true"), 125, NEEDS_PRIVILEGED).await?;
+    }
+    for command in [
+        "docker exec --privileged own true",
+        "docker volume create --opt type=none --opt o=bind --opt device=$HOME host",
+        "docker network create --driver macvlan outside",
+        "echo FROM $IMAGE | docker build --network host -",
+    ] {
+        joe.fails(command, 1, NEEDS_PRIVILEGED).await?;
+    }
+    // The engine would accept this spelling, and a HostConfig in the start of an old version.
+    let refused = post(joe, "/containers/create", r#"{"image": "'$IMAGE'", "privileged": true}"#).await?;
+    ensure!(refused.contains(NEEDS_PRIVILEGED), "{refused}");
+    joe.run("docker create --name old $IMAGE true").await?;
+    post(joe, "/v1.23/containers/old/start", r#"{"Privileged": true}"#).await?;
+    joe.prints("docker wait old; docker inspect -f '{{.HostConfig.Privileged}}' old", "0\nfalse").await
+}
+
+async fn post(client: &Client, path: &str, body: &str) -> Result<String> {
+    let curl = "curl -sS --unix-socket ${DOCKER_HOST#unix://} -H 'Content-Type: application/json'";
+    client.run(&format!("{curl} -d '{body}' http://docker{path}")).await
+}
