@@ -1,6 +1,6 @@
 //! Creates a container: the core chooses the agent, and that agent's engine gets the client's body.
 
-use super::{ask_agents, describe, is_id, items, mounts, ports, references, succeeded, text};
+use super::{ask_agents, is_id, items, mounts, ports, references, succeeded, text};
 use crate::api::{self, Call, Failure, images, networks, volumes};
 use axum::{
     Json,
@@ -74,20 +74,9 @@ async fn place(call: &Call, body: &Value, image: &images::Image, conditions: Con
         }
         placement.volumes.push(name);
     }
-    if let Some(name) = &placement.name {
-        free_name(call, name).await;
-    }
     match call.term.ask(Command::Place(Box::new(placement))).await? {
         Answer::Placed(placed) => Ok(*placed),
         other => Err(Failure::internal(format!("the placement had an unexpected result: {other:?}"))),
-    }
-}
-
-/// `docker run --rm --name` may come again before the agent has reported the removal of the last container.
-async fn free_name(call: &Call, name: &str) {
-    if let Some(holder) = super::find(call, name).ok().filter(|holder| holder.auto_remove && holder.name == name) {
-        // If the container exists, the core refuses the name.
-        let _ = describe(call, &holder).await;
     }
 }
 

@@ -14,10 +14,6 @@ use axum::{
 use docker_front_core::{Command, Container, access};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
-use std::time::Duration;
-
-/// How long `stop` waits for the agent's report. A restart by another client could hide the end.
-const REPORT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The client's body is dropped: in old versions of the API, it could replace the container's `HostConfig`.
 pub(crate) async fn start(mut call: Call, _: Request) -> Result<Response, Failure> {
@@ -48,13 +44,6 @@ async fn claim_and_publish(call: &Call, container: &Container) -> Result<(), Fai
 
 pub(crate) async fn restart(call: Call, request: Request) -> Result<Response, Failure> {
     start(call, request).await
-}
-
-/// After `stop` and `kill`, clients expect that the container's ports are free.
-pub(super) async fn await_report_of_end(call: &Call, container: &Container) {
-    let mut views = call.term.views();
-    let ended = views.wait_for(|view| !view.published.contains_key(&container.key));
-    let _ = tokio::time::timeout(REPORT_TIMEOUT, ended).await;
 }
 
 pub(crate) async fn rename(mut call: Call, _: Request) -> Result<Response, Failure> {

@@ -51,12 +51,7 @@ pub(crate) async fn pass(call: Call, mut request: Request) -> Result<Response, F
         request.headers_mut().remove(header::TRANSFER_ENCODING);
     }
     let request = call.retarget(request, &["containers", &container.id, call.action]);
-    let response = call.term.engines.pass(&container.agent, request).await?;
-    let is_fatal = call.param("signal").is_none_or(|signal| ["KILL", "SIGKILL", "9"].contains(&signal));
-    if (call.action == "stop" || call.action == "kill" && is_fatal) && response.status() == StatusCode::NO_CONTENT {
-        lifecycle::await_report_of_end(&call, &container).await;
-    }
-    Ok(response)
+    Ok(call.term.engines.pass(&container.agent, request).await?)
 }
 
 fn respond(reply: Reply) -> Response {
