@@ -45,7 +45,8 @@ impl View {
 
     fn problem_of(&self, node: &Node) -> Option<Problem> {
         let (trouble, name) = (node.trouble()?, &node.hostname);
-        let running = self.containers.values().filter(|found| found.agent == node.id && found.state.runs()).count();
+        let own = self.containers.values().filter(|found| found.agent == node.id).take(node.containers);
+        let running = own.filter(|found| found.state.runs()).count();
         let title = match &node.state {
             NodeState::LeftOut(_) => format!("the Docker engine of {name} is left out"),
             NodeState::EngineDown(_) if node.should_have_engine() => {
