@@ -9,7 +9,7 @@ use crate::{
     term::Term,
 };
 use coordination::Objects;
-use docker_front_core::{Input, NodeReport, Pool, Publish};
+use docker_front_core::{Config, Input, NodeReport, Pool, Publish};
 use durable_core::Machine;
 use framework_durable::{DurableCore, Error, Inbox, Instance, LeaderFactory, NewTerm};
 use proffer_framework::Framework;
@@ -32,7 +32,8 @@ impl LeaderFactory for DockerLeaderFactory {
         instance: &Instance<Term>,
         objects: Objects,
     ) -> Result<(NewTerm<DockerShell>, Framework), Error> {
-        let (options, config) = (&self.options, self.options.core());
+        let (options, member) = (&self.options, instance.member.clone());
+        let config = Config { cluster: Arc::new(move || member.cluster()), ..options.core() };
         let builder = instance.framework(&options.instance, objects.epoch().0).roles([&options.role]);
         let framework = builder.build().map_err(Error::Framework)?;
         let stored = objects.list("").map(|(key, object)| (key, &*object.value));

@@ -52,7 +52,8 @@ async fn page(
     }
     let frame = Box::pin(api.console.cluster.frame(DOCKER, &request)).await;
     let view = term.view();
-    let frame = Frame { places: frame.places.seen_from(DOCKER, view.pool()), ..frame };
+    let framework = view.framework.as_ref().map_or("", |id| id.as_str());
+    let frame = Frame { places: frame.places.seen_from(DOCKER, framework), ..frame };
     let places = &frame.places;
     let sees =
         |container: &&Container| caller.may(&Permission::Operate) || container.owner == caller.principal.as_str();
