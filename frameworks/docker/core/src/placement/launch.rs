@@ -17,9 +17,13 @@ use std::{sync::Arc, time::Duration};
 /// What `docker stop` gives a container by default.
 const GRACE: Duration = Duration::from_secs(10);
 
+/// What a node executor gets besides its claims, because its agent limits its memory to their sum. It takes no cpus, so
+/// that a task can still get all cpus of the agent.
+pub(super) const EXECUTOR: Amounts = Amounts { millicpus: 0, mem: 64, gpus: 0 };
+
 /// Every task needs some resource. The task that starts an executor takes the first of these that is offered.
 const EXECUTOR_TASK: [Amounts; 2] =
-    [Amounts { millicpus: 0, mem: 1, gpus: 0 }, Amounts { millicpus: 1, mem: 0, gpus: 0 }];
+    [Amounts { millicpus: 100, mem: 0, gpus: 0 }, Amounts { millicpus: 0, mem: 1, gpus: 0 }];
 
 fn task(id: String, name: &str, resources: Resources) -> TaskInfo {
     TaskInfo {
@@ -42,9 +46,11 @@ impl Pool {
         let absent = self.offers.held.iter().filter(|(agent, offered)| self.needs_executor(agent, &offered.info));
         for agent in absent.map(|(agent, _)| agent.clone()).collect::<Vec<_>>() {
             let Some(offered) = self.offers.held.get_mut(&agent) else { continue };
-            let Some(resources) = EXECUTOR_TASK.iter().find_map(|least| offered.left.take(&least.resources())) else {
-                continue;
-            };
+            let mut left = offered.left.clone();
+            let resources = (left.take(&EXECUTOR.resources()))
+                .and_then(|_| EXECUTOR_TASK.iter().find_map(|amounts| left.take(&amounts.resources())));
+            let Some(resources) = resources else { continue };
+            offered.left = left;
             let task = task(format!("node-{}", self.ids.digits(16)), "docker-node", resources);
             let (id, info) = (task.id.clone(), Arc::clone(&offered.info));
             offered.tasks.push(Arc::new(task));

@@ -3,6 +3,7 @@
 //! Offers are not kept between containers. A pool in use declines them for a long time instead of suppressing them, so
 //! it still sees new agents.
 
+use super::launch::EXECUTOR;
 use crate::{Action, Amounts, Pool};
 use framework_core::Packing;
 use proto_types::{
@@ -135,7 +136,7 @@ impl Pool {
             id: self.config.executor_id.clone(),
             name: "Docker node".to_owned(),
             command: self.config.executor_command.clone(),
-            resources: Resources::default(),
+            resources: EXECUTOR.resources(),
             data: Vec::new(),
         };
         let launches = vec![Launch { executor: Some(executor), tasks: offered.tasks, group: false }];

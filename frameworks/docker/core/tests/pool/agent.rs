@@ -18,7 +18,8 @@ pub(crate) struct Agent {
     pub(crate) free: Resources,
     /// Whether the master can reach it.
     pub(crate) is_connected: bool,
-    pub(crate) has_executor: bool,
+    /// The resources of the node executor, while it runs.
+    pub(crate) executor: Option<Resources>,
     pub(crate) has_tunnel: bool,
     pub(crate) is_engine_up: bool,
     pub(crate) engine: Engine,
@@ -54,7 +55,7 @@ impl Agent {
             free: info.resources.clone(),
             info: Arc::new(info),
             is_connected: true,
-            has_executor: false,
+            executor: None,
             has_tunnel: false,
             is_engine_up: true,
             engine: Engine {
@@ -98,7 +99,7 @@ impl Agent {
 
     pub(crate) fn kill_executor(&mut self) {
         self.break_tunnel();
-        self.has_executor = false;
+        self.free.add(&self.executor.take().unwrap_or_default());
         for key in self.tasks.keys().cloned().collect::<Vec<_>>() {
             self.update(&key, TaskState::Failed);
         }
@@ -140,9 +141,11 @@ impl Agent {
         }
     }
 
-    pub(crate) fn launch(&mut self, info: Arc<TaskInfo>) {
+    pub(crate) fn launch(&mut self, executor: &Resources, info: Arc<TaskInfo>) {
+        if self.executor.replace(executor.clone()).is_none() {
+            self.free.subtract(executor).expect("an executor fits into its offer");
+        }
         self.free.subtract(&info.resources).expect("a launch fits into its offer");
-        self.has_executor = true;
         let (key, has_container) = (key_of(&info.id).to_owned(), !info.data.is_empty());
         assert!(!has_container || info.data == key.as_bytes());
         assert!(self.tasks.insert(key.clone(), Task { info, state: TaskState::Staging }).is_none(), "a second claim");

@@ -9,7 +9,7 @@ use proto_types::TaskState;
 use serde_json::json;
 
 fn executors(world: &World) -> Vec<bool> {
-    world.agents.iter().map(|agent| agent.has_executor).collect()
+    world.agents.iter().map(|agent| agent.executor.is_some()).collect()
 }
 
 #[test]
@@ -22,7 +22,8 @@ fn executors_start_with_the_first_request_and_on_new_agents() {
     world.agents.push(Agent::new(3, AGENT, WITH_ENGINE));
     world.settle();
     assert_eq!((executors(&world), world.view().engines().count()), (vec![true, false, true], 2));
-    assert!(world.agents.iter().all(|agent| agent.free == agent.info.resources));
+    // The agent limits an executor's memory, so it needs some of its own.
+    assert_eq!(world.agents[0].info.resources.minus(&world.agents[0].free).to_string(), "mem:64");
 
     // An engine that has started after its agent is found when the others are full.
     let agents = ["a", "b", "c"].map(|name| world.run(container(name, 4000)).agent.to_string());
@@ -77,7 +78,7 @@ fn containers_of_an_agent_that_is_away_stay_until_it_is_declared_gone() {
     let mut world = World::new();
     let db = world.run(Placement { volumes: vec!["data".to_owned()], ..container("db", 100) });
     let task = world.agents[0].tasks[&db.key.0].info.id.clone();
-    (world.agents[0].is_connected, world.agents[0].has_executor) = (false, false);
+    (world.agents[0].is_connected, world.agents[0].executor) = (false, None);
     world.agents[0].break_tunnel();
     world.pass(700);
     assert!(world.view().container("ann", "db").unwrap().state.runs());

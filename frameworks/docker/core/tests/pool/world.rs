@@ -172,6 +172,7 @@ impl World {
     }
 
     fn accept(&mut self, Acceptance { offers, launches, filters }: Acceptance) {
+        let executor = launches[0].executor.clone().unwrap().resources;
         let tasks = launches.into_iter().flat_map(|launch| launch.tasks);
         let Some((index, _)) = self.offers.extract_if(.., |_, (id, _)| offers.contains(id)).next() else {
             let message = "the offer is gone".to_owned();
@@ -180,7 +181,7 @@ impl World {
                 tasks.map(|task| SchedulerEvent::Rejected { task: task.id.clone(), rejection: rejection.clone() });
             return self.events.extend(rejected);
         };
-        tasks.for_each(|task| self.agents[index].launch(task));
+        tasks.for_each(|task| self.agents[index].launch(&executor, task));
         self.filters.extend((!filters.refuse.is_zero()).then(|| (index, self.agents[index].free.clone())));
     }
 
@@ -242,7 +243,7 @@ impl World {
 
     pub(crate) fn deliver_report(&mut self, index: usize) -> bool {
         let agent = &mut self.agents[index];
-        if agent.has_executor && !agent.has_tunnel && agent.reports.is_empty() {
+        if agent.executor.is_some() && !agent.has_tunnel && agent.reports.is_empty() {
             agent.open_tunnel();
         }
         let input = agent.reports.pop_front().map(|report| Input::Node { agent: agent.id.clone(), report });
