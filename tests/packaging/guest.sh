@@ -65,7 +65,7 @@ start_other_roles() {
     await "the batch framework answers" proffer job list
     check "a job runs" timeout 120 proffer job submit --wait --mem 32 --cpus 0.1 -- touch /tmp/job
     check "the job shares the machine's files" test -e /tmp/job
-    await "the Docker front answers" prints '^OK$' get http://127.0.0.1:8082/_ping
+    await "the Docker front leads" prints '^proffer_docker_leads 1$' get http://127.0.0.1:8082/metrics
     await "DNS knows the app" prints '127\.0\.0\.1' busybox nslookup -type=a web.marathon.proffer 127.0.0.1:8053
     await "HAProxy serves the app on port 80" prints "^$task$" get --header 'Host: web.example' http://127.0.0.1/
 
