@@ -114,8 +114,8 @@ remove() {
 }
 
 too_large() {
-    exits 125 'needs.*(1000 GiB|1024000).*(8 GiB|8192)' docker run --rm --memory 1000g "$IMAGE" true
-    exits 125 'node9' docker run --rm -e constraint:node==node9 "$IMAGE" true
+    exits 125 'needs 1024000 MiB .* has free is 8[0-9]{3}' docker run --rm --memory 1000g "$IMAGE" true
+    exits 125 'no agent meets constraint:node==node9' docker run --rm -e constraint:node==node9 "$IMAGE" true
     prints '' names --all
 }
 
@@ -141,8 +141,8 @@ build() {
         docker rm node1 node2
     done
     prints "built:$1" docker images --format '{{.Repository}}:{{.Tag}}' "built:$1"
-    echo 'RUN exit 4' >>context/Dockerfile
-    exits 1 'code: 4' env "DOCKER_BUILDKIT=$1" docker build --force-rm context
+    echo 'RUN false' >>context/Dockerfile
+    exits 1 'code: 1' env "DOCKER_BUILDKIT=$1" docker build --force-rm context
 }
 
 "$@"
