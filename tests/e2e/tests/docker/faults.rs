@@ -107,7 +107,7 @@ async fn containers_outlive_their_agent_and_an_engine_with_live_restore() -> Res
 
     pool.cluster.kill_agent(1).await?;
     pool.docker.prints("docker exec two echo reached", "reached").await?;
-    pool.cluster.restart_agent(1).await?;
+    pool.cluster.agents[1] = pool.cluster.start_agent(1)?;
     recovers(&pool).await?;
 
     pool.engines[0].end(Signal::SIGKILL).await?;
@@ -121,10 +121,10 @@ async fn containers_outlive_their_agent_and_an_engine_with_live_restore() -> Res
 }
 
 #[tokio::test]
-async fn claims_follow_what_the_engine_and_operators_do() -> Result<()> {
+async fn claims_follow_what_the_engine_the_network_and_operators_do() -> Result<()> {
     e2e::require_pool!();
-    let mut pool = PoolPlan { agents: 1, ..PoolPlan::default() }.start().await?;
-    let run = "docker run -d --stop-timeout 1 --name";
+    let mut pool = PoolPlan::default().start().await?;
+    let run = "docker run -d --stop-timeout 1 -e constraint:node==node1 --name";
     pool.docker.run(&format!("{run} always --restart always $IMAGE sleep 600; {run} once $IMAGE sleep 600")).await?;
     pool.claims_are(&["always", "once"]).await?;
 
@@ -141,5 +141,19 @@ async fn claims_follow_what_the_engine_and_operators_do() -> Result<()> {
     let task = until("the claim is listed", find).await?;
     pool.docker.run(&format!("proffer kill {}", task.id)).await?;
     pool.docker.eventually("docker inspect --format '{{.State.Status}}' once", "exited").await?;
-    pool.claims_are(&["always"]).await
+    pool.claims_are(&["always"]).await?;
+
+    pool.docker.run("docker run -d --name far -e constraint:node==node2 $IMAGE sleep 600").await?;
+    pool.network.cut(&pool.machines[1])?;
+    pool.docker.prints("docker exec always echo reached", "reached").await?;
+    pool.docker
+        .eventually("docker ps --format '{{.Names}} {{.Status}}' | sed -n 's/ .*agent away.*//p'", "far")
+        .await?;
+    pool.docker.fails("docker logs far", 1, "away").await?;
+    pool.network.reconnect(&pool.machines[1])?;
+    pool.docker.eventually("docker exec far echo reached", "reached").await?;
+    pool.claims_are(&["always", "far"]).await?;
+
+    pool.docker.run("proffer teardown docker").await?;
+    pool.docker.eventually(&at_engines("-a"), "").await
 }
