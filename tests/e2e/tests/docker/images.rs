@@ -61,11 +61,11 @@ async fn every_agent_runs_the_current_image_of_a_name() -> Result<()> {
     both_run(docker, "app", "node1").await?;
 
     docker
-        .run("docker run --name c -e constraint:node==node2 app sh -c 'echo changed >/version'; docker commit c app")
+        .run("docker run --name made -e constraint:node==node2 app sh -c 'echo changed >/version'; docker commit made app")
         .await?;
     both_run(docker, "app", "changed").await?;
     docker
-        .run("docker rm c; docker save app >app.tar; docker rmi app app:node1 app:node2; docker image prune -f")
+        .run("docker rm made; docker save app >app.tar; docker rmi app app:node1 app:node2; docker image prune -f")
         .await?;
     docker.prints("for engine in $ENGINE1 $ENGINE2; do docker -H $engine images -q app; done", "").await?;
     docker.fails("docker rmi app", 1, "No such image: app").await?;
@@ -102,8 +102,8 @@ async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
     for replace in [
         format!("docker tag derived {name}"),
         format!("docker save {name} >app.tar; docker rmi {name}; gzip <app.tar | docker load"),
-        format!("docker create --name c derived true; docker commit c {name}"),
-        format!("docker export c | docker import - {name}; docker rm c"),
+        format!("docker create --name made derived true; docker commit made {name}"),
+        format!("docker export made | docker import - {name}; docker rm made"),
     ] {
         alice.run(&replace).await?;
         assert_ne!(alice.run(&format!("docker images -q {name}")).await?, shared, "{replace}");
