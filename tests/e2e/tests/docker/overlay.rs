@@ -35,7 +35,7 @@ async fn a_user_builds_and_runs_a_project_on_two_machines() -> Result<()> {
     docker.write(".dockerignore", "*")?;
     docker.eventually("docker images --format '{{.Repository}}'", "proffer-test/busybox").await?;
     docker.eventually("docker network create -d overlay first >/dev/null && docker network rm first", "first").await?;
-    docker.fails("docker build -t site .", 1, "403").await?;
+    docker.fails("docker build -t site .", 1, "set DOCKER_BUILDKIT=0").await?;
 
     let docker = docker.with("DOCKER_BUILDKIT", "0").with("COMPOSE_PROJECT_NAME", "shop");
     docker.run("docker compose up -d --build").await?;

@@ -43,6 +43,10 @@ async fn check_pull(call: &mut Call, image: &str) -> Result<(), Failure> {
     if is_private(&name.repository) {
         return Err(Failure::not_found(format!("No such image: {image}")));
     }
+    // When `/grpc` is refused, buildx hides the reason and tries a privileged container of this image.
+    if name.repository == "moby/buildkit" {
+        return Err(super::build::needs_classic_builder());
+    }
     let is_from_registry = |digest: &Value| {
         digest.as_str().and_then(|digest| digest.split_once('@')).is_some_and(|(from, _)| from == name.repository)
     };
