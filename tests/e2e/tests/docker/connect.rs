@@ -35,7 +35,7 @@ async fn a_socket_carries_the_login_and_outlasts_a_restore_of_the_front() -> Res
     let mut pool = PoolPlan { security: Security::Secured, agents: 1, ..PoolPlan::default() }.start().await?;
     let administrator = pool.docker.clone();
     let version = pool.engine(0).run("docker version --format '{{.Server.Version}}'").await?;
-    administrator.run(&format!("proffer agents --json | grep docker-engine | grep -F {version}")).await?;
+    administrator.run(&format!("proffer agents --json | grep -A1 docker-engine | grep -F {version}")).await?;
 
     let token = administrator.run("proffer user add ann --may view --quiet").await?;
     let ann = administrator.with(access::token::VARIABLE, &token);
@@ -43,7 +43,7 @@ async fn a_socket_carries_the_login_and_outlasts_a_restore_of_the_front() -> Res
     ann.fails("proffer docker connect --front $PROFFER_MASTER", 1, "proffer docker").await?;
     administrator.run("proffer user change ann --may docker --may-not view").await?;
     administrator.fails("echo kept >file; proffer docker connect --socket file", 2, "is not a socket").await?;
-    ann.eventually("(timeout 2 proffer docker connect || true) | grep -c DOCKER_HOST", "1").await?;
+    ann.eventually(&format!("curl -sk --oauth2-bearer $PROFFER_TOKEN https://{}/_ping", pool.address), "OK").await?;
 
     let connect = ann.start("ann", "proffer docker connect")?;
     let ann = exported(&ann, &connect).await?;
@@ -85,11 +85,11 @@ async fn up_shares_an_engine_with_another_cluster_and_leaves_nothing_there() -> 
     user.prints("docker run --rm $IMAGE echo first", "first").await?;
     user.run(
         "docker network create own
-         docker run -d --name a -e constraint:node==127.0.0.1 --network own $IMAGE sleep 600
-         docker run -d --name b -e constraint:node==127.0.0.2 -v own:/data $IMAGE sleep 600",
+         docker run -d --name db -e constraint:node==127.0.0.1 --network own $IMAGE sleep 600
+         docker run -d --name web -e constraint:node==127.0.0.2 -v own:/data $IMAGE sleep 600",
     )
     .await?;
-    user.prints(NAMES, "a b").await?;
+    user.prints(NAMES, "db web").await?;
     user.prints("docker info --format '{{.Containers}}'", "2").await?;
     user.eventually("proffer status | grep -c '^ *docker .*http'", "1").await?;
     pool.docker.prints(NAMES, "foreign").await?;
