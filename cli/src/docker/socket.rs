@@ -187,6 +187,14 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn without_a_front_clients_get_an_error_in_dockers_form() {
+        let socket = Socket::within(None, Instances::at(Vec::new())).await.unwrap();
+        let client = bollard::Docker::connect_with_unix(&socket.host(), 60, bollard::API_DEFAULT_VERSION).unwrap();
+        let why = client.info().await.unwrap_err().to_string();
+        assert!(why.contains("503: cannot reach `proffer docker`") && why.ends_with("no address is known"), "{why}");
+    }
+
+    #[tokio::test]
     async fn a_directory_with_a_long_path_is_not_used() {
         let directory = tempfile::tempdir().unwrap();
         let long = directory.path().join("a".repeat(PATH_BYTES_MAX));

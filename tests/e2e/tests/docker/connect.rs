@@ -55,12 +55,12 @@ async fn a_socket_carries_the_login_and_outlasts_a_restore_of_the_front() -> Res
     // The answer only comes after the end of the input has passed through the socket and TLS.
     ann.prints("head -c 3000000 /dev/zero | docker run --rm -i $IMAGE wc -c", "3000000").await?;
     ann.run("docker volume create unused; docker run -d --name kept $IMAGE sleep 600").await?;
-    ann.prints("docker inspect --format '{{index .Config.Labels \"proffer.owner\"}}' kept", "ann").await?;
+    ann.prints("docker inspect --format '{{index .Config.Labels \"proffer.owner\"}}' kept", "user:ann").await?;
+
+    ann.eventually("proffer tasks --active | grep -c kept", "1").await?;
 
     administrator.run("proffer backup create backup | grep 'master, docker'; docker volume create later").await?;
     pool.kill_front().await?;
-    ann.fails("curl -sS --unix-socket ${DOCKER_HOST#unix://} --fail-with-body http://d/info >&2", 22, "cannot reach")
-        .await?;
     let directory = pool.cluster.home().join("docker");
     administrator.run(&format!("proffer backup restore backup --docker-dir {}", directory.display())).await?;
     pool.start_front().await?;
