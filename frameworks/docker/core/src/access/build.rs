@@ -1,18 +1,21 @@
 //! The allowed parameters of a build.
 
 use super::{Denied, check::unprivileged};
-use ::access::{Identity, Permission};
+use ::access::{Forbidden, Identity, Permission};
 
-const ALLOWED: &str = "t dockerfile q nocache pull rm forcerm squash target platform buildargs labels cachefrom \
+const ALLOWED: &str = "t dockerfile q nocache rm forcerm squash target platform buildargs labels cachefrom \
                        extrahosts memory memswap cpushares cpuperiod cpuquota cpusetcpus cpusetmems shmsize ulimits";
 
 /// Checks the query of `POST /build`. BuildKit needs `privileged`, because its requests cannot be checked.
 pub fn build(caller: &Identity, query: &[(String, String)]) -> Result<(), Denied> {
     match query.iter().find(|(name, value)| !is_allowed(name, value)) {
-        Some((name, value)) if !caller.may(&Permission::Privileged) => {
-            Err(unprivileged(caller, name, &value.as_str().into()))
-        }
-        _ => Ok(()),
+        _ if caller.may(&Permission::Privileged) => Ok(()),
+        Some((name, _)) if name == "pull" => Err(Denied::Forbidden(Forbidden(format!(
+            "a build with --pull may replace shared images, so run `docker pull` before it instead: {}",
+            caller.lacks(&Permission::Privileged)
+        )))),
+        Some((name, value)) => Err(unprivileged(caller, name, &value.as_str().into())),
+        None => Ok(()),
     }
 }
 
@@ -21,6 +24,7 @@ fn is_allowed(name: &str, value: &str) -> bool {
         _ if value.is_empty() => true,
         "networkmode" => ["default", "bridge", "none"].contains(&value),
         "isolation" => value == "default",
+        "pull" => value == "0" || value.eq_ignore_ascii_case("false"),
         "version" => value == "1",
         _ => ALLOWED.split_ascii_whitespace().any(|allowed| allowed == name),
     }

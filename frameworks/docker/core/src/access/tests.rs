@@ -123,6 +123,14 @@ fn a_build_stays_off_the_machine() {
     }
 }
 
+#[test]
+fn a_build_replaces_no_shared_image() {
+    let check = |caller: &Identity, value: &str| build(caller, &[("pull".to_owned(), value.to_owned())]);
+    assert!(check(&joe(), "1").unwrap_err().to_string().contains("run `docker pull`"));
+    assert_eq!(check(&joe(), "False"), Ok(()));
+    assert_eq!(check(&Identity::unchecked(), "1"), Ok(()));
+}
+
 fn bodies() -> impl Strategy<Value = Value> {
     let key = "(?i-u:HostConfig|Binds|Mounts|Type|Labels|Privileged|NetworkingConfig|EndpointsConfig)|.{0,2}";
     let leaf = prop_oneof![Just(Value::Null), any::<bool>().prop_map(Value::from), "[/:a]{0,4}".prop_map(Value::from)];
