@@ -202,8 +202,11 @@ impl Pool {
 
     pub(crate) fn connect_engines(&mut self, request: RequestId) {
         self.executors.requests.push_back((request, self.now.monotonic));
-        self.offers.ask_again();
         self.answer_engine_requests();
+        // Every request comes here while an agent stays away after a restart.
+        if self.executors.has_requests() {
+            self.offers.ask_again();
+        }
     }
 
     /// Answers once an engine is ready and the others had time to connect, so that the first request sees all of them.

@@ -4,7 +4,7 @@ use crate::{
     agent::Agent,
     world::{AGENT, WITH_ENGINE, World, container, refusal},
 };
-use docker_front_core::{Command, Placement};
+use docker_front_core::{Action, Command, Placement};
 use proto_types::TaskState;
 use serde_json::json;
 
@@ -28,6 +28,15 @@ fn executors_start_with_the_first_request_and_on_new_agents() {
     // An engine that has started after its agent is found when the others are full.
     let agents = ["a", "b", "c"].map(|name| world.run(container(name, 4000)).agent.to_string());
     assert_eq!(agents, ["A1", "A3", "A2"]);
+}
+
+#[test]
+fn a_request_that_need_not_wait_for_engines_asks_for_no_offers() {
+    let mut world = World::new();
+    world.settle();
+    let request = world.send(Command::ConnectEngines);
+    assert!(!world.calls.contains(&Action::Revive));
+    world.answer(request).unwrap();
 }
 
 #[test]
