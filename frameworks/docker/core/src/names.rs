@@ -1,4 +1,4 @@
-//! The names of containers, networks, volumes and images.
+//! The names of containers, networks and volumes.
 
 use crate::Refusal;
 
@@ -41,14 +41,6 @@ pub(crate) fn generate(random: u64) -> String {
     format!("{}_{}_{}", ADJECTIVES[adjective], ANIMALS[animal], (random >> 16) % 10_000)
 }
 
-/// An image's name as engines list it: without Docker Hub's prefixes, and with a tag.
-pub(crate) fn normalise_image(reference: &str) -> String {
-    let name = reference.strip_prefix("docker.io/").unwrap_or(reference);
-    let name = name.strip_prefix("library/").filter(|rest| !rest.contains('/')).unwrap_or(name);
-    let has_tag = name.rsplit('/').next().is_some_and(|last| last.contains(':'));
-    if has_tag { name.to_owned() } else { format!("{name}:latest") }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -60,12 +52,5 @@ mod tests {
             assert!(container_name(name).is_err(), "{name}");
         }
         assert!(container_name(&generate(u64::MAX)).is_ok());
-    }
-
-    #[test]
-    fn image_names_get_the_form_of_the_engine() {
-        assert_eq!(normalise_image("docker.io/library/redis"), "redis:latest");
-        assert_eq!(normalise_image("host:5000/app"), "host:5000/app:latest");
-        assert_eq!(normalise_image("app@sha256:12"), "app@sha256:12");
     }
 }

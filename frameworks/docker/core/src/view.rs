@@ -1,9 +1,9 @@
 //! What readers see, and how references are resolved. A lookup with an owner only finds what that user owns.
 
-use crate::{Conditions, Container, Engine, Image, Key, Network, Refusal, Volume, names::normalise_image};
+use crate::{Conditions, Container, Engine, Image, Key, Network, Refusal, Volume};
 use imbl::{OrdMap, OrdSet};
 use proto_types::{AgentId, AgentInfo, FrameworkId, time::Wall};
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 /// A copy costs nothing.
 #[derive(Debug, Clone, Default)]
@@ -98,13 +98,6 @@ impl Node {
     pub fn is_named(&self, name: &str) -> bool {
         self.hostname.eq_ignore_ascii_case(name) || self.id.as_str() == name
     }
-
-    /// The image with this name or id, as of the last report.
-    #[must_use]
-    pub fn image(&self, reference: &str) -> Option<&Image> {
-        let name = normalise_image(reference);
-        self.images.iter().find(|image| image.id == reference || image.names.contains(&name))
-    }
 }
 
 pub(crate) fn has_engine_attribute(info: &AgentInfo) -> bool {
@@ -156,12 +149,6 @@ impl View {
         self.engines().find(|node| node.engine.is_swarm_manager())
     }
 
-    /// The agents that had this image at their last report, which can be a moment old.
-    #[must_use]
-    pub fn agents_with_image(&self, reference: &str) -> BTreeSet<AgentId> {
-        self.engines().filter(|node| node.image(reference).is_some()).map(|node| node.id.clone()).collect()
-    }
-
     /// Finds a container by its id, the unique beginning of its id, `name`, `/name` or `agent/name`.
     pub fn container(&self, owner: &str, reference: &str) -> Result<&Arc<Container>, Refusal> {
         let owned = |key: &Key| self.containers.get(key).filter(|found| found.owner == owner && !found.id.is_empty());
@@ -196,7 +183,7 @@ impl View {
     /// Finds a network by the pool's id, its name, the unique beginning of the pool's id, or the engine's id.
     pub fn network(&self, owner: &str, reference: &str) -> Result<&Arc<Network>, Refusal> {
         let is_owned = |network: &&Arc<Network>| network.owner == owner;
-        let named = || self.networks.get(self.network_names.get(reference)?).filter(is_owned);
+        let named = || self.network_by_name(reference).filter(is_owned);
         if let Some(found) = self.networks.get(reference).filter(is_owned).or_else(named) {
             return Ok(found);
         }
@@ -228,10 +215,15 @@ impl View {
         self.volumes.values().filter(move |volume| volume.owner == owner)
     }
 
-    /// A container, running or not, that uses the network with this pool id.
+    /// The network of any owner with exactly this name.
     #[must_use]
-    pub fn network_user(&self, id: &str) -> Option<&Arc<Container>> {
-        self.containers.get(keys_under(&self.network_users, id).next()?)
+    pub fn network_by_name(&self, name: &str) -> Option<&Arc<Network>> {
+        self.networks.get(self.network_names.get(name)?)
+    }
+
+    /// The containers, running or not, that use the network with this pool id.
+    pub fn network_users<'a>(&'a self, id: &str) -> impl Iterator<Item = &'a Arc<Container>> + use<'a> {
+        keys_under(&self.network_users, id).filter_map(|key| self.containers.get(key))
     }
 
     /// A container, running or not, that uses this volume.

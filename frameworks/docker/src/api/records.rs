@@ -7,7 +7,7 @@ use axum::http::StatusCode;
 use docker_front_core::labels;
 use jiff::{SignedDuration, Timestamp};
 use proto_types::AgentId;
-use regex::RegexBuilder;
+use regex::{Regex, RegexBuilder};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
@@ -70,6 +70,16 @@ pub(super) fn text<'a>(body: &'a Value, field: &str) -> Option<&'a str> {
     body[field].as_str().filter(|text| !text.is_empty())
 }
 
+/// Whether this has the form of the ids of containers, commands and anonymous volumes.
+pub(super) fn is_id(text: &str) -> bool {
+    text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// The pattern of a filter. None: it is invalid, or would take too much memory.
+pub(super) fn pattern(value: &str) -> Option<Regex> {
+    RegexBuilder::new(value).size_limit(REGEX_BYTES_MAX).build().ok()
+}
+
 pub(super) fn time(milliseconds: u64) -> String {
     Timestamp::from_millisecond(milliseconds.cast_signed()).unwrap_or_default().to_string()
 }
@@ -118,7 +128,7 @@ fn test<'a>(key: &str, value: &'a str, now: Timestamp) -> Option<Test<'a>> {
         }),
         ("name" | "id", _) => {
             let field = if key == "id" { "Id" } else { "Name" };
-            let pattern = RegexBuilder::new(value).size_limit(REGEX_BYTES_MAX).build().ok();
+            let pattern = pattern(value);
             let fits = move |text: &str| pattern.as_ref().is_some_and(|pattern| pattern.is_match(text));
             Box::new(move |listed| text(&listed.details, field).is_some_and(|text| text == value || fits(text)))
         }
@@ -158,6 +168,12 @@ mod tests {
         let now = Timestamp::from_second(7200).unwrap();
         let found = select(&serde_json::from_value(filters).unwrap(), &known, all, now).map_err(|no| no.message)?;
         Ok(found.iter().filter_map(|one| text(one, "Name")).collect::<Vec<_>>().join(" "))
+    }
+
+    #[test]
+    fn a_short_pattern_cannot_take_much_memory() {
+        assert!(pattern("^/shop_(db|web)_[0-9]+$").is_some());
+        assert!(pattern(r"\w{100}").is_none());
     }
 
     #[test]

@@ -27,7 +27,7 @@ use std::{error::Error as _, io, sync::Arc, time::Duration};
 use tokio::{io::AsyncReadExt, time::timeout};
 
 /// How long one agent may hold up an answer that is merged from all.
-const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
+pub(crate) const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 const PATH_BYTES_MAX: u64 = 4096;
 

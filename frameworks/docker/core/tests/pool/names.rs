@@ -89,7 +89,8 @@ fn a_container_does_not_start_after_its_network_was_removed() {
     let mut world = World::new();
     let id = create_network(&mut world, "shop", false);
     let web = world.create(Placement { networks: vec!["shop".to_owned()], ..container("web", 100) }).unwrap();
-    assert_eq!(world.view().network_user(&id).unwrap().key, web.key);
+    assert_eq!(world.view().network_users(&id).next().unwrap().key, web.key);
+    assert_eq!(world.view().network_by_name("shop").unwrap().id, id);
     world.ask(Command::RemoveNetwork(id.clone())).unwrap();
     create_network(&mut world, "shop", false);
     assert_eq!(refusal(world.start(&web)), format!("404 network {id} not found"));

@@ -124,7 +124,6 @@ fn affinities_see_the_containers_of_their_owner_and_images() {
     let image = Image { id: "sha256:0123456789abcdef".to_owned(), names: vec!["redis:7".to_owned()] };
     world.agents[0].report(NodeReport::Images(vec![image]));
     assert_eq!(agents_of(&mut world, [with_conditions("cache", &["affinity:image==redis"])]), "A1");
-    assert_eq!(world.view().agents_with_image("docker.io/library/redis:7"), [db.agent.clone()].into());
 }
 
 #[test]

@@ -1,9 +1,8 @@
 //! Lists the containers of an agent that does not answer, from the core's records.
 
-use crate::api::{Call, Failure};
+use crate::api::{Call, Failure, records};
 use docker_front_core::{Container, View, labels};
 use proto_types::AgentId;
-use regex::Regex;
 use serde_json::{Value, json};
 
 type Test<'a> = Box<dyn Fn(&Container) -> bool + 'a>;
@@ -24,7 +23,7 @@ pub(super) fn listed(call: &Call, view: &View, agent: &AgentId) -> Result<Vec<Va
 
 /// A filter on something that only the engine knows matches nothing.
 fn test<'a>(view: &'a View, key: &'a str, value: &'a str) -> Test<'a> {
-    let pattern = (key == "name").then(|| Regex::new(value).ok()).flatten();
+    let pattern = (key == "name").then(|| records::pattern(value)).flatten();
     Box::new(move |container| match key {
         "name" => pattern.as_ref().is_some_and(|pattern| {
             pattern.is_match(&container.name) || pattern.is_match(&format!("/{}", container.name))

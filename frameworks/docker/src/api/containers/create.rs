@@ -1,6 +1,6 @@
 //! Creates a container: the core chooses the agent, and that agent's engine gets the client's body.
 
-use super::{ask_agents, is_id, items, mounts, ports, references, succeeded, text};
+use super::{ask_agents, is_id, items, mounts, ports, references, success, text};
 use crate::api::{self, Call, Failure, images, networks, volumes};
 use axum::{
     Json,
@@ -130,7 +130,7 @@ async fn create_at_engine(
     let has_floor = reserve_memory(host_config, container.amounts);
 
     let url = call.url(&["containers", "create"]);
-    let created = succeeded(engines.call(agent, Method::POST, &url, Some(&body)).await?)?;
+    let created = success(engines.call(agent, Method::POST, &url, Some(&body)).await?)?;
     let is_about_floor = |warning: &Value| has_floor && text(warning).contains("memory soft limit");
     let warnings: Vec<&Value> = items(&created["Warnings"]).filter(|warning| !is_about_floor(warning)).collect();
     Ok(json!({"Id": created["Id"], "Warnings": warnings}))

@@ -1,6 +1,6 @@
 //! Starts, changes and removes containers, and keeps the core's records and claims in step.
 
-use super::{ask_agents, create::has_restart_policy, describe, find, items, respond, succeeded, text};
+use super::{ask_agents, create::has_restart_policy, describe, find, items, respond, success, text};
 use crate::{
     api::{self, Call, Failure},
     engines::Reply,
@@ -15,7 +15,8 @@ use docker_front_core::{Command, Container, access};
 use futures::future::try_join_all;
 use serde_json::{Value, json};
 
-/// The client's body is dropped: in old versions of the API, it could replace the container's `HostConfig`.
+/// Serves `start` and `restart`. The client's body is dropped: in old versions of the API, it could replace the
+/// container's `HostConfig`.
 pub(crate) async fn start(mut call: Call, _: Request) -> Result<Response, Failure> {
     let container = find(&call, &call.name)?;
     // The other parameters restore a checkpoint from a directory of the machine.
@@ -40,10 +41,6 @@ pub(crate) async fn start(mut call: Call, _: Request) -> Result<Response, Failur
 async fn claim_and_publish(call: &Call, container: &Container) -> Result<(), Failure> {
     call.term.ask(Command::Start(container.key.clone())).await?;
     call.term.ports.open(&container.key).await
-}
-
-pub(crate) async fn restart(call: Call, request: Request) -> Result<Response, Failure> {
-    start(call, request).await
 }
 
 pub(crate) async fn rename(mut call: Call, _: Request) -> Result<Response, Failure> {
@@ -107,7 +104,7 @@ async fn remove_link(call: &Call) -> Result<Response, Failure> {
 pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
     let (mut deleted, mut bytes) = (Vec::new(), 0_u64);
     for reply in ask_agents(&call, Method::POST, "prune").await?.into_iter().filter_map(|(_, reply)| reply) {
-        let pruned = succeeded(reply)?;
+        let pruned = success(reply)?;
         deleted.extend(items(&pruned["ContainersDeleted"]).map(|id| text(id).to_owned()));
         bytes = bytes.saturating_add(pruned["SpaceReclaimed"].as_u64().unwrap_or(0));
     }

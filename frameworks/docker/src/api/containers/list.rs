@@ -1,6 +1,6 @@
 //! Lists and inspects containers. The engines describe them, and the front puts in the pool's names and ids.
 
-use super::{ask_agents, away, describe, find, succeeded, text};
+use super::{ask_agents, away, describe, find, success, text};
 use crate::{
     api::{Call, Failure, images},
     options::Names,
@@ -59,7 +59,7 @@ pub(crate) async fn listed(call: &Call) -> Result<Vec<Value>, Failure> {
 async fn merged(call: &Call, view: &View) -> Result<Vec<(u64, Value)>, Failure> {
     let (owner, mut found) = (call.owner().as_str(), Vec::new());
     for (agent, reply) in ask_agents(call, Method::GET, "json").await? {
-        let entries = match reply.map(succeeded).transpose()? {
+        let entries = match reply.map(success).transpose()? {
             Some(Value::Array(entries)) => entries,
             _ => away::listed(call, view, &agent)?,
         };
@@ -105,7 +105,7 @@ fn adapt_config(call: &Call, view: &View, container: &Container, config: &mut Va
 fn adapt_networks(view: &View, container: &Container, described: &mut Value) {
     let endpoints = described.pointer_mut("/NetworkSettings/Networks").and_then(Value::as_object_mut);
     for (name, endpoint) in endpoints.into_iter().flatten() {
-        let network = view.network(&container.owner, name).ok().filter(|network| network.name == *name);
+        let network = view.network_by_name(name).filter(|network| network.owner == container.owner);
         if let (Some(network), Value::Object(endpoint)) = (network, endpoint) {
             endpoint.insert("NetworkID".to_owned(), network.id.clone().into());
         }

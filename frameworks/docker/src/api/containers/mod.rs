@@ -11,11 +11,14 @@ mod references;
 
 pub(crate) use create::create;
 pub(crate) use exec::{Execs, exec, pass_exec};
-pub(crate) use lifecycle::{prune, remove, rename, restart, start, update};
+pub(crate) use lifecycle::{prune, remove, rename, start, update};
 pub(crate) use list::{inspect, list, listed};
 
-use super::{Call, Failure};
-use crate::engines::Reply;
+use super::{
+    Call, Failure,
+    records::{is_id, success},
+};
+use crate::engines::{MERGE_TIMEOUT, Reply};
 use axum::{
     Json,
     body::Body,
@@ -29,9 +32,6 @@ use proto_types::AgentId;
 use serde_json::Value;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::time::timeout;
-
-/// How long one agent may hold up an answer that is merged from several.
-const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// The caller's container with this name or id, if its agent serves requests.
 pub(crate) fn find(call: &Call, reference: &str) -> Result<Arc<Container>, Failure> {
@@ -62,17 +62,13 @@ fn respond(reply: Reply) -> Response {
     }
 }
 
-fn succeeded(reply: Reply) -> Result<Value, Failure> {
-    if reply.status.is_success() { Ok(reply.body) } else { Err(Failure::new(reply.status, reply.message())) }
-}
-
 /// The engine's description of a container. The pool forgets a container that its engine does not know.
 async fn describe(call: &Call, container: &Container) -> Result<Value, Failure> {
     let reply = call.term.engines.get(&container.agent, &call.url(&["containers", &container.id, "json"])).await?;
     if reply.status == StatusCode::NOT_FOUND {
         call.term.ask(Command::Removed(container.key.clone())).await?;
     }
-    succeeded(reply)
+    success(reply)
 }
 
 /// Sends a request with filters to each agent that has containers of the caller. The filters are narrowed to those
@@ -108,9 +104,4 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 /// Empty if the value is missing or no string.
 fn text(value: &Value) -> &str {
     value.as_str().unwrap_or_default()
-}
-
-/// Whether this has the form of the ids of containers, commands and anonymous volumes.
-fn is_id(text: &str) -> bool {
-    text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
 }

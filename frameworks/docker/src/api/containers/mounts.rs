@@ -69,25 +69,20 @@ pub(super) fn wants_engine_socket(host_config: &Value) -> bool {
         || items(&host_config["Mounts"]).any(is_socket)
 }
 
-/// Gives volumes their plain names, and mounts `socket` instead of the engine's own.
+/// Mounts `socket` instead of the engine's own.
 ///
 /// Directories move from `Binds` to `Mounts`. For a missing one in `Binds`, the engine would create an empty directory,
 /// and users would not notice that their files are on another machine.
 pub(super) fn resolve(host_config: &mut Value, socket: &str) {
     let mut mounts: Vec<Value> = items(&host_config["Mounts"]).cloned().collect();
-    for mount in &mut mounts {
-        if is_socket(mount) {
-            mount["Source"] = socket.into();
-        } else if is_named_volume(mount) {
-            mount["Source"] = without_agent(text(&mount["Source"])).into();
-        }
+    for mount in mounts.iter_mut().filter(|mount| is_socket(mount)) {
+        mount["Source"] = socket.into();
     }
     if let Some(Value::Array(binds)) = host_config.get_mut("Binds") {
         for entry in std::mem::take(binds) {
             match Bind::of(&entry) {
-                Some(bind) if bind.is_volume() => binds.push(bind.with_source(without_agent(bind.source))),
                 Some(bind) if bind.is_socket() => binds.push(bind.with_source(socket)),
-                bind => match bind.and_then(|bind| bind.as_mount()) {
+                bind => match bind.filter(|bind| !bind.is_volume()).and_then(|bind| bind.as_mount()) {
                     Some(mount) => mounts.push(mount),
                     None => binds.push(entry),
                 },
@@ -107,10 +102,6 @@ fn is_socket(mount: &Value) -> bool {
     mount["Type"] == "bind" && is_engine_socket(text(&mount["Source"]), text(&mount["Target"]))
 }
 
-fn without_agent(volume: &str) -> &str {
-    volume.rsplit_once('/').map_or(volume, |(_, name)| name)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -120,7 +111,7 @@ mod tests {
     #[test]
     fn each_kind_of_mount_gets_its_source() {
         let mut host_config = json!({
-            "Binds": ["node1/data:/data:ro", "/cache", "/home/d.sock:/var/run/docker.sock", "/a:/a:ro,rslave", "/b:/b:z"],
+            "Binds": ["data:/data:ro", "/cache", "/home/d.sock:/var/run/docker.sock", "/a:/a:ro,rslave", "/b:/b:z"],
             "Mounts": [
                 {"Type": "volume", "Source": "logs", "VolumeOptions": {"Labels": {"a": "b"}}},
                 {"Type": "volume", "Target": "/anonymous"},
@@ -128,7 +119,7 @@ mod tests {
             ],
         });
         let logs = json!({"Name": "logs", "Driver": null, "DriverOpts": null, "Labels": {"a": "b"}});
-        assert_eq!(volumes(&host_config), [("node1/data".to_owned(), None), ("logs".to_owned(), Some(logs))]);
+        assert_eq!(volumes(&host_config), [("data".to_owned(), None), ("logs".to_owned(), Some(logs))]);
         resolve(&mut host_config, "/pool.sock");
         assert_eq!(
             host_config["Binds"],

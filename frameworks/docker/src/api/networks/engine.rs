@@ -63,7 +63,7 @@ pub(super) async fn inspect(call: &Call, network: &Network) -> Option<Value> {
     let view = call.term.view();
     let mut agents: Vec<AgentId> = network.agent.iter().cloned().collect();
     if network.is_overlay {
-        let members = view.containers.values().filter(|container| container.networks.contains(&network.id));
+        let members = view.network_users(&network.id);
         agents.extend(members.map(|container| container.agent.clone()).chain(swarm_manager(call).ok()));
         agents.sort();
         agents.dedup();

@@ -14,9 +14,9 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Answer, Command, Conditions, Container, Network, access};
+use docker_front_core::{Answer, Command, Conditions, Container, Network, View, access};
 use serde_json::{Value, json};
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 /// The networks that every engine has.
 const BUILTIN: [&str; 3] = ["bridge", "host", "none"];
@@ -150,7 +150,7 @@ async fn send(call: &Call, network: &str, container: &Container, body: &Value) -
 }
 
 async fn delete(call: &Call, network: &Network) -> Result<(), Failure> {
-    if active(call).contains(&network.id) {
+    if is_used(&call.term.view(), network) {
         let why = format!("error while removing network: network {} has active endpoints", network.name);
         return Err(Failure::conflict(why));
     }
@@ -192,21 +192,15 @@ async fn builtin(call: &Call) -> Vec<Value> {
     found.into_iter().flatten().flatten().map(without_others).collect()
 }
 
-/// The ids of the networks of containers that run, or that are being created or started.
-fn active(call: &Call) -> BTreeSet<String> {
-    let view = call.term.view();
-    let containers = view.containers.values().filter(|container| container.is_active() || container.id.is_empty());
-    containers.flat_map(|container| container.networks.iter().cloned()).collect()
+/// Whether one of its containers runs, or is being created or started.
+fn is_used(view: &View, network: &Network) -> bool {
+    view.network_users(&network.id).any(|container| container.is_active() || container.id.is_empty())
 }
 
 fn listed(call: &Call) -> Vec<Listed> {
-    let (view, used) = (call.term.view(), active(call));
+    let view = call.term.view();
     (view.networks_of(call.owner().as_str()))
-        .map(|network| Listed {
-            details: describe(call, network),
-            is_used: used.contains(&network.id),
-            is_builtin: false,
-        })
+        .map(|network| Listed { details: describe(call, network), is_used: is_used(&view, network), is_builtin: false })
         .collect()
 }
 

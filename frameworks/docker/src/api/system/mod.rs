@@ -5,7 +5,7 @@ mod visible;
 
 pub(super) use events::events;
 
-use super::{Call, Failure, containers, images, volumes};
+use super::{Call, Failure, containers, images, records::object, volumes};
 use axum::{
     Json,
     extract::Request,
@@ -104,11 +104,6 @@ fn oldest_engine(view: &View) -> Result<&Node, Failure> {
         Some(node) => Ok(node),
         None => Err(view.no_engine().into()),
     }
-}
-
-/// A copy to which keys can be added, whatever an engine has answered.
-fn object(value: &Value) -> Value {
-    value.as_object().cloned().unwrap_or_default().into()
 }
 
 fn describe(node: &Node) -> String {

@@ -99,8 +99,7 @@ impl Visible {
         let name = if kind == "network" { &actor["Attributes"]["name"] } else { &actor["ID"] }.as_str()?;
         // The record of this name, whoever owns it: its owner, its id and its creation.
         let record = |view: &View| match kind {
-            "network" => (view.networks.values().find(|one| one.name == name))
-                .map(|one| (one.owner == owner, one.id.clone(), one.created_ms)),
+            "network" => view.network_by_name(name).map(|one| (one.owner == owner, one.id.clone(), one.created_ms)),
             _ => view.volumes.get(name).map(|one| (one.owner == owner, one.name.clone(), one.created_ms)),
         };
         let key = (kind.to_owned(), name.to_owned());

@@ -13,7 +13,7 @@ use axum::{
 use docker_front_core::{Answer, Command, Volume, access};
 use proto_types::AgentId;
 use serde_json::{Value, json};
-use std::{collections::BTreeSet, sync::Arc};
+use std::sync::Arc;
 
 /// The file systems of the driver `local` that show the same data on all machines.
 const SHARED_TYPES: [&str; 5] = ["nfs", "nfs4", "cifs", "ceph", "glusterfs"];
@@ -103,7 +103,7 @@ pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
     let mut deleted = Vec::new();
     for volume in records::filter(&call, &["label", "label!", "all"], unused)? {
         let name = text(&volume, "Name").unwrap_or_default();
-        if (all || is_anonymous(name)) && delete(&call, name).await.is_ok() {
+        if (all || records::is_id(name)) && delete(&call, name).await.is_ok() {
             deleted.push(name.to_owned());
         }
     }
@@ -119,7 +119,7 @@ async fn prune_anonymous(call: &Call) -> Vec<String> {
     for (agent, reply) in engines.all(Method::GET, "/volumes").await {
         let Ok(reply) = reply else { continue };
         for name in reply.body["Volumes"].as_array().into_iter().flatten().filter_map(|one| text(one, "Name")) {
-            if is_anonymous(name) && !call.term.view().volumes.contains_key(name) {
+            if records::is_id(name) && !call.term.view().volumes.contains_key(name) {
                 // An engine refuses a volume in use.
                 let reply = engines.call(&agent, Method::DELETE, &call.path(&["volumes", name]), None).await;
                 deleted.extend(reply.is_ok_and(|reply| reply.status.is_success()).then(|| name.to_owned()));
@@ -127,10 +127,6 @@ async fn prune_anonymous(call: &Call) -> Vec<String> {
         }
     }
     deleted
-}
-
-fn is_anonymous(name: &str) -> bool {
-    name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit())
 }
 
 async fn delete(call: &Call, reference: &str) -> Result<(), Failure> {
@@ -157,11 +153,10 @@ async fn delete(call: &Call, reference: &str) -> Result<(), Failure> {
 
 fn listed(call: &Call) -> Vec<Listed> {
     let view = call.term.view();
-    let used: BTreeSet<&String> = view.containers.values().flat_map(|container| &container.volumes).collect();
     (view.volumes_of(call.owner().as_str()))
         .map(|volume| Listed {
             details: describe(call, volume),
-            is_used: used.contains(&volume.name),
+            is_used: view.volume_user(&volume.name).is_some(),
             is_builtin: false,
         })
         .collect()
