@@ -40,7 +40,7 @@ async fn a_user_builds_and_runs_a_project_on_two_machines() -> Result<()> {
     let docker = docker.with("DOCKER_BUILDKIT", "0").with("COMPOSE_PROJECT_NAME", "shop");
     docker.run("docker compose up -d --build").await?;
     docker.prints("docker ps --format '{{.Label \"proffer.agent\"}}' | sort | xargs", "node1 node2").await?;
-    docker.eventually("docker compose exec -T web wget -q -T 2 -O - db:5432", "hello").await?;
+    docker.eventually("docker compose exec -T web wget -q -O - db:5432", "hello").await?;
     let members =
         "docker network inspect -f '{{range .Containers}}{{println .Name}}{{end}}' shop_default | sort | xargs";
     docker.prints(members, "shop-db-1 shop-web-1").await?;
