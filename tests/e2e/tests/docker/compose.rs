@@ -22,7 +22,8 @@ async fn current_compose_does_the_same_for_a_user_who_may_only_use_docker() -> R
     let mut pool = PoolPlan { security: Security::Secured, plugins: true, ..PoolPlan::default() }.start().await?;
     let client = pool.user("alice", "docker").await?.with("COMPOSE", "docker compose");
     run_project(&pool, &client, ["shop-db-1", "shop-web-1", "shop-worker-1"]).await?;
-    step(&client, "compose.sh", "bake").await.map(drop)
+    // BuildKit needs the permission `privileged`.
+    step(&pool.docker, "compose.sh", "bake").await.map(drop)
 }
 
 async fn run_project(pool: &Pool, client: &Client, containers: [&str; 3]) -> Result<()> {
