@@ -155,7 +155,10 @@ impl Pool {
         };
         resources.add(&ports);
         let mut task = task(id, &container.name, resources);
-        task.labels.insert(OWNER_LABEL.to_owned(), container.owner.clone());
+        // The master reads this label as the name of a user, not as a principal.
+        if let Some(user) = container.owner.strip_prefix("user:") {
+            task.labels.insert(OWNER_LABEL.to_owned(), user.to_owned());
+        }
         task.data = container.key.0.clone().into_bytes();
         let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports };
         let offered = self.offers.held.get_mut(&container.agent)?;
