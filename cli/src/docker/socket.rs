@@ -19,7 +19,7 @@ use std::{
 };
 use tempfile::TempDir;
 use tokio::{
-    io::{AsyncWriteExt, copy, copy_bidirectional_with_sizes, sink},
+    io::{AsyncReadExt, AsyncWriteExt, copy, copy_bidirectional_with_sizes, sink},
     net::{TcpStream, UnixListener, UnixSocket, UnixStream},
     task::{AbortHandle, JoinSet},
     time::{sleep, timeout},
@@ -119,7 +119,7 @@ async fn pass_on(mut client: UnixStream, front: Instances) -> io::Result<()> {
     let body = serde_json::json!({ "message": format!("cannot reach `proffer docker`: {why:#}") }).to_string();
     let head = "HTTP/1.1 503 Service Unavailable\r\nContent-Type: application/json\r\nConnection: close";
     // Clients discard an answer that comes before their request.
-    client.readable().await?;
+    client.read_u8().await?;
     client.write_all(format!("{head}\r\nContent-Length: {}\r\n\r\n{body}", body.len()).as_bytes()).await?;
     client.shutdown().await?;
     timeout(CONNECT_TIMEOUT, copy(&mut client, &mut sink())).await?.map(drop)
