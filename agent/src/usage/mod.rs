@@ -65,7 +65,7 @@ struct Meters {
     has_news: bool,
 }
 
-/// A running task of a built-in executor.
+/// A running task of a built-in executor, or one whose own executor has named its container.
 #[derive(Debug)]
 struct Target {
     key: TaskKey,
@@ -125,9 +125,11 @@ impl Usages {
 
     fn targets(&self) -> Vec<Target> {
         let data = self.model.read();
-        let running = data.tasks.iter().filter(|(_, task)| is_running(task) && task.executor.is_built_in());
+        let running = data.tasks.iter().filter(|(_, task)| is_running(task));
         let targets = running.filter_map(|(key, task)| {
-            let status = task.latest.container.as_ref()?;
+            // The processes of a framework's own executor are measured together with it.
+            let status = task.latest.container.as_ref();
+            let status = status.filter(|status| task.executor.is_built_in() || !status.container_id.is_empty())?;
             Some(Target { key: key.clone(), pid: status.pid, container: status.container_id.clone() })
         });
         targets.collect()

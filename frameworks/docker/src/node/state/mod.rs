@@ -2,7 +2,7 @@
 
 use docker_front_core::{ContainerState, Engine, Image, NodeReport, ReportedContainer, labels};
 use proffer_framework::executor::report;
-use proto_types::{KillPolicy, TaskId, TaskState, TaskStatus};
+use proto_types::{KillPolicy, TaskId, TaskState, TaskStatus, status::ContainerStatus};
 use std::collections::{BTreeMap, btree_map::Entry};
 
 #[derive(Debug, Default)]
@@ -41,6 +41,12 @@ pub(super) fn key_of(container: &ReportedContainer) -> &str {
     container.labels.get(labels::KEY).map_or("", String::as_str)
 }
 
+/// It names the container, so that the agent measures its usage.
+fn running(task: &TaskId, container: &ReportedContainer) -> TaskStatus {
+    let container = ContainerStatus { container_id: container.id.clone(), pid: 0, ip_address: None };
+    TaskStatus { container: Some(container), ..report(task, TaskState::Running, "") }
+}
+
 impl State {
     /// The reports with which a tunnel begins.
     pub(super) fn snapshot(&self) -> Vec<NodeReport> {
@@ -65,9 +71,10 @@ impl State {
             self.updates.push(report(&task, TaskState::Finished, "the node executor has started"));
             return;
         }
-        let runs = self.containers.get(&key).is_some_and(|container| container.state.runs());
-        let state = if runs { TaskState::Running } else { TaskState::Starting };
-        self.updates.push(report(&task, state, ""));
+        let container = self.containers.get(&key).filter(|container| container.state.runs());
+        let status = container.map_or_else(|| report(&task, TaskState::Starting, ""), |one| running(&task, one));
+        let state = status.state;
+        self.updates.push(status);
         self.keys.insert(task.clone(), key.clone());
         self.claims.entry(key).or_default().push(Claim { task, state, policy });
     }
@@ -189,9 +196,10 @@ impl State {
             self.end(key, |claim| (claim.state != TaskState::Starting).then(|| exited(claim, exit_code)));
             return;
         }
+        let Some(container) = self.containers.get(key) else { return };
         for claim in self.claims.get_mut(key).into_iter().flatten().filter(|claim| claim.state == TaskState::Starting) {
             claim.state = TaskState::Running;
-            self.updates.push(report(&claim.task, TaskState::Running, ""));
+            self.updates.push(running(&claim.task, container));
         }
     }
 
