@@ -65,6 +65,8 @@ async fn the_pool_is_one_engine_and_a_part_of_the_cluster() -> Result<()> {
     // The stream goes on when an agent's tunnel returns, and repeats nothing.
     pool.kill_node_executor(1).await?;
     docker.eventually("docker stop two", "two").await?;
+    docker.run("docker stop one").await?;
+    docker.eventually("proffer history one | grep -c 'exited with code 137'", "1").await?;
     let network = docker.run("docker network inspect --format '{{.Id}}' back").await?;
     let past = "docker events --since 10m --until 0s";
     let connected = format!("{past} --filter network={network} --filter event=connect --format '{{{{.Actor.ID}}}}'");
@@ -84,8 +86,7 @@ async fn the_pool_is_one_engine_and_a_part_of_the_cluster() -> Result<()> {
 async fn shows_in_the_cluster(pool: &Pool) -> Result<()> {
     for (command, wanted) in [
         ("proffer tasks", "two"),
-        ("proffer top --once", "two"),
-        ("proffer history", "two"),
+        ("proffer top --once --json", "two"),
         ("proffer history --failed", "3 cpus"),
         ("proffer status", "3 cpus"),
         ("proffer status", "docker"),
@@ -95,9 +96,10 @@ async fn shows_in_the_cluster(pool: &Pool) -> Result<()> {
         pool.docker.eventually(&script, "found").await?;
     }
     let (_, page) = ask(&pool.address, Method::GET, "/ui/?q=node2").await?;
+    let page = page.replace("&#x2f;", "/");
     ensure!(page.contains(">two<") && !page.contains(">one<") && page.contains("/ui/tasks/"), "{page}");
     let (_, of_master) = ask(&pool.cluster.address, Method::GET, "/").await?;
-    ensure!(of_master.contains(&format!("{}/ui/", pool.address)), "{of_master}");
+    ensure!(of_master.replace("&#x2f;", "/").contains(&format!("{}/ui/", pool.address)), "{of_master}");
     let (_, metrics) = ask(&pool.address, Method::GET, "/metrics").await?;
     for line in ["proffer_docker_containers{state=\"running\"} 2\n", "proffer_docker_engines_ready 2\n"] {
         ensure!(metrics.contains(line), "{metrics}");
