@@ -50,6 +50,8 @@ pub(crate) async fn pass(call: Call, mut request: Request) -> Result<Response, F
         request.headers_mut().remove(header::CONTENT_LENGTH);
         request.headers_mut().remove(header::TRANSFER_ENCODING);
     }
+    // Over TCP, clients accept gzip, and engines compress an archive much more slowly than a network carries it.
+    request.headers_mut().remove(header::ACCEPT_ENCODING);
     let request = call.retarget(request, &["containers", &container.id, call.action]);
     Ok(call.term.engines.pass(&container.agent, request).await?)
 }

@@ -77,6 +77,9 @@ logs_exec_and_copy() {
     docker cp web:/www copied
     cmp copied/random random
     exits 1 /missing docker cp web:/missing .
+    curl --silent --fail --unix-socket "${DOCKER_HOST#unix://}" --header 'Accept-Encoding: gzip' --output uncompressed \
+        'http://localhost/containers/web/archive?path=/www/index.html'
+    prints hello tar --extract --to-stdout <uncompressed
 }
 
 stop() {
