@@ -52,8 +52,8 @@ async fn a_socket_carries_the_login_and_outlasts_a_restore_of_the_front() -> Res
         assert!(connect.printed().contains(&line), "{}", connect.printed());
     }
     ann.prints("stat -c %a ${DOCKER_HOST#unix://}", "600").await?;
-    // The answer only comes after the end of the input has passed through the socket and TLS.
-    ann.prints("head -c 3000000 /dev/zero | docker run --rm -i $IMAGE wc -c", "3000000").await?;
+    // `cat` only ends after the end of the input has passed through the socket and TLS.
+    ann.prints("head -c 3000000 /dev/zero | docker run --rm -i $IMAGE cat | wc -c", "3000000").await?;
     ann.run("docker volume create unused; docker run -d --name kept $IMAGE sleep 600").await?;
     ann.prints("docker inspect --format '{{index .Config.Labels \"proffer.owner\"}}' kept", "user:ann").await?;
 

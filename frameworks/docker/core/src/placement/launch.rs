@@ -156,9 +156,8 @@ impl Pool {
         resources.add(&ports);
         let mut task = task(id, &container.name, resources);
         // The master reads this label as the name of a user, not as a principal.
-        if let Some(user) = container.owner.strip_prefix("user:") {
-            task.labels.insert(OWNER_LABEL.to_owned(), user.to_owned());
-        }
+        let owner = container.owner.strip_prefix("user:").unwrap_or(&container.owner);
+        task.labels.insert(OWNER_LABEL.to_owned(), owner.to_owned());
         task.data = container.key.0.clone().into_bytes();
         let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports };
         let offered = self.offers.held.get_mut(&container.agent)?;
