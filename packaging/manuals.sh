@@ -16,6 +16,8 @@ gzip -9n "$share"/man/man1/*.1
 mkdir -p "$share/doc/proffer/examples"
 for file in "$here"/config/*.toml; do
     role=$(basename "$file" .toml)
+    # It has the settings of haproxy-gen.
+    [ "$role" != vip-proxy ] || continue
     "$proffer" generate config "$role" >"$share/doc/proffer/examples/$role.toml"
 done
 install -m 644 "$here/../LICENSE" "$share/doc/proffer/"

@@ -46,6 +46,7 @@ clusters=(
     "curl:/usr/bin/curl"
     "faketime:/usr/bin/faketime"
     "iproute2:/bin/ss"
+    "pebble:/usr/bin/pebble"
     "python3:/usr/bin/python3"
     "python3-venv:/usr/share/doc/python3-venv"
     "zookeeper:/usr/share/java/zookeeper.jar"

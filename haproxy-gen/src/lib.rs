@@ -24,12 +24,14 @@ mod once;
 mod options;
 mod saved_state;
 pub mod source;
+mod stable;
 mod status;
 mod web;
 
 pub use haproxy_gen_core::labels::LIST as LABELS;
 pub use join::JoinError;
 pub use options::{Options, PROGRAM};
+pub use stable::{may_add_routes, remove_route};
 pub use web::routes;
 
 use announcer::Announcer;
@@ -48,6 +50,9 @@ use web::WebState;
 use web_console::Cluster;
 
 const ROLE: &str = "haproxy-gen";
+
+/// The role of a haproxy-gen with `--stable-addresses`.
+const PROXY_ROLE: &str = "vip-proxy";
 
 /// What an error follows from.
 type Cause = Box<dyn std::error::Error + Send + Sync>;
@@ -127,6 +132,7 @@ pub async fn run(mut options: Options, stop: CancellationToken, ready: impl FnOn
     if options.identity.lacks_name() {
         return Err(Error::MissingBalancerName);
     }
+    options.restrict_to_stable_addresses();
     let program = Program(options.haproxy.clone());
     let version = program.version().await.map_err(|error| Error::Program(error.into()))?;
     if options.dry_run {
@@ -173,7 +179,7 @@ async fn serve(
     let saved = SavedState::read(&files);
     let mut registry = Registry::with_prefix("haproxy_gen");
     let (metrics, source_metrics) = (Metrics::register(&mut registry), SourceMetrics::register(&mut registry));
-    let source = options.source.locate(member.discovery(), source::MARATHON);
+    let source = options.locate_source(member.discovery());
     let snapshots = source::follow(&source, saved.task_health(), source_metrics, stop.child_token());
     let haproxy = Haproxy::find(&files, &program, options.master_socket.clone()).await;
     let published = Arc::default();
@@ -190,16 +196,19 @@ async fn serve(
     let origin_check = origin_check.with_error_pages(web_console::error_pages);
     let server = tokio::spawn(proffer_server::serve::serve(listener, origin_check, router, serving));
     ready(own);
-    let reporter = announcer::reporter(ROLE, own, &options.source, files.directory());
+    let role = if options.stable_addresses.is_some() { PROXY_ROLE } else { ROLE };
+    let reporter = announcer::reporter(role, own, &options.source, files.directory());
     let driver = Driver::new(Parts {
         announcer: Announcer::start(reporter, member, &stop),
-        generator: Generator::of(options, own, &files, &program, &saved),
+        generator: Generator::of(options, own, &files, &program, &saved).fetching_from(&source, stop.child_token()),
         snapshots,
         drain_reports: source::report_drained(&source, options.identity.clone(), stop.child_token()),
+        load_reports: source::report_load(&source, &options.identity, files.directory(), stop.child_token()),
         drain_timeout: options.drain_timeout(),
         reload_interval: options.reload_interval(),
         expiry_warning: options.certificate_warning(),
         stop_haproxy: options.stop_haproxy,
+        route: options.stable_addresses.map(|range| stable::Route::open(range, files.directory())),
         files,
         program,
         haproxy,

@@ -72,8 +72,7 @@ async fn generate(
     stop: CancellationToken,
 ) -> Result<(Generator, Generated), Error> {
     let metrics = SourceMetrics::default();
-    let mut snapshots =
-        source::follow(&options.source.locate(masters, source::MARATHON), saved.task_health(), metrics, stop);
+    let mut snapshots = source::follow(&options.locate_source(masters), saved.task_health(), metrics, stop);
     let first = snapshots.wait_for(|snapshot| snapshot.apps.is_some() || snapshot.away.is_some()).await;
     let snapshot = first.map(|snapshot| (*snapshot).clone()).map_err(|_| Error::Stopped)?;
     let Some(apps) = &snapshot.apps else {

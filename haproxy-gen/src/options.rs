@@ -11,6 +11,7 @@ use haproxy_gen_core::{
     model,
     render::Params,
 };
+use ipnet::Ipv4Net;
 use proffer_server::origin_check::HostOptions;
 use std::{
     collections::BTreeSet,
@@ -55,6 +56,11 @@ pub struct Options {
     /// To stop it later, run: kill -USR1 $(cat DIRECTORY/haproxy.pid)
     #[arg(long, env = "PROFFER_HAPROXY_STOP")]
     pub(crate) stop_haproxy: bool,
+    /// Serve only the stable addresses in this range, to processes and containers of this machine. Run one such proxy
+    /// on each agent, with the range of marathon-lite. It needs CAP_NET_ADMIN to add a route. Default: be a load
+    /// balancer.
+    #[arg(long, env = "PROFFER_HAPROXY_STABLE_ADDRESSES", value_name = "RANGE", value_parser = address_range)]
+    pub(crate) stable_addresses: Option<Ipv4Net>,
     /// Write the files once and exit.
     #[arg(long, conflicts_with = "dry_run")]
     pub(crate) once: bool,
@@ -159,6 +165,11 @@ fn ports(text: &str) -> Result<RangeInclusive<u16>, String> {
     range.filter(|range| !range.is_empty() && *range.start() > 0).ok_or_else(|| "write it as 10050-10999".to_owned())
 }
 
+fn address_range(text: &str) -> Result<Ipv4Net, &'static str> {
+    let range = text.parse::<Ipv4Net>().ok().filter(|range| (8..=30).contains(&range.prefix_len()));
+    range.map(|range| range.trunc()).ok_or("write an IPv4 range from /8 to /30, such as 198.18.0.0/16")
+}
+
 fn bind(text: &str) -> Result<BindAddress, String> {
     if text == "*" {
         return Ok(BindAddress::Any);
@@ -185,7 +196,22 @@ impl Options {
 
     /// Fills in the default of --stats. Every user of the machine can read that page, so a secured cluster has none.
     pub(crate) fn default_stats(&mut self, has_joined: bool) {
-        self.stats = self.stats.or((self.insecure || !has_joined).then_some(STATS));
+        let is_balancer = self.stable_addresses.is_none();
+        self.stats = self.stats.or((is_balancer && (self.insecure || !has_joined)).then_some(STATS));
+    }
+
+    /// A proxy for stable addresses has no virtual hosts, and belongs to no group of load balancers.
+    pub(crate) fn restrict_to_stable_addresses(&mut self) {
+        if self.stable_addresses.is_some() {
+            (self.traffic.http_port, self.traffic.https_port, self.traffic.appid_port) = (0, 0, 0);
+            self.services.group = vec!["*".to_owned()];
+        }
+    }
+
+    /// The source of apps. marathon-lite must not take a proxy for stable addresses for a load balancer.
+    pub(crate) fn locate_source(&self, masters: Option<proffer_client::discovery::Discovery>) -> crate::source::Source {
+        let source = self.source.locate(masters, crate::source::MARATHON);
+        if self.stable_addresses.is_some() { source.for_dns() } else { source }
     }
 
     fn stats_port(&self) -> u16 {
@@ -206,7 +232,8 @@ impl Options {
             healthy_only: !services.ignore_health,
             policy: Policy { certificate_roots: services.certificate_root.clone(), overrides },
             address: traffic.bind,
-            reserved_ports: ports.into_iter().filter_map(chosen).collect::<BTreeSet<u16>>(),
+            reserved_ports: ports.into_iter().filter(|_| self.stable_addresses.is_none()).filter_map(chosen).collect(),
+            stable: self.stable_addresses.map(|range| model::StableOptions { range, bridges: BTreeSet::new() }),
             service_ports: services.service_ports.clone(),
             ..model::Options::default()
         }

@@ -13,8 +13,10 @@
 //! **Architecture invariant:** only the driver touches the core; reads are answered from the view alone; nothing is shown
 //! or done before what it follows from is stored.
 
+mod acme;
 mod api;
 mod balancers;
+mod cipher;
 mod clock;
 mod console;
 mod events;
@@ -25,6 +27,7 @@ mod options;
 mod probes;
 mod secrets;
 
+pub use acme::{AcmeError, AcmeOptions};
 pub use api::{openapi, routes};
 pub use options::{EventSubscriber, Options};
 
@@ -43,6 +46,8 @@ pub enum Error {
     /// There are no secrets where they should be.
     #[error("--secrets-dir")]
     Secrets(#[source] std::io::Error),
+    #[error(transparent)]
+    Acme(#[from] AcmeError),
     /// It cannot join, listen or lead.
     #[error(transparent)]
     Instance(#[from] framework_durable::Error),
@@ -53,7 +58,7 @@ impl Error {
     #[must_use]
     pub fn is_usage(&self) -> bool {
         match self {
-            Self::Secrets(_) => true,
+            Self::Acme(_) | Self::Secrets(_) => true,
             Self::Instance(error) => error.is_usage(),
         }
     }
@@ -63,7 +68,10 @@ impl Error {
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     let secrets =
         secrets::store(options.secrets_dir.as_deref(), options.secrets_env.as_deref()).map_err(Error::Secrets)?;
+    let acme = options.acme.server()?;
     let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
+    let cipher = cipher::Cipher::of(instance.member.clone());
+    let secrets = secrets::with_cipher(secrets, cipher.clone());
     let (metrics, registry) = Metrics::new(&instance.leadership);
     instance.announce(|term: &Term, now| term.problems(Timestamp::from_millis(now.wall.0)));
     let api = Api {
@@ -72,13 +80,19 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         metrics: registry,
         counts: Arc::clone(&metrics),
         proxy: instance.proxy(),
+        cipher,
         dry_runs: api::DryRunContext::new(&options, secrets.clone()),
     };
     let cluster = Cluster::new(instance.member.clone());
-    let console = Console { leadership: Arc::clone(&api.leadership), proxy: Arc::clone(&api.proxy), cluster };
+    let console = Console {
+        leadership: Arc::clone(&api.leadership),
+        proxy: Arc::clone(&api.proxy),
+        dry_runs: api.dry_runs.clone(),
+        cluster,
+    };
     let guard = instance.guard(&options.instance, routes()).with_origins(&options.access_control_allow_origin);
     let guard = guard.with_error_pages(web_console::error_pages);
     let router = console::around(api::router(api), console).merge(instance.backup_router(&options.instance));
     let service = Service { listeners: vec![listener], guard, router };
-    Ok(instance.run(&MarathonLeaderFactory { options, secrets, metrics }, service, ready).await?)
+    Ok(instance.run(&MarathonLeaderFactory { options, acme, secrets, metrics }, service, ready).await?)
 }

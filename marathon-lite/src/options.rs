@@ -3,9 +3,11 @@
 use crate::api::ServerSettings;
 use clap::{Args, ValueEnum, builder::NonEmptyStringValueParser};
 use framework_durable::Defaults;
+use ipnet::Ipv4Net;
 use marathon_lite_core::{
     capabilities::Capabilities,
     events::LogLimits,
+    group::STABLE_ADDRESSES,
     launch::Settings,
     scheduler::{Config, SecretStore, VERSIONS_KEPT},
 };
@@ -31,6 +33,10 @@ pub struct Options {
     /// Last port for automatic service ports.
     #[arg(long, env = "PROFFER_MARATHON_LOCAL_PORT_MAX", default_value_t = 20_000, value_name = "PORT", value_parser = clap::value_parser!(u16).range(1..))]
     pub local_port_max: u16,
+    /// Range of the addresses for labels such as VIP_0=/db:5432. Your network must not use it. The proxies on the
+    /// agents need the same range.
+    #[arg(long, env = "PROFFER_MARATHON_STABLE_ADDRESSES", default_value_t = STABLE_ADDRESSES, value_name = "RANGE", value_parser = address_range)]
+    pub stable_addresses: Ipv4Net,
     /// Default network of apps in container networks.
     #[arg(long, env = "PROFFER_MARATHON_DEFAULT_NETWORK_NAME", value_name = "NAME")]
     pub default_network_name: Option<String>,
@@ -67,6 +73,13 @@ pub struct Options {
     /// Origins whose web pages may send requests, separated by commas; * for all.
     #[arg(long, env = "PROFFER_MARATHON_ACCESS_CONTROL_ALLOW_ORIGIN", value_name = "ORIGIN", value_delimiter = ',')]
     pub access_control_allow_origin: Vec<String>,
+    #[command(flatten)]
+    pub acme: crate::AcmeOptions,
+}
+
+fn address_range(text: &str) -> Result<Ipv4Net, &'static str> {
+    let range = text.parse::<Ipv4Net>().ok().filter(|range| (8..=30).contains(&range.prefix_len()));
+    range.map(|range| range.trunc()).ok_or("write an IPv4 range from /8 to /30, such as 198.18.0.0/16")
 }
 
 /// Its names and defaults.
@@ -98,8 +111,10 @@ impl Options {
             default_network_name: self.default_network_name.clone(),
             local_port_min: self.local_port_min,
             local_port_max: self.local_port_max.max(self.local_port_min),
+            stable_addresses: self.stable_addresses,
             drain: self.drain,
             secrets: self.secrets_dir.is_some() || self.secrets_env.is_some(),
+            acme: self.acme.acme_server.is_some(),
             persistent_volumes: self.role != "*",
             ..Capabilities::default()
         };

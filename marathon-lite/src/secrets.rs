@@ -2,8 +2,12 @@
 //! as the operator says. What an app names is never opened: a file that hangs would stop everything, and others are nobody's
 //! business.
 
+use crate::{cipher::Cipher, leader::backup::Stored};
 use arc_swap::ArcSwap;
-use marathon_lite_core::scheduler::{SecretStore, Unavailable};
+use marathon_lite_core::{
+    scheduler::{SecretStore, Unavailable, value_stored_under},
+    secrets::Kind,
+};
 use std::{
     collections::BTreeMap,
     fs::{self, OpenOptions},
@@ -41,6 +45,23 @@ pub(crate) fn store(directory: Option<&Path>, prefix: Option<&str>) -> io::Resul
         let path = source.strip_prefix("file:").unwrap_or(source);
         files.as_ref().ok_or(Unavailable::NotFound)?.load().get(path.strip_prefix("//").unwrap_or(path))
     }))
+}
+
+/// The same store, which can also decrypt stored secrets.
+pub(crate) fn with_cipher(store: SecretStore, cipher: Cipher) -> SecretStore {
+    store.decrypting(move |name, sealed| {
+        cipher.open(&name.to_string(), sealed).map(Arc::from).map_err(|why| Unavailable::Unusable(why.to_string()))
+    })
+}
+
+/// Encrypts the secrets that an instance without the key has stored.
+pub(crate) fn encrypt_stored(cipher: &Cipher, stored: &mut Stored) {
+    for (key, value) in stored {
+        let name = value_stored_under(key).filter(|name| name.kind == Kind::Secret);
+        if let Some(sealed) = name.and_then(|name| cipher.reseal(&name.to_string(), value)) {
+            *value = sealed;
+        }
+    }
 }
 
 fn watch(directory: &Path) -> io::Result<Arc<ArcSwap<Files>>> {
@@ -272,6 +293,16 @@ mod tests {
         assert_eq!(text(&store, &place("now/shop/password").display().to_string()), "new");
         fs::remove_file(place("now")).unwrap();
         wait_for(&store, "shop/password", "the directory of secrets does not exist any more");
+    }
+
+    #[test]
+    fn a_leader_with_the_key_encrypts_only_secrets() {
+        let keys = ["secret-values/secret:/a@1", "secret-values/config:/a@1", "secrets/secret:/a"];
+        let (plain, cipher) = (Cipher::default().seal("secret:/a", b"value"), Cipher::with_key(1));
+        let mut stored: Stored = keys.map(|key| (key.to_owned(), plain.clone())).into();
+        encrypt_stored(&cipher, &mut stored);
+        assert_eq!(keys.map(|key| stored[key] == plain), [false, true, true]);
+        assert_eq!(cipher.open("secret:/a", &stored[keys[0]]).unwrap(), b"value");
     }
 
     #[test]

@@ -71,6 +71,17 @@ fn either_form_of_a_task_is_read_and_both_are_written() {
 }
 
 #[test]
+fn either_form_of_limits_is_read_and_both_are_written() {
+    let label = [("proffer.limits", "cpus:1.5;mem:unlimited")];
+    let limits = Some(v1::ResourceLimits { cpus_milli: Some(1500), mem_milli: Some(0) });
+    let with_field = |labels: &[(&str, &str)]| v1::TaskInfo { limits, ..old(labels, &[]) };
+    for wire in [old(&label, &[]), with_field(&[]), with_field(&label)] {
+        assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(wire).unwrap()), with_field(&label));
+    }
+    assert_eq!(refusal(with_field(&[("proffer.limits", "cpus:2")])).field, "limits");
+}
+
+#[test]
 fn a_task_that_requests_nothing_gets_neither_form() {
     let off = v1::TaskInfo { exclusive_cores: Some(false), report_usage: Some(false), ..old(&[], &[]) };
     let off = v1::TaskInfo { report_output: Some(false), ..off };

@@ -33,3 +33,6 @@ for role in master agent marathon batch docker haproxy-gen dns login-node; do
     sed '/TOKEN/d; s/^# \([a-z-]* = \)/\1/' "$root$config" >"$work/uncommented.toml"
     check "$role knows the settings in that file" "$work/bin/proffer" "$role" --config "$work/uncommented.toml" --help
 done
+config=/etc/proffer/vip-proxy.toml
+check "vip-proxy has a unit" grep -- "haproxy-gen --config $config" "$root/lib/systemd/system/proffer-vip-proxy.service"
+check "haproxy-gen knows the settings of vip-proxy" "$work/bin/proffer" haproxy-gen --config "$root$config" --help

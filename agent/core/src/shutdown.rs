@@ -62,7 +62,11 @@ impl Agent {
         match executor.phase {
             Phase::Connected(connection) => {
                 let limit = self.config.shutdown_grace + self.longest_grace(framework, id);
-                self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
+                let known = self.frameworks.all.get(framework);
+                let is_removed = known.is_some_and(|known| known.state == FrameworkState::ShutDown);
+                let message =
+                    if is_removed { ToExecutor::FrameworkRemoved } else { ToExecutor::Shutdown { grace: None } };
+                self.send_to_executor(None, connection, message);
                 self.set_phase(framework, id, Phase::ShuttingDown(Some(connection)), Some(limit));
             }
             Phase::Starting | Phase::Disconnected | Phase::RestartBackoff => self.kill_executor(framework, id, None),

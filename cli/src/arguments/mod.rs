@@ -50,8 +50,14 @@ pub(crate) enum Command {
     Group(Lazy<Box<services::group::Options>>),
     /// Manage pods: containers that run together.
     Pod(Lazy<services::pod::Options>),
+    /// Store secrets for apps, pods and jobs.
+    Secret(Lazy<Box<services::secrets::SecretOptions>>),
+    /// Store configuration files for apps, pods and jobs.
+    Config(Lazy<Box<services::secrets::ConfigOptions>>),
     /// List, follow and roll back deployments.
     Deployment(Lazy<services::deployment::Options>),
+    /// Spread the instances of services evenly over the agents again.
+    Rebalance(Lazy<services::rebalance::Options>),
     /// Show the state of the cluster and its current problems.
     Status(Lazy<status::Options>),
     /// Show the measured resource usage of tasks and agents.

@@ -7,8 +7,10 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 39] = [
+const EXAMPLES: [(&str, &str); 42] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
+    ("acme-ca", "/etc/proffer/acme-ca.pem"),
+    ("acme-server", "https://acme.example.com/directory"),
     ("allowed-hosts", "*.example.com"),
     ("attributes", "rack:r1;zone:a"),
     ("audit-keep", "400days"),
@@ -42,6 +44,7 @@ const EXAMPLES: [(&str, &str); 39] = [
     ("seccomp-config-dir", "/etc/proffer/seccomp"),
     ("secrets-dir", "/etc/proffer/secrets"),
     ("secrets-env", "SECRET_"),
+    ("stable-addresses", "198.18.0.0/16"),
     ("stats", "127.0.0.1:9090"),
     ("syslog", "127.0.0.1:514 local0"),
     ("templates", "/etc/proffer/templates"),

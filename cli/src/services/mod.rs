@@ -11,5 +11,7 @@ pub(crate) mod group;
 mod ids;
 mod lists;
 pub(crate) mod pod;
+pub(crate) mod rebalance;
 pub(crate) mod refusal;
+pub(crate) mod secrets;
 mod versions;

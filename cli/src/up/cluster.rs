@@ -184,6 +184,8 @@ impl Cluster {
             () = interrupts.next() => {}
         }
         self.processes.kill_all(KILL_TIMEOUT).await;
+        // A killed proxy has left its route behind.
+        haproxy_gen::remove_route(&self.layout.directory.join(Role::VipProxy.to_string()));
         containers::remove(&self.layout.directory).await;
         if let Some(id) = self.id.as_ref().filter(|_| self.layout.docker.is_some()) {
             containers::remove_pool(id, self.layout.is_temporary()).await;

@@ -185,7 +185,7 @@ impl Layout {
         roles.extend(self.agents().map(|(agent, ..)| agent));
         roles.extend([Role::Marathon, Role::Batch, Role::Dns]);
         roles.extend(self.docker.as_ref().map(|_| Role::Docker));
-        roles.extend(self.http.map(|_| Role::HaproxyGen));
+        roles.extend(self.http.iter().flat_map(|_| [Role::HaproxyGen, Role::VipProxy]));
         roles
     }
 
@@ -219,7 +219,7 @@ impl Layout {
                 let drain: &[&str] = if self.http.is_some() { &["--drain", DRAIN] } else { &[] };
                 // With a role of its own its apps can have persistent volumes.
                 let own = ["marathon", "--listen", marathon, "--dir", &home, "--role", "marathon"];
-                words(&[&own, drain].concat())
+                words(&[&own, drain, &["--stable-addresses", &stable_addresses()]].concat())
             }
             Role::Batch => words(&["batch", "--listen", &self.batch, "--dir", &home]),
             Role::Docker => {
@@ -232,6 +232,10 @@ impl Layout {
                 let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
                 let ports = ["--stats", "127.0.0.1:0", "--appid-port", "0", "--https-port", "0", "--http-port", &http];
                 words(&[&own[..], &ports, &["--bind", "127.0.0.1", "--stop-haproxy"]].concat())
+            }
+            Role::VipProxy => {
+                let own = ["haproxy-gen", "--marathon", marathon, "--dir", &home, "--listen", "127.0.0.1:0"];
+                words(&[&own[..], &["--stable-addresses", &stable_addresses(), "--stop-haproxy"]].concat())
             }
             Role::Dns => {
                 let listen = local(self.dns);
@@ -264,6 +268,12 @@ impl Layout {
     fn election(&self) -> Option<&str> {
         self.address.is_elected().then(|| self.address.as_str())
     }
+}
+
+/// The range of stable addresses. One on the loopback interface needs no route, but bridge networks cannot reach it.
+pub(super) fn stable_addresses() -> String {
+    let usual = if haproxy_gen::may_add_routes() { "198.18.0.0/16" } else { "127.18.0.0/16" };
+    std::env::var("PROFFER_MARATHON_STABLE_ADDRESSES").unwrap_or_else(|_| usual.to_owned())
 }
 
 fn local(port: u16) -> String {

@@ -133,6 +133,11 @@ fn welcome(layout: &Layout, docker_host: Option<String>) -> String {
         None => writeln!(text, "  services  on their agents' ports; install HAProxy to reach them by host name"),
     };
     let _ = writeln!(text, "  names     dig @127.0.0.1 -p {} APP.marathon.proffer", layout.dns);
+    if layout.http.is_some() {
+        let range = layout::stable_addresses();
+        let limit = if range.starts_with("127.") { "; not from bridge networks" } else { "" };
+        let _ = writeln!(text, "  stable    addresses in {range}, with the label VIP_0=/NAME:PORT{limit}");
+    }
     let master =
         if layout.has_usual_master() { String::new() } else { format!("PROFFER_MASTER={} ", address.as_str()) };
     let server = if layout.has_usual_marathon() { String::new() } else { format!("PROFFER_MARATHON={marathon} ") };

@@ -17,13 +17,15 @@ pub(super) enum Role {
     Docker,
     /// haproxy-gen, with HAProxy below it.
     HaproxyGen,
+    /// The haproxy-gen for stable addresses. The agents share it, because they share the machine.
+    VipProxy,
     Dns,
 }
 
 impl Role {
     /// Whether the cluster is of use without it.
     pub(super) fn is_extra(self) -> bool {
-        matches!(self, Self::Docker | Self::HaproxyGen | Self::Dns)
+        matches!(self, Self::Docker | Self::HaproxyGen | Self::VipProxy | Self::Dns)
     }
 }
 
@@ -39,6 +41,7 @@ impl fmt::Display for Role {
             Self::Batch => f.write_str("batch"),
             Self::Docker => f.write_str("docker"),
             Self::HaproxyGen => f.write_str("haproxy-gen"),
+            Self::VipProxy => f.write_str("vip-proxy"),
             Self::Dns => f.write_str("dns"),
         }
     }

@@ -81,7 +81,7 @@ impl Tokens {
             Role::Marathon => ("PROFFER_MARATHON_JOIN", &self.framework),
             Role::Batch => ("PROFFER_BATCH_JOIN", &self.framework),
             Role::Docker => ("PROFFER_DOCKER_JOIN", &self.framework),
-            Role::HaproxyGen => ("PROFFER_HAPROXY_JOIN", &self.observer),
+            Role::HaproxyGen | Role::VipProxy => ("PROFFER_HAPROXY_JOIN", &self.observer),
             Role::Dns => ("PROFFER_DNS_JOIN", &self.observer),
         };
         Some((name, token.clone()))

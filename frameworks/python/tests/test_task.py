@@ -104,6 +104,15 @@ def test_settings_travel_in_both_forms():
     assert TaskStatus.from_proto(types_pb2.TaskStatus(state="TASK_FINISHED", labels=labels)).usage.cpu_user == 1.5
 
 
+def test_limits_are_at_least_the_request():
+    task = Task("a", "true", cpus=1, mem=64, cpus_limit=10, mem_limit=float("inf"))
+    assert task.to_proto().limits == types_pb2.ResourceLimits(cpus_milli=10_000, mem_milli=0)
+    assert task.labels == {"proffer.limits": "cpus:10;mem:unlimited"}
+    assert Task("a", "true", mem=64, mem_limit="1GiB").labels == {"proffer.limits": "mem:1024"}
+    with pytest.raises(ValueError, match="mem_limit: must be at least 64, not 32"):
+        Task("a", "true", mem=64, mem_limit=32)
+
+
 def test_a_container_needs_no_command():
     docker = Docker("nginx", network="shop", publish={81: 80}, volumes=[Mount("/a", "/b")], options={"init": "true"})
     info = Task("a", cpus=1, ports=[81], container=docker, health_check=HealthCheck(https=80, path="/up")).to_proto()

@@ -56,6 +56,7 @@ pub use proto_types::{
     drain::{AgentNotice, AgentNotices, DrainPolicy},
     health,
     ipc::{InvalidIpc, PrivateIpc},
+    limits::{InvalidLimits, Limit, ResourceLimits},
     metering::Usage,
     output::InvalidOutputLimit,
     reconcile::Query,

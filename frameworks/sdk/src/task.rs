@@ -6,6 +6,7 @@ use proto_types::{
     container::{Container, Docker, EngineOption, Mount, Network, PortMapping, Protocol},
     health::{HealthCheck, Probe},
     ipc::PrivateIpc,
+    limits::{Limit, ResourceLimits},
     resources::{Kind, Ranges, Resource, Value},
     successors::SUCCESSOR_OF,
     task::{Command, Discovery, JOB_LABEL, OWNER_LABEL, PATH_LABEL, Uri},
@@ -31,6 +32,7 @@ pub struct TaskBuilder {
     report_output: bool,
     private_ipc: Option<PrivateIpc>,
     keep_output_mib: Option<u32>,
+    limits: ResourceLimits,
     trouble: Option<InvalidTask>,
 }
 
@@ -53,6 +55,7 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
         report_output: false,
         private_ipc: None,
         keep_output_mib: None,
+        limits: ResourceLimits::default(),
         trouble: None,
     }
 }
@@ -303,6 +306,21 @@ impl TaskBuilder {
         self
     }
 
+    /// Sets the most cpus that the task may use, at least those that it requests. Default: all idle ones.
+    #[must_use]
+    pub fn cpus_limit(mut self, cpus: f64) -> Self {
+        self.limits.cpus = self.limit("cpus_limit", cpus);
+        self
+    }
+
+    /// Lets the task use more MiB than it requests; [`f64::INFINITY`] is unlimited. If the machine runs out of memory,
+    /// such tasks are killed first. Default: its request is its limit.
+    #[must_use]
+    pub fn mem_limit(mut self, mebibytes: f64) -> Self {
+        self.limits.mem = self.limit("mem_limit", mebibytes);
+        self
+    }
+
     /// Names the user for whom the framework runs the task. That user may see it and read its files.
     #[must_use]
     pub fn owner(self, user: impl Into<String>) -> Self {
@@ -385,7 +403,23 @@ impl TaskBuilder {
         if let Some(mebibytes) = self.keep_output_mib {
             task.set_keep_output_mib(mebibytes);
         }
+        if !self.limits.is_empty() {
+            task.set_limits(self.limits);
+        }
+        task.limits()
+            .map_err(|why| InvalidTask::Amount { name: "limits", value: format!("{} ({why})", self.limits) })?;
         Ok(task)
+    }
+
+    fn limit(&mut self, name: &'static str, amount: f64) -> Option<Limit> {
+        let milli = (amount * 1000.0).round();
+        if (1.0..=Scalar::MAX.milli() as f64).contains(&milli) {
+            return Some(Limit::Amount(Scalar::from_milli(milli as u64)));
+        }
+        if amount != f64::INFINITY {
+            self.trouble.get_or_insert(InvalidTask::Amount { name, value: amount.to_string() });
+        }
+        Some(Limit::Unlimited)
     }
 
     fn amount(mut self, name: &'static str, kind: ResourceName, amount: f64) -> Self {
@@ -438,6 +472,16 @@ mod tests {
         assert!(plain.clone().build().unwrap().command.environment.is_empty());
         let nothing = plain.keep_output(0).build().unwrap_err().to_string();
         assert_eq!(nothing, "keep_output: 0 (less than 1 MiB) is not an amount");
+    }
+
+    #[test]
+    fn limits_are_at_least_the_request() {
+        let plain = task("a").command(["true"]).cpus(1.0).mem(64.0);
+        let built = plain.clone().cpus_limit(1.5).mem_limit(f64::INFINITY).build().unwrap();
+        assert_eq!(built.limits().unwrap().to_string(), "cpus:1.5;mem:unlimited");
+        let low = plain.clone().mem_limit(32.0).build().unwrap_err().to_string();
+        assert!(low.contains("the limit of mem is 32, but the task needs 64"), "{low}");
+        assert_eq!(plain.cpus_limit(f64::NAN).build().unwrap_err().to_string(), "cpus_limit: NaN is not an amount");
     }
 
     #[test]

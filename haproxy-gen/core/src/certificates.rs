@@ -45,6 +45,8 @@ pub struct Certificate {
     pub served: Option<Version>,
     /// Why HAProxy does not get the file's current content.
     pub fault: Option<String>,
+    /// Whether marathon-lite renews it.
+    pub by_acme: bool,
 }
 
 /// Chooses between the version that is served and the file's current content. A certificate outside of its validity
@@ -57,7 +59,7 @@ pub fn choose(file: &str, served: Option<&Version>, found: Result<&Version, impl
         Err(why) => Some(why.to_string()),
     };
     let served = if fault.is_some() { served } else { found.ok() };
-    Certificate { file: file.to_owned(), served: served.cloned(), fault }
+    Certificate { file: file.to_owned(), served: served.cloned(), fault, by_acme: false }
 }
 
 #[cfg(test)]

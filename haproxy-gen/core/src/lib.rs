@@ -17,6 +17,7 @@ pub mod apply;
 pub mod availability;
 pub mod certificates;
 pub mod labels;
+pub mod load;
 pub mod model;
 pub mod problems;
 pub mod render;

@@ -11,7 +11,7 @@ use proptest::{prelude::*, test_runner::RngSeed};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
 
-const LABELS: [&str; 30] = [
+const LABELS: [&str; 35] = [
     "0_AUTH",
     "0_VHOST",
     "0_GROUP",
@@ -33,6 +33,11 @@ const LABELS: [&str; 30] = [
     "0_BACKEND_NETWORK_ALLOWED_ACL",
     "0_BACKEND_HEALTHCHECK_PORT_INDEX",
     "0_SERVER_WEIGHT",
+    "0_BACKEND_PROTOCOL",
+    "0_BACKEND_TLS",
+    "0_BACKEND_PROXY_PROTOCOL",
+    "0_TIMEOUT_SERVER",
+    "0_TIMEOUT_TUNNEL",
     "GROUP",
     "APP_ID",
     "DEPLOYMENT_GROUP",
@@ -119,7 +124,8 @@ fn is_ours(line: &str) -> bool {
     ];
     let first = line.split_whitespace().next();
     first.is_none_or(|word| {
-        WORDS.contains(&word) || ["http-response", "http-after-response", "tcp-request"].contains(&word)
+        WORDS.contains(&word)
+            || ["http-response", "http-after-response", "http-reuse", "tcp-request", ".if", ".endif"].contains(&word)
     })
 }
 

@@ -308,3 +308,66 @@ fn change_servers(program: &Path) {
         assert_eq!(client.join().expect("no request failed").len(), 4, "each server was used");
     }
 }
+
+#[test]
+fn instances_get_the_protocol_that_the_labels_name() {
+    // The labels for protocol, TLS and PROXY protocol, the server's options, and what the server then sees.
+    let cases = [
+        (["", "", ""], "", "1.1 0 0"),
+        (["http2", "", ""], "", "2.0 0 0"),
+        (["", "", "v1"], "accept-proxy", "1.1 0 1"),
+        (["", "true", ""], "ssl", "1.1 1 0 3.org"),
+        (["grpc", "true", "v2"], "accept-proxy ssl", "2.0 1 1 4.org"),
+    ];
+    let certificate = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/apps/test.pem");
+    for program in haproxies() {
+        let (mut sections, mut apps) = (String::new(), Vec::new());
+        for (number, ([protocol, tls, proxy], options, _)) in cases.into_iter().enumerate() {
+            let (port, bind) =
+                (free_port(), options.replace("ssl", &format!("ssl crt {certificate} alpn h2,http/1.1")));
+            sections += &format!(
+                "frontend server{number}\n  mode http\n  bind 127.0.0.1:{port} {bind}\n  http-request return status 200 \
+                 content-type text/plain lf-string '%[req.ver] %[ssl_fc] %[fc_rcvd_proxy] %[ssl_fc_sni]'\n"
+            );
+            let labels = json!({"HAPROXY_0_VHOST": format!("{number}.org"), "HAPROXY_0_BACKEND_PROTOCOL": protocol,
+                                "HAPROXY_0_BACKEND_TLS": tls, "HAPROXY_0_BACKEND_PROXY_PROTOCOL": proxy});
+            let mut app = app(&format!("/app{number}"), free_port(), &[port], &labels);
+            app["healthChecks"] =
+                json!([{"protocol": if tls.is_empty() { "HTTP" } else { "HTTPS" }, "intervalSeconds": 1}]);
+            app["tasks"][0]["healthCheckResults"] = json!([{"alive": true}]);
+            apps.push(app);
+        }
+        let _servers = Haproxy::start_as_server(&program, &sections);
+        let (http, wanted) = (free_port(), built(&apps));
+        assert_eq!(harness::complaint(&harness::render(&wanted)), None);
+        // Commands accept fewer options than the file, so the servers come at run time.
+        apps.iter_mut().for_each(|app| app["tasks"] = json!([]));
+        let mut haproxy = Haproxy::start(&program, &built(&apps), http);
+        until("all servers are added", || haproxy.advance(&wanted, http));
+        until("all health checks pass", || haproxy.ask("show stat").matches("L7OK").count() == cases.len());
+        for (number, (_, _, seen)) in cases.into_iter().enumerate() {
+            let body = get(http, &format!("{number}.org"), "/", "").2;
+            assert_eq!(body.trim_end_matches([' ', '-']), seen, "{}", program.display());
+        }
+        assert_eq!(haproxy.running().backend_sessions.values().map(|sessions| sessions.total).sum::<u64>(), 5);
+    }
+}
+
+#[test]
+fn labels_set_the_timeouts() {
+    let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let server = [silent.local_addr().expect("an address").port()];
+    for program in haproxies() {
+        let (http, tcp) = (free_port(), free_port());
+        let labels = json!({"HAPROXY_0_VHOST": "a.org", "HAPROXY_0_TIMEOUT_SERVER": "200ms"});
+        let apps = [
+            app("/http", free_port(), &server, &labels),
+            app("/tcp", tcp, &server, &json!({"HAPROXY_0_TIMEOUT_TUNNEL": "200ms"})),
+        ];
+        let _haproxy = Haproxy::start(&program, &built(&apps), http);
+        assert_eq!(get(http, "a.org", "/", "").0, 504);
+        let mut stream = TcpStream::connect(("127.0.0.1", tcp)).expect("a connection");
+        stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+        assert_eq!(stream.read(&mut [0]).expect("the end of the connection"), 0);
+    }
+}

@@ -1,9 +1,11 @@
 //! Generates HAProxy's configuration from the apps and from this machine's state: addresses of agents, certificates,
 //! ports of other programs, templates, and services that HAProxy rejected.
 
+mod acme;
 mod certificates;
 mod templates;
 
+pub(crate) use acme::AcmeDirectory;
 pub(crate) use certificates::Copies;
 pub(crate) use templates::{Error, Texts};
 
@@ -13,6 +15,7 @@ use crate::{
     haproxy::{control::RUNTIME_SOCKET, files::Files, program::Program},
     hosts::Hosts,
     saved_state::SavedState,
+    source::{Source, fetch_certificates},
 };
 use certificates::Certificates;
 use haproxy_gen_core::{
@@ -23,11 +26,13 @@ use haproxy_gen_core::{
     render::{Params, Rendered},
     source::{App, AppId, Digest},
 };
+use proffer_server::shutdown::CancellationToken;
 use std::{
     collections::{BTreeMap, BTreeSet},
     net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr},
 };
 use templates::Templates;
+use tokio::sync::watch;
 
 pub(crate) use haproxy_gen_core::source::Apps;
 
@@ -54,6 +59,9 @@ pub(crate) struct Generator {
     templates: Templates,
     hosts: Hosts,
     certificates: Certificates,
+    acme: AcmeDirectory,
+    /// None until HAProxy has a configuration for the current apps.
+    loaded_acme: watch::Sender<Option<model::Acme>>,
     refusals: BTreeMap<String, Refusal>,
     /// Digests of the services' apps at the time when HAProxy last accepted them.
     accepted: BTreeMap<String, Digest>,
@@ -69,8 +77,25 @@ impl Generator {
             templates: Templates::new(options.templates(), files.clone(), program.clone(), saved.templates.clone()),
             hosts: Hosts::new(saved.hosts.clone()),
             certificates: Certificates::new(files.clone(), program.clone(), saved.certificates.clone()),
+            acme: AcmeDirectory::below(&options.dir),
+            loaded_acme: watch::Sender::new(None),
             refusals: BTreeMap::new(),
             accepted: BTreeMap::new(),
+        }
+    }
+
+    /// Also fetches the certificates that marathon-lite orders, until it is asked to stop.
+    pub(crate) fn fetching_from(self, source: &Source, stop: CancellationToken) -> Self {
+        fetch_certificates(source, self.acme.clone(), self.loaded_acme.subscribe(), stop);
+        self
+    }
+
+    /// Notes that HAProxy runs with this model. Without an HTTP port, it answers no challenges.
+    pub(crate) fn on_loaded(&self, model: &Model) {
+        let thumbprint = model.acme.thumbprint.clone().filter(|_| self.params.http_port.is_some());
+        let acme = Some(model::Acme { thumbprint, hosts: model.acme.hosts.clone() });
+        if *self.loaded_acme.borrow() != acme {
+            self.loaded_acme.send_replace(acme);
         }
     }
 
@@ -79,6 +104,7 @@ impl Generator {
     /// # Errors
     /// If the templates are of no use and never were.
     pub(crate) async fn generate(&mut self, apps: &Apps) -> Result<Generated, Error> {
+        self.options.acme = self.acme.read();
         let mut named = certificates_named(apps, &self.options);
         named.extend(self.params.certificates.iter().map(|name| (name.clone(), FileKind::Certificate)));
         self.certificates.update(&named, &mut self.options).await;
@@ -90,7 +116,11 @@ impl Generator {
         self.refusals.retain(|_, refusal| is_as_before(refusal));
         let refused = |(name, refusal): (&String, &Refusal)| (name.clone(), refusal.complaint.clone());
         self.options.refused = self.refusals.iter().map(refused).collect();
-        self.options.taken_ports.retain(|(port, address)| is_taken(*address, *port));
+        let is_stable = self.options.stable.is_some();
+        self.options.taken_ports.retain(|(port, address)| is_taken_for(is_stable, *address, *port));
+        if let Some(stable) = &mut self.options.stable {
+            stable.bridges = crate::stable::bridges();
+        }
         self.options.taken_ipv6_ports.retain(|port| is_taken(ALL_IPV6, *port));
         self.options.hosts = self.hosts.addresses(&hosts_named(apps)).await;
         let built = build(apps, &self.options);
@@ -171,7 +201,7 @@ impl Generator {
         };
         let services = model.services.values().filter(|service| service.listens && !is_held(service));
         let taken = services
-            .filter(|service| is_taken(service.address, service.port))
+            .filter(|service| is_taken_for(self.options.stable.is_some(), service.address, service.port))
             .map(|service| (service.port, service.address));
         let taken: BTreeSet<(u16, BindAddress)> = taken.collect();
         self.options.taken_ports.extend(&taken);
@@ -225,6 +255,11 @@ fn fingerprint(app: &App, files: Digest) -> Digest {
 
 pub(crate) fn is_taken_only_for_ipv6(port: u16) -> bool {
     is_taken(ALL_IPV6, port) && !is_taken(BindAddress::Any, port)
+}
+
+fn is_taken_for(is_stable: bool, address: BindAddress, port: u16) -> bool {
+    is_taken(address, port)
+        || matches!(address, BindAddress::One(IpAddr::V4(one)) if is_stable && crate::stable::has_listener(one, port))
 }
 
 fn is_taken(address: BindAddress, port: u16) -> bool {

@@ -13,6 +13,8 @@ pub(crate) enum UpdateError {
     #[error("cannot write HAProxy's files")]
     Files(#[from] files::Error),
     #[error(transparent)]
+    Route(#[from] crate::stable::RouteError),
+    #[error(transparent)]
     Program(#[from] program::Error),
     #[error(transparent)]
     Haproxy(#[from] control::Error),

@@ -2,6 +2,7 @@
 //! leads from the one to the other.
 
 mod error;
+mod load;
 mod old_workers;
 mod probes;
 mod reload;
@@ -20,13 +21,14 @@ use crate::{
     haproxy::{control::Haproxy, files::Files, master, program::Program, socket},
     metrics::Metrics,
     saved_state::SavedState,
-    source::{DrainReports, Snapshot},
+    source::{DrainReports, LoadReports, Snapshot},
     status::{PublishedStatus, Status},
 };
 use haproxy_gen_core::{
     apply::{Applied, Batch, Drains, Plan, Process, Reason, Running, StoppingTasks, busy_servers, plan, reload_pause},
     availability::{Availability, Unreachable, avoiding},
     labels::BindAddress,
+    load::LoadMeter,
     model::Model,
     problems::Findings,
     render::{Rendered, Topology, service_of},
@@ -90,10 +92,13 @@ pub(crate) struct Parts {
     pub(crate) saved: SavedState,
     pub(crate) snapshots: watch::Receiver<Arc<Snapshot>>,
     pub(crate) drain_reports: DrainReports,
+    pub(crate) load_reports: LoadReports,
     pub(crate) drain_timeout: Duration,
     pub(crate) reload_interval: Duration,
     pub(crate) expiry_warning: Duration,
     pub(crate) stop_haproxy: bool,
+    /// Only a proxy for stable addresses has one.
+    pub(crate) route: Option<crate::stable::Route>,
     pub(crate) metrics: Metrics,
     pub(crate) published: Arc<PublishedStatus>,
     pub(crate) announcer: Announcer,
@@ -114,6 +119,7 @@ pub(crate) struct Driver {
     old_workers: OldWorkers,
     availability: Availability,
     probes: Probes,
+    load_meter: LoadMeter,
     status: Status,
 }
 
@@ -131,6 +137,7 @@ impl Driver {
             old_workers: OldWorkers::default(),
             availability: Availability::default(),
             probes: Probes::start(),
+            load_meter: LoadMeter::default(),
             status: Status::default(),
             parts,
         }
@@ -142,6 +149,7 @@ impl Driver {
         stop.run_until_cancelled(self.control_loop(&mut hangup)).await;
         if self.parts.stop_haproxy {
             self.parts.haproxy.stop().await;
+            crate::remove_route(self.parts.files.directory());
         } else {
             self.parts.haproxy.leave();
         }
@@ -212,6 +220,14 @@ impl Driver {
         };
         let generated = self.parts.generator.generate(apps).await?;
         self.status.note(&generated.built);
+        if let Some(route) = &self.parts.route {
+            let is_needed = !generated.built.model.services.is_empty();
+            route.update(is_needed)?;
+            // HAProxy starts with the first stable address.
+            if !is_needed && self.parts.haproxy.is_missing() {
+                return Ok(POLL_MAX);
+            }
+        }
         self.restore_loaded(&generated);
         let running = match self.parts.haproxy.running().await {
             Ok(running) => running,
@@ -227,6 +243,7 @@ impl Driver {
             self.load(apps, &self.of(&generated), held.as_ref(), &[Reason::Unknown]).await?;
             return Ok(Duration::ZERO);
         };
+        let read_at = Monotonic(self.start.elapsed());
         let stopping = self.stopping(apps, &generated.built.model);
         self.watch_servers(apps, &generated, &running, unreachable);
         let model = avoiding(&generated.built.model, unreachable);
@@ -234,6 +251,7 @@ impl Driver {
         let is_early = self.execute(&batches).await?;
         self.redirect_old_workers(&model, &generated.rendered, &running).await?;
         let look = self.report_drained(&generated.built.model, &stopping, &running).await;
+        self.report_load(apps, &generated.built.model, &running, read_at).await;
         if !reload.is_empty() {
             let wait = self.next_reload().saturating_duration_since(Instant::now());
             if !wait.is_zero() {
@@ -243,6 +261,7 @@ impl Driver {
             return Ok(Duration::ZERO);
         }
         self.write(&generated)?;
+        self.parts.generator.on_loaded(&generated.built.model);
         let is_draining = is_early || self.drains.next_deadline().is_some();
         let rest = if is_draining { POLL_DRAINING } else { POLL_MAX };
         Ok(look.map_or(rest, |look| look.min(rest)))
@@ -284,6 +303,10 @@ impl Driver {
     }
 
     fn stopping(&mut self, apps: &Apps, model: &Model) -> BTreeSet<TaskId> {
+        // One of many proxies cannot tell that an instance is idle.
+        if self.parts.route.is_some() {
+            return BTreeSet::new();
+        }
         while let Some(task) = self.parts.drain_reports.next_unknown() {
             self.stopping_tasks.forget(&task);
         }

@@ -24,6 +24,25 @@ struct TrackedWorker {
 }
 
 impl OldWorkers {
+    /// The sessions that the workers still have, by backend.
+    pub(super) async fn sessions(&mut self, master: &Master, workers: &[Process]) -> BTreeMap<String, u64> {
+        let mut sessions = BTreeMap::new();
+        for worker in workers {
+            let known = self.0.entry(worker.pid).or_default();
+            if known.failed_at.is_some_and(|failed_at| failed_at.elapsed() < RETRY) {
+                continue;
+            }
+            let Ok(servers) = master.sessions_of(worker).await else {
+                known.failed_at = Some(Instant::now());
+                continue;
+            };
+            for (server, number) in servers {
+                *sessions.entry(server.backend).or_default() += number;
+            }
+        }
+        sessions
+    }
+
     pub(super) async fn redirect(
         &mut self,
         master: &Master,

@@ -72,6 +72,8 @@ pub(super) struct Api {
     /// For a real Marathon, which has users and passwords of its own and knows nothing of the cluster's authority.
     foreign: Sender,
     instances: Instances,
+    /// The end of the query for apps.
+    embed: &'static str,
 }
 
 pub(crate) fn no_credential() -> Credential {
@@ -85,7 +87,8 @@ impl Api {
             move || Client::builder().user_agent(agent).redirect(reqwest::redirect::Policy::none()).no_proxy();
         let sender = Sender::new(move || builder().connect_timeout(CONNECT_TIMEOUT));
         let foreign = sender.clone().with(no_credential());
-        Self { sender, foreign, instances: source.instances() }
+        let embed = if source.with_pods { "&embed=apps.stablePods" } else { "" };
+        Self { sender, foreign, embed, instances: source.instances() }
     }
 
     pub(super) fn count(&self) -> usize {
@@ -102,7 +105,8 @@ impl Api {
         // A fingerprint is given to those only who name one.
         let known = last.as_ref().and_then(|last| last.tag.as_deref()).unwrap_or("\"\"");
         let headers = [(header::IF_NONE_MATCH.as_str(), known)];
-        let answer = self.get("/v2/apps?embed=apps.tasks&embed=apps.readiness", Some(ANSWER_TIMEOUT), &headers).await;
+        let path = format!("/v2/apps?embed=apps.tasks&embed=apps.readiness{}", self.embed);
+        let answer = self.get(&path, Some(ANSWER_TIMEOUT), &headers).await;
         let answer = match (answer, &last) {
             (Err(Error::Refused { status: StatusCode::NOT_MODIFIED, .. }), Some(last)) => return Ok(Arc::clone(last)),
             (answer, _) => answer?,
@@ -116,8 +120,9 @@ impl Api {
 
     /// One app with its tasks; none if there is no such app.
     pub(super) async fn app(&self, id: &AppId) -> Result<Option<ParsedApps>, Error> {
-        let answer =
-            self.get(&format!("/v2/apps{id}?embed=app.tasks&embed=app.readiness"), Some(ANSWER_TIMEOUT), &[]).await;
+        let answer = self
+            .get(&format!("/v2/apps{id}?embed=app.tasks&embed=app.readiness{}", self.embed), Some(ANSWER_TIMEOUT), &[])
+            .await;
         let answer = match answer {
             Err(Error::Refused { status: StatusCode::NOT_FOUND, why: Some(_), .. }) => return Ok(None),
             answer => answer?,
@@ -157,6 +162,19 @@ impl Api {
         self.send(Method::POST, &path, Some(REPORT_TIMEOUT), &[]).await.map(drop)
     }
 
+    pub(super) async fn post_json(&self, path: &str, body: &Value) -> Result<(), Error> {
+        let headers = [(header::CONTENT_TYPE.as_str(), "application/json")];
+        let body = Bytes::from(body.to_string());
+        self.send_with_body(Method::POST, path, Some(REPORT_TIMEOUT), &headers, Some(body)).await.map(drop)
+    }
+
+    /// Reports what HAProxy has loaded for ACME, and returns the answer with what it lacks.
+    pub(super) async fn exchange_certificates(&self, report: &Value) -> Result<Vec<u8>, Error> {
+        let headers = [(header::CONTENT_TYPE.as_str(), "application/json")];
+        let body = Some(Bytes::from(report.to_string()));
+        self.body(self.send_with_body(Method::POST, "/v2/acme", Some(ANSWER_TIMEOUT), &headers, body).await?).await
+    }
+
     /// Waits for an instance, unless it falls silent and another one takes over.
     async fn unless_replaced<T>(&self, address: &ApiAddress, answer: impl Future<Output = T>) -> Result<T, Error> {
         tokio::select! {
@@ -183,11 +201,23 @@ impl Api {
         limit: Option<Duration>,
         headers: &[(&str, &str)],
     ) -> Result<Response, Error> {
+        self.send_with_body(method, path, limit, headers, None).await
+    }
+
+    async fn send_with_body(
+        &self,
+        method: Method,
+        path: &str,
+        limit: Option<Duration>,
+        headers: &[(&str, &str)],
+        body: Option<Bytes>,
+    ) -> Result<Response, Error> {
         let address = &self.instances.find().await.map_err(Error::Missing)?;
         let elsewhere = |why| Error::Redirect { address: address.clone(), why };
         let mut url = address.at(path).map_err(|error| elsewhere(error.to_string()))?;
         let complete = |request: RequestBuilder| {
             let request = headers.iter().fold(request, |request, (name, value)| request.header(*name, *value));
+            let request = body.iter().cloned().fold(request, RequestBuilder::body);
             limit.into_iter().fold(request, RequestBuilder::timeout)
         };
         for _ in 0..=REDIRECTS_MAX {

@@ -11,18 +11,22 @@
 //! **Architecture invariant:** what is known never shrinks because the source is away, answers garbage or stops in the
 //! middle of a word. It then stays as it is, and the snapshot says so.
 
+mod acme;
 mod api;
 mod backoff;
 mod drained;
 mod events;
 mod follow;
+mod load;
 mod metrics;
 mod requests;
 mod sse;
 
+pub(crate) use acme::fetch_certificates;
 pub(crate) use api::no_credential;
 pub use backoff::BACKOFF;
 pub use drained::{BalancerIdentity, DrainReports, report_drained};
+pub(crate) use load::{LoadReports, report_load};
 pub use metrics::SourceMetrics;
 
 use api::Api;
@@ -69,6 +73,8 @@ pub struct Source {
     masters: Option<Discovery>,
     resync: Duration,
     user_agent: &'static str,
+    /// Whether pods with stable addresses count as apps.
+    with_pods: bool,
 }
 
 impl SourceOptions {
@@ -81,15 +87,16 @@ impl SourceOptions {
             masters,
             resync: self.resync,
             user_agent: proffer_client::framework_api::BALANCER_USER_AGENT,
+            with_pods: false,
         }
     }
 }
 
 impl Source {
-    /// The same for a DNS server, which marathon-lite must not take for a load balancer.
+    /// The same for a DNS server or a proxy for stable addresses, which marathon-lite must not take for a load balancer.
     #[must_use]
     pub fn for_dns(self) -> Self {
-        Self { user_agent: proffer_client::framework_api::DNS_USER_AGENT, ..self }
+        Self { user_agent: proffer_client::framework_api::DNS_USER_AGENT, with_pods: true, ..self }
     }
 
     fn instances(&self) -> Instances {

@@ -173,12 +173,19 @@ document.addEventListener("input", ({ target }) => {
   }, 150);
 });
 
+// The master forbids forms on the read-only pages that it relays. A search only leads to another address.
+document.addEventListener("submit", event => {
+  if (!event.target.matches("[role=search]")) return;
+  event.preventDefault();
+  location.assign(`${event.target.getAttribute("action") ?? ""}?${new URLSearchParams(new FormData(event.target))}`);
+});
+
 document.addEventListener("keydown", event => {
   const open = document.querySelector("details[open]");
   if (event.key === "Escape" && open) {
     open.open = false;
     open.querySelector("summary").focus();
-  } else if (event.key === "/" && !event.target.matches("input") && !event.ctrlKey && !event.metaKey) {
+  } else if (event.key === "/" && !event.target.matches("input, textarea") && !event.ctrlKey && !event.metaKey) {
     event.preventDefault();
     (document.querySelector("form.filter [name=q]") ?? document.querySelector("header [name=q]"))?.focus();
   }

@@ -1,4 +1,4 @@
-//! The style sheet, the script and the icon, which are part of the binary.
+//! The style sheet, the scripts and the icon, which are part of the binary.
 
 use crate::Failure;
 use axum::{
@@ -12,9 +12,10 @@ use std::{
 };
 
 /// Each file's name, media type and contents.
-const FILES: [(&str, &str, &str); 3] = [
+const FILES: [(&str, &str, &str); 4] = [
     ("skin.css", "text/css; charset=utf-8", include_str!("../assets/skin.css")),
     ("live.js", "text/javascript; charset=utf-8", include_str!("../assets/live.js")),
+    ("terminal.js", "text/javascript; charset=utf-8", include_str!("../assets/terminal.js")),
     ("icon.svg", "image/svg+xml", include_str!("../assets/icon.svg")),
 ];
 
@@ -26,6 +27,11 @@ pub(crate) static STAMP: LazyLock<String> = LazyLock::new(|| {
 });
 
 pub(crate) async fn serve(Path(name): Path<String>) -> Result<Response, Failure> {
+    asset(&name)
+}
+
+/// The answer to a request for `/ui/assets/NAME`.
+pub fn asset(name: &str) -> Result<Response, Failure> {
     let file = FILES.into_iter().find(|(known, ..)| *known == name);
     let (_, kind, contents) = file.ok_or_else(|| Failure::not_found(format!("there is no file {name}")))?;
     Ok(([(header::CONTENT_TYPE, kind), (header::CACHE_CONTROL, "max-age=604800")], contents).into_response())
@@ -33,5 +39,5 @@ pub(crate) async fn serve(Path(name): Path<String>) -> Result<Response, Failure>
 
 /// Browsers ask for this unbidden, also beside JSON. A refusal would end up in the audit log.
 pub(crate) async fn icon() -> Result<Response, Failure> {
-    serve(Path("icon.svg".to_owned())).await
+    asset("icon.svg")
 }

@@ -77,7 +77,7 @@ pub fn error_pages(asked: RequestedPage, error: Response) -> BoxFuture<'static, 
         }
         let (error, body) = error.into_parts();
         let message = message(&axum::body::to_bytes(body, ERROR_BYTES_MAX).await.unwrap_or_default());
-        let is_action = path.starts_with("/ui/actions/");
+        let is_action = path.contains("/ui/actions/");
         let refresh = if error.status == StatusCode::SERVICE_UNAVAILABLE && !is_action {
             Refresh::Retried
         } else {

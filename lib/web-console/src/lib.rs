@@ -37,6 +37,7 @@ pub mod places;
 mod render;
 mod request;
 
+pub use assets::asset;
 pub use changes::{Ticks, changes, ticks};
 pub use cluster::{Cluster, MasterError};
 pub use components::action::Action;
@@ -48,7 +49,8 @@ pub use failure::{Failure, error_pages};
 pub use frame::{Area, Frame};
 pub use page::{Page, Section};
 pub use places::Places;
-pub use request::{Fields, PageRequest, go_to, is_loopback};
+pub use render::POLICY;
+pub use request::{FORM_BYTES_MAX, Fields, PageRequest, REFRESH, RELAYED, go_to, is_loopback};
 
 use axum::{Router, routing::get};
 use proffer_server::gate::{Need, Route};

@@ -1,6 +1,11 @@
 //! A page: what it is about and its state at the top, then sections.
 
-use crate::{Action, Area, Body, Cell, Frame, PageRequest, Tone, components::text::Text, render};
+use crate::{
+    Action, Area, Body, Cell, Frame, PageRequest, Tone,
+    components::{body::Shape, text::Text},
+    render::{self, Refresh},
+};
+use access::Kind;
 use axum::response::Response;
 use serde::Serialize;
 
@@ -16,6 +21,8 @@ pub struct Page {
     tabs: Vec<(Text, String, bool)>,
     /// One section, or two side by side.
     rows: Vec<Vec<Section>>,
+    is_still: bool,
+    has_terminal: bool,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -64,6 +71,17 @@ impl Page {
         Self { summary: Text::name(summary), ..self }
     }
 
+    /// The page does not update itself. For editors, and for answers to posted forms.
+    pub fn still(self) -> Self {
+        Self { is_still: true, ..self }
+    }
+
+    /// Adds a terminal in a task. Its script posts to `/ui/actions/terminal` and `/ui/actions/terminal-input`.
+    pub fn terminal(self, framework: &str, task: &str) -> Self {
+        let body = Body(Shape::Terminal { framework: framework.to_owned(), task: task.to_owned() });
+        Self { has_terminal: true, ..self }.still().section(Section::new("", body))
+    }
+
     pub fn action(self, action: Action) -> Self {
         self.actions([action])
     }
@@ -101,7 +119,10 @@ impl Page {
     /// The answer to a request. `area` is highlighted in the navigation.
     #[must_use]
     pub fn render(&self, frame: &Frame, area: Area, request: &PageRequest) -> Response {
-        let viewer = Text::name(if request.caller.is_unchecked() { "" } else { request.caller.principal.as_str() });
-        render::answer(self, frame.navigation(area), render::Refresh::Live, viewer, &request.root)
+        // The master asks some servers in its own name.
+        let is_unknown = request.caller.is_unchecked() || request.is_relayed && request.caller.kind == Kind::Master;
+        let viewer = Text::name(if is_unknown { "" } else { request.caller.principal.as_str() });
+        let refresh = if self.is_still { Refresh::Still } else { Refresh::Live };
+        render::answer(self, frame.navigation(area), refresh, viewer, &request.root)
     }
 }

@@ -1,6 +1,6 @@
 //! The one address of every object's page, on whichever server has it.
 
-use crate::{Cell, PageRequest, components::text::abridged};
+use crate::{Cell, PageRequest, components::text::abridged, is_loopback};
 use proffer_proto::v1;
 use proto_types::subject::SubjectKind;
 use std::fmt::Write;
@@ -10,6 +10,12 @@ pub const MARATHON: &str = "marathon";
 pub const BATCH: &str = "batch";
 
 pub const DOCKER: &str = "docker";
+
+/// The master relays the pages of other servers below this path, each under its [`relay_name`].
+pub const VIA: &str = "/ui/via/";
+
+/// Leads from the top of a relayed server to the top of the master, whatever a proxy puts in front of that.
+const UP_TO_MASTER: &str = "/../../..";
 
 /// Where the other servers' pages are. An empty address stands for this server.
 #[derive(Debug, Clone, Default)]
@@ -63,7 +69,40 @@ pub fn path(kind: SubjectKind, framework: &str, id: &str) -> Option<String> {
     }
 }
 
-/// Where a visitor finds the pages of a server. None: it has none that they can reach.
+/// One part of a path for a role and an id or address, such as `marathon-F1-1`.
+#[must_use]
+pub fn role_and_id(role: &str, id: &str) -> String {
+    format!("{role}-{}", id.replace(|letter: char| !letter.is_ascii_alphanumeric() && letter != '.', "-"))
+}
+
+/// The name under which the master relays a server's pages. A framework keeps it when another instance leads. None: the
+/// master cannot reach the server, or does not relay such servers.
+#[must_use]
+pub fn relay_name(server: &v1::ServerRecord) -> Option<String> {
+    let said = server.announcement.as_ref()?;
+    if is_loopback(url::Url::parse(&said.url).ok()?.host_str()?) && !is_loopback(&server.machine) {
+        return None;
+    }
+    let id = match said.role.as_str() {
+        // Only a service that may run a framework can announce its id or name.
+        MARATHON | BATCH | DOCKER if !said.framework_id.is_empty() => &said.framework_id,
+        MARATHON | BATCH | DOCKER if !said.framework_name.is_empty() => &said.address,
+        "haproxy-gen" | "dns" => &said.address,
+        _ => return None,
+    };
+    Some(role_and_id(&said.role, id))
+}
+
+/// The path at which the master links to a server's pages. None: it does not relay them, or the operator has given them
+/// an address.
+#[must_use]
+pub fn relay_path(server: &v1::ServerRecord) -> Option<String> {
+    let name =
+        relay_name(server).filter(|_| server.announcement.as_ref().is_some_and(|said| said.console_url.is_empty()));
+    name.map(|name| format!("{VIA}{name}/"))
+}
+
+/// Where a visitor finds the pages of a server without the master. None: it has none that they can reach.
 #[must_use]
 pub fn pages_of<'a>(server: &'a v1::ServerRecord, request: &PageRequest) -> Option<&'a str> {
     let announced = server.announcement.as_ref()?;
@@ -84,15 +123,35 @@ impl Places {
     /// The pages of the master at this address, and of the frameworks that have announced themselves to it.
     #[must_use]
     pub fn of(master_url: &str, servers: &[v1::ServerRecord], request: &PageRequest) -> Self {
-        let servers = servers.iter().filter_map(|one| Some((one, one.announcement.as_ref()?, pages_of(one, request)?)));
+        if request.is_relayed {
+            return Self::through_master(UP_TO_MASTER, servers, request);
+        }
+        let master = request.can_follow(master_url, "").then(|| master_url.trim_end_matches('/').to_owned());
+        Self::new(master, servers, |server| pages_of(server, request).map(str::to_owned))
+    }
+
+    /// The same for a visitor at the master's address, who stays there. `root` leads to the top of the master.
+    #[must_use]
+    pub fn through_master(root: &str, servers: &[v1::ServerRecord], request: &PageRequest) -> Self {
+        Self::new(Some(root.to_owned()), servers, |server| match relay_path(server) {
+            Some(path) => Some(format!("{root}{path}")),
+            None => pages_of(server, request).map(str::to_owned),
+        })
+    }
+
+    fn new(
+        master: Option<String>,
+        servers: &[v1::ServerRecord],
+        url_of: impl Fn(&v1::ServerRecord) -> Option<String>,
+    ) -> Self {
+        let servers = servers.iter().filter_map(|one| Some((one, one.announcement.as_ref()?, url_of(one)?)));
         let mut servers: Vec<_> = servers.collect();
         servers.sort_by_key(|(server, announced, _)| (!server.down.is_empty(), announced.is_standby));
-        let place = |(_, announced, url): (_, &v1::Announcement, &str)| Place {
+        let place = |(_, announced, url): (_, &v1::Announcement, String)| Place {
             role: announced.role.clone(),
             framework: announced.framework_id.clone(),
             url: url.trim_end_matches('/').to_owned(),
         };
-        let master = request.can_follow(master_url, "").then(|| master_url.trim_end_matches('/').to_owned());
         Self { master, frameworks: servers.into_iter().map(place).collect() }
     }
 
@@ -156,6 +215,28 @@ mod tests {
         assert_eq!(page(SubjectKind::App, "/shop/web", "F").unwrap(), "http://a/ui/apps/shop/web");
         assert_eq!(page(SubjectKind::Task, "a?b#c", "F").unwrap(), "https://m/ui/tasks/F/a%3Fb%23c");
         assert_eq!((page(SubjectKind::App, "/web", "G"), page(SubjectKind::Job, "1", "F")), (None, None));
+    }
+
+    #[test]
+    fn links_of_a_relayed_page_stay_at_the_masters_address() {
+        let mut request = PageRequest::at("/ui/jobs/1");
+        request.is_relayed = true;
+        let places = Places::of("https://m", &[server("http://a", "F1-1", false)], &request);
+        let page = url::Url::parse("https://proxy/a/ui/via/batch-F1-2/ui/jobs/1").unwrap();
+        let followed = |href: Option<String>| page.join(&format!("{}{}", request.root, href.unwrap())).unwrap();
+        assert_eq!(followed(places.on_master("/ui/tasks")).as_str(), "https://proxy/a/ui/tasks");
+        let apps = followed(places.on_framework(MARATHON, "", "/ui/"));
+        assert_eq!(apps.as_str(), "https://proxy/a/ui/via/marathon-F1-1/ui/");
+    }
+
+    #[test]
+    fn the_master_only_relays_frameworks_that_it_can_trust_and_reach() {
+        let mut foreign = server("http://a", "F", false);
+        foreign.announcement.as_mut().unwrap().role = "spark".to_owned();
+        let elsewhere = v1::ServerRecord { machine: "10.0.0.7".to_owned(), ..server("http://127.0.0.1:1", "F", false) };
+        for server in [foreign, elsewhere, server("http://a", "", false), server("", "F", false)] {
+            assert_eq!(relay_name(&server), None, "{server:?}");
+        }
     }
 
     #[test]

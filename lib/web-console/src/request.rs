@@ -12,10 +12,13 @@ use std::{convert::Infallible, net::IpAddr, str::FromStr};
 use url::form_urlencoded;
 
 /// The script sends this header when it loads a page again.
-const REFRESH: &str = "proffer-refresh";
+pub const REFRESH: &str = "proffer-refresh";
+
+/// The master sends this header when it relays a request for another server's page.
+pub const RELAYED: &str = "proffer-relayed";
 
 /// The largest form, in bytes.
-const FORM_BYTES_MAX: usize = 16 * 1024;
+pub const FORM_BYTES_MAX: usize = 1 << 20;
 
 /// A request for a page. An extractor.
 #[derive(Debug, Clone)]
@@ -28,6 +31,8 @@ pub struct PageRequest {
     pub is_refresh: bool,
     /// Stands before the paths of this server in links.
     pub(crate) root: String,
+    /// Whether the browser gets the page through the master's address.
+    pub(crate) is_relayed: bool,
     /// Whether the browser seems to run on this machine.
     is_local: bool,
 }
@@ -66,6 +71,7 @@ impl PageRequest {
             path: parts.uri.path().to_owned(),
             is_refresh: parts.headers.contains_key(REFRESH),
             root: proffer_server::origin_check::proxy::root(&parts.uri, &parts.headers),
+            is_relayed: parts.headers.contains_key(RELAYED),
             is_local: is_local(parts),
         }
     }
@@ -120,10 +126,10 @@ impl Fields {
     /// The fields of a posted form.
     ///
     /// # Errors
-    /// The form is larger than 16 KiB, or was not sent completely.
+    /// The form is larger than 1 MiB, or was not sent completely.
     pub async fn posted(body: Body) -> Result<Self, Failure> {
         let bytes = axum::body::to_bytes(body, FORM_BYTES_MAX).await;
-        let unread = |_| Failure::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is incomplete or larger than 16 KiB");
+        let unread = |_| Failure::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is incomplete or larger than 1 MiB");
         bytes.map(|bytes| Self::parse(&bytes)).map_err(unread)
     }
 

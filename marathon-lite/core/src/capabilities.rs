@@ -1,6 +1,6 @@
 //! The features that apps can use on this server. They depend on its configuration and on the master.
 
-use crate::{app::PathId, group::Root};
+use crate::{app::PathId, group::Root, secrets::Catalog};
 use imbl::OrdSet;
 use std::time::Duration;
 
@@ -14,14 +14,20 @@ pub struct Capabilities {
     pub persistent_volumes: bool,
     /// Whether graphics processors are given out.
     pub gpus: bool,
-    /// Whether secrets can be looked up.
+    /// Whether secrets can be looked up in files or variables of the server.
     pub secrets: bool,
+    /// Whether there is an ACME server to order certificates from.
+    pub acme: bool,
+    /// The stored secrets, whose current versions changed apps and pods get. This comes from the state.
+    pub catalog: Catalog,
     /// How long instances of apps are drained that a load balancer serves, which labels say, and that do not say it themselves.
     pub drain: Option<Duration>,
     /// Service ports are given out from here on (`--local_port_min`).
     pub local_port_min: u16,
     /// And up to here (`--local_port_max`).
     pub local_port_max: u16,
+    /// The range from which `VIP_n` labels get their addresses.
+    pub stable_addresses: ipnet::Ipv4Net,
     /// The top-level groups in which everything has the role that is called like the group. This comes from the groups.
     pub enforcing: OrdSet<String>,
     /// The user of changed apps and pods that name none. This comes from the caller; none: they stay without one.
@@ -50,9 +56,12 @@ impl Default for Capabilities {
             persistent_volumes: false,
             gpus: true,
             secrets: true,
+            acme: true,
+            catalog: Catalog::default(),
             drain: None,
             local_port_min: 10_000,
             local_port_max: 20_000,
+            stable_addresses: crate::group::STABLE_ADDRESSES,
             enforcing: OrdSet::new(),
             user: None,
         }

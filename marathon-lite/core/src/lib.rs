@@ -13,6 +13,7 @@
 //! **Architecture invariant:** what a client sends either is in the definition that it gets back, or is refused with the
 //! path of the field. Nothing that a user asked for is left out in silence.
 
+pub mod acme;
 pub mod app;
 pub mod capabilities;
 pub mod constraints;
@@ -30,5 +31,6 @@ pub mod reservations;
 pub mod run_spec;
 pub mod scheduler;
 pub mod scope;
+pub mod secrets;
 mod stored;
 pub mod validate;

@@ -45,8 +45,8 @@ impl RunSpec {
     pub(crate) fn runs_the_same_as(&self, other: &Self) -> bool {
         match (self, other) {
             (Self::App(one), Self::App(other)) => {
-                let AppDefinition { instances, version, version_info, .. } = **other;
-                AppDefinition { instances, version, version_info, ..AppDefinition::clone(one) } == **other
+                let AppDefinition { version, version_info, .. } = **other;
+                AppDefinition { version, version_info, ..one.scaled_like(other) } == **other
             }
             (Self::Pod(one), Self::Pod(other)) => {
                 let PodDefinition { instances, version, version_info, .. } = **other;
@@ -214,6 +214,12 @@ impl RunSpec {
             Self::App(app) => app.instances,
             Self::Pod(pod) => pod.instances,
         }
+    }
+
+    /// Whether it has one instance on each agent that its constraints admit.
+    #[must_use]
+    pub fn is_every_agent(&self) -> bool {
+        self.app().is_some_and(|app| app.every_agent)
     }
 
     /// Whether it runs to its end, and how often it is tried.

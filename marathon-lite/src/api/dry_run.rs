@@ -20,7 +20,7 @@ use std::{collections::BTreeSet, sync::Arc};
 /// What dry runs need besides the view. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DryRunContext {
-    config: Arc<Config>,
+    pub(super) config: Arc<Config>,
     masters: Arc<[MasterAddress]>,
 }
 
@@ -31,8 +31,19 @@ impl DryRunContext {
         Self { config: Arc::new(options.core(secrets)), masters: masters.into() }
     }
 
-    fn operator(&self) -> Operator {
+    pub(super) fn operator(&self) -> Operator {
         Operator::of(self.masters.to_vec())
+    }
+
+    /// Where the new instances of a plan would run, or why the master cannot tell.
+    pub(crate) async fn placements(&self, term: &Term, plan: Box<Deployment>) -> Result<Vec<Placement>, String> {
+        let permit = Permit::acquire().await;
+        let (view, config, now) = (term.view(), Arc::clone(&self.config), clock::timestamp());
+        let roles = DryRun { view: &view, config: &config, now }.roles(&plan);
+        let scenario = dry_run::cluster_without(&mut self.operator(), BTreeSet::new(), &roles).await;
+        let scenario = scenario.map_err(|why| why.to_string())?;
+        let place = move || permit.run(|| DryRun { view: &view, config: &config, now }.deploy(&plan, scenario));
+        tokio::task::spawn_blocking(place).await.map_err(|error| error.to_string())
     }
 }
 
@@ -56,15 +67,11 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
 /// Answers with `body` and the `placements` of a plan that the caller may deploy. They show no more of agents than the
 /// queue would. If the master cannot be asked, `placementsError` says why.
 pub(super) async fn with_placements(api: &Api, term: &Term, plan: Box<Deployment>, mut body: Value) -> Answered {
-    let permit = Permit::acquire().await;
-    let (view, config, now) = (term.view(), Arc::clone(&api.dry_runs.config), clock::timestamp());
-    let roles = DryRun { view: &view, config: &config, now }.roles(&plan);
-    let scenario = dry_run::cluster_without(&mut api.dry_runs.operator(), BTreeSet::new(), &roles).await;
+    let placements = api.dry_runs.placements(term, plan).await;
     api.write(move || {
-        let rehearsal = DryRun { view: &view, config: &config, now };
-        match scenario.map(|scenario| permit.run(|| rehearsal.deploy(&plan, scenario))) {
+        match placements {
             Ok(placements) => body["placements"] = placements.iter().map(render).collect(),
-            Err(why) => body["placementsError"] = why.to_string().into(),
+            Err(why) => body["placementsError"] = why.into(),
         }
         ok(&body)
     })

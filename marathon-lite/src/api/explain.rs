@@ -43,8 +43,11 @@ pub(crate) fn answer(term: &Term, call: &Call) -> Answered {
 }
 
 fn render(id: &PathId, explanation: &Explanation, is_loop: bool) -> Value {
-    let Explanation { summary, reasons, deployments, runs: ended, restarts: restarted } = explanation;
+    let Explanation { summary, reasons, deployments, scaling, runs: ended, restarts: restarted } = explanation;
     let mut out = json!({"id": id.as_str(), "summary": summary, "reasons": reasons, "deployments": deployments});
+    if !scaling.is_empty() {
+        out["scaling"] = json!(scaling);
+    }
     if let Some(ended) = *ended {
         out["runs"] = runs(ended);
     }

@@ -3,6 +3,7 @@
 //! Reads are answered from the view that the driver published last, and never wait for anybody. Everything else is put
 //! to the driver and answered once it is stored. A standby passes requests on to the leader.
 
+mod acme;
 mod apply;
 mod apps;
 mod deployments;
@@ -15,6 +16,8 @@ mod permissions;
 mod pods;
 mod queue;
 mod request;
+mod scaling;
+mod secrets;
 mod system;
 mod tasks;
 
@@ -24,6 +27,7 @@ mod tests;
 pub(crate) use deployments::progress::InstanceProgress;
 pub(crate) use dry_run::DryRunContext;
 pub use openapi::openapi;
+pub(crate) use permissions::redact;
 pub use permissions::routes::routes;
 pub(crate) use permissions::visibility::VisibleView;
 pub(crate) use request::call::Call;
@@ -43,6 +47,7 @@ use framework_durable::{
     proxy::{FORWARDED_FOR, Leader, Proxy, find_leader},
 };
 use futures::StreamExt;
+use marathon_lite_core::secrets::Kind;
 use proffer_server::{gate::Caller, serve::Peer};
 use prometheus_client::registry::Registry;
 use request::{call::Answered, query::Query};
@@ -83,6 +88,7 @@ pub(crate) struct Api {
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
     pub(crate) dry_runs: DryRunContext,
+    pub(crate) cipher: crate::cipher::Cipher,
 }
 
 impl Api {
@@ -180,6 +186,7 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     call.body = read(body, api.shown.body_bytes_max).await?;
     let version = parts.version;
     match call.segments.get(1).map(String::as_str) {
+        Some("acme") if call.segments.len() == 2 => acme::answer(&term, &call),
         Some("apps") => apps::answer(api, &term, &call).await,
         Some("apply") => apply::answer(api, &term, &call).await,
         Some("dry-run" | "rehearsal") => dry_run::answer(api, &term, &call).await,
@@ -190,9 +197,15 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
         Some("queue") => queue::answer(&term, &call).await,
         Some("events") => events::answer(&term, &call, version),
         Some("eventSubscriptions") => events::subscriptions::answer(api, &term, &call).await,
+        Some("secrets") => secrets::answer(api, &term, &call, Kind::Secret).await,
+        Some("configs") => secrets::answer(api, &term, &call, Kind::Config).await,
+        Some("secret-values") => secrets::value(api, &term, &call, Kind::Secret),
+        Some("config-values") => secrets::value(api, &term, &call, Kind::Config),
         Some("plugins") => system::plugins(&call),
         Some("info") if call.segments.len() == 2 => system::info(api, &term, &call),
         Some("leader") if call.segments.len() == 2 => system::leader(api, &term, &call).await,
+        Some("load") if call.segments.len() == 2 => scaling::load(&term, &call).await,
+        Some("rebalance") => scaling::rebalance(api, &term, &call).await,
         Some("pods") => pods::answer(&term, &call).await,
         _ => Err(Failure::no_such_address()),
     }

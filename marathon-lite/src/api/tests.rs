@@ -5,6 +5,7 @@ mod openapi;
 mod permissions;
 mod resources;
 mod rules;
+mod secrets;
 mod standby;
 mod writes;
 
@@ -167,6 +168,9 @@ fn view() -> View {
     let versions = [(at(1000), Arc::new(old)), (at(2000), Arc::new(web))].into_iter().collect();
     View {
         awaited: Default::default(),
+        scaling: Default::default(),
+        rebalancing: Default::default(),
+        failed_moves: Default::default(),
         framework: Some(FrameworkId::new("F-1").unwrap()),
         instances: [
             (path("/shop/web"), by_id(vec![healthy, unknown, staged])),
@@ -185,6 +189,7 @@ fn view() -> View {
         app_versions: imbl::OrdMap::unit(path("/shop/web"), versions),
         pod_versions: imbl::OrdMap::new(),
         reservations: Default::default(),
+        secrets: Default::default(),
         root_versions: [(at(1), Root::new(at(1))), (at(2000), root.clone())].into_iter().collect(),
         restore: marathon_lite_core::scheduler::Restore::default(),
         root,
@@ -216,7 +221,7 @@ impl World {
                             answer.send(result).unwrap();
                         }
                     }
-                    Message::Keep { done, .. } => done.send(()).unwrap(),
+                    Message::Keep { done, .. } | Message::Store { done, .. } => done.send(()).unwrap(),
                     Message::Input(_) | Message::ConfirmRestore(_) => {}
                 }
             }
@@ -238,7 +243,15 @@ impl World {
         let (counts, metrics) = Metrics::new(&leadership);
         let proxy = Arc::new(Proxy::new(proffer_client::credentials::Credential::of_keyring(Arc::default(), "")));
         Self {
-            api: Api { leadership, shown: Arc::new(shown), metrics, counts, proxy, dry_runs: Default::default() },
+            api: Api {
+                leadership,
+                shown: Arc::new(shown),
+                metrics,
+                counts,
+                proxy,
+                cipher: crate::cipher::Cipher::with_key(1),
+                dry_runs: Default::default(),
+            },
             term,
             asked,
             caller: Caller::unchecked(),

@@ -53,7 +53,8 @@ pub(super) fn of_spec(context: &PageContext<'_>, spec: &RunSpec, has_problem: bo
         let action = button(&label, "rollback", explanation, &format!(" {version}")).hidden("version", version);
         if has_problem { action.main() } else { action }
     });
-    [scale].into_iter().chain(restart).chain(rollback).collect()
+    let edit = (!spec.is_pod()).then(|| super::editor::edit_link(id));
+    edit.into_iter().chain([scale]).chain(restart).chain(rollback).collect()
 }
 
 /// The button of a running deployment, if the viewer may use it. `deployment` must have all its actions.

@@ -58,7 +58,7 @@ fn problems(context: &PageContext<'_>, spec: &RunSpec) -> Vec<Problem> {
 fn why(context: &PageContext<'_>, id: &PathId) -> Section {
     let sentences = context.view.explain(id, context.now).map_or_else(Vec::new, |explanation| {
         let further = explanation.reasons.into_iter().filter(|reason| !explanation.summary.contains(reason));
-        [explanation.summary.clone()].into_iter().chain(further).collect()
+        [explanation.summary.clone()].into_iter().chain(further).chain(explanation.scaling).collect()
     });
     let section = Section::new("Why", Body::sentences(sentences));
     match context.view.deployment_of(id) {

@@ -41,6 +41,7 @@ pub(super) async fn page(context: &PageContext<'_>) -> Response {
     let page = Page::new("Services")
         .state(tone, state)
         .summary(format!("{specs}, {} running", count(running, "instance")))
+        .actions(super::editor::new_link(context))
         .tabs(&TABS, TABS[0].0)
         .section(context.problems(problems))
         .section(context.traffic_section(&traffic))

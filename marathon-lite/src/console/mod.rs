@@ -9,12 +9,13 @@ mod apps;
 mod definition;
 mod deployment;
 mod deployments;
+mod editor;
 mod instances;
 mod output;
 mod state;
 
 use crate::{
-    api::{Call, VisibleView},
+    api::{Call, DryRunContext, VisibleView},
     clock,
     leader::term::Term,
 };
@@ -55,6 +56,7 @@ pub(crate) struct Console {
     /// Passes requests on to the leader.
     pub(crate) proxy: Arc<Proxy>,
     pub(crate) cluster: Cluster,
+    pub(crate) dry_runs: DryRunContext,
 }
 
 /// One request, with everything that its page needs.
@@ -129,6 +131,11 @@ impl Console {
                 Ok(web_console::changes([ticks.boxed()]))
             }
             ("GET", ["output"]) => output::follow(&self.cluster, &call.view(term), page_request).await,
+            ("GET", ["editor"]) => editor::open(&context().await, call),
+            ("POST", ["actions", "apply"]) => {
+                let fields = Fields::posted(body).await?;
+                editor::submit(&context().await, term, call, &self.dry_runs, &fields).await
+            }
             ("POST", ["actions", name]) => actions::carry_out(term, call, name, &Fields::posted(body).await?).await,
             _ => Err(Failure::not_found("there is no such page")),
         }

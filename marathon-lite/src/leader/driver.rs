@@ -41,6 +41,8 @@ pub(crate) enum Message {
     ConfirmRestore(oneshot::Sender<()>),
     /// A probe found something out.
     Input(Input),
+    /// Stores or removes bytes that the core never sees. The sender is told once that is done.
+    Store { key: String, value: Option<Vec<u8>>, done: oneshot::Sender<()> },
     /// This is to be kept. The core never sees it.
     Keep {
         key: &'static str,
@@ -210,6 +212,10 @@ impl Shell for MarathonShell {
                 self.handle(durable, Input::ConfirmRestore);
                 self.kept.push_back((durable.last_ticket(), done));
             }
+            Message::Store { key, value, done } => {
+                durable.change(vec![(key, value)]);
+                self.kept.push_back((durable.last_ticket(), done));
+            }
             Message::Keep { key, value, done } => {
                 let ticket = durable.store(key.to_owned(), value.to_string().into_bytes());
                 self.kept.push_back((ticket, done));
@@ -236,6 +242,7 @@ impl Shell for MarathonShell {
             Body::ListFreeResources { asked, roles } => {
                 free_resources::list(&self.masters, self.term.inbox(), asked, roles)
             }
+            Body::ListCpuUsage(framework) => crate::master::usage::list(&self.masters, self.term.inbox(), framework),
             Body::StartHealthProbe(task, check, probe) => self.probes.start_health(&task, check, probe),
             Body::StartReadinessProbe(task, probe) => self.probes.start_readiness(&task, probe),
             Body::StopProbes(task) => self.probes.stop(&task),

@@ -25,6 +25,7 @@ use std::sync::Arc;
 /// All that terms have in common.
 pub(crate) struct MarathonLeaderFactory {
     pub(crate) options: Options,
+    pub(crate) acme: Option<crate::acme::Server>,
     /// What apps may look up.
     pub(crate) secrets: SecretStore,
     pub(crate) metrics: Arc<Metrics>,
@@ -43,10 +44,13 @@ impl LeaderFactory for MarathonLeaderFactory {
         let mut urls: Vec<String> = Vec::new();
         let mut stored = Vec::new();
         let settings = || self.options.core(self.secrets.clone());
-        let after = backup::carry_out(&objects, |stored| {
+        let mut after = backup::carry_out(&objects, |stored| {
             let core = Marathon::recover(settings(), stored, 0, framework_durable::now());
             core.map(drop).map_err(std::io::Error::other)
         });
+        let cipher = crate::cipher::Cipher::of(instance.member.clone());
+        crate::secrets::encrypt_stored(&cipher, &mut after);
+        let certificates = crate::acme::select(&cipher, &mut after);
         let changes = backup::changes(&objects, &after);
         for (key, value) in after {
             if key == CALLBACKS_KEY {
@@ -79,6 +83,7 @@ impl LeaderFactory for MarathonLeaderFactory {
         let term = Arc::new(Term::new(common, events, callbacks));
         let mut durable = DurableCore::new(core, objects, framework.handle());
         durable.change(changes);
+        crate::acme::start(&term, self.acme.clone(), cipher, &certificates);
         // The framework has accepted this address already.
         let masters = proffer_framework::MasterAddress::list(&self.options.instance.master).unwrap_or_default();
         let shell = MarathonShell::new(Arc::clone(&term), probes, Arc::clone(&self.metrics), masters);

@@ -27,6 +27,7 @@ pub(crate) struct Term {
     events: Arc<Events>,
     callbacks: Callbacks,
     pub(crate) balancers: Balancers,
+    pub(crate) certificates: crate::acme::Certificates,
     /// One change of the callbacks at a time.
     changing_callbacks: tokio::sync::Mutex<()>,
 }
@@ -51,6 +52,7 @@ impl Term {
             events,
             callbacks,
             balancers: Balancers::new(crate::clock::timestamp()),
+            certificates: crate::acme::Certificates::default(),
             changing_callbacks: tokio::sync::Mutex::new(()),
         }
     }
@@ -58,7 +60,7 @@ impl Term {
     pub(crate) fn problems(&self, now: Timestamp) -> Vec<Problem> {
         let view = self.view();
         let unrouted = view.unrouted(self.balancers.absent_from(), now);
-        view.problems(now).into_iter().chain(unrouted).collect()
+        view.problems(now).into_iter().chain(unrouted).chain(self.certificates.problems(&view, now)).collect()
     }
 
     /// The events of this term.

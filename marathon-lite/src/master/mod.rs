@@ -2,3 +2,4 @@
 
 pub(crate) mod free_resources;
 pub(crate) mod reservations;
+pub(crate) mod usage;

@@ -3,7 +3,7 @@
 use super::{
     actions,
     context::PageContext,
-    offers,
+    offers, relay,
     sections::{amounts, capacity, unless_empty},
     tasks,
 };
@@ -102,9 +102,10 @@ fn facts(id: &AgentId, agent: &AgentView) -> Body {
         None => format!("from {}", clock::minute(planned.start.0)),
     });
     let deadline = agent.duty.drain().and_then(|drain| drain.deadline).map(|deadline| Cell::time(deadline.0));
+    let address = unless_empty(&info.address, Cell::text);
     Body::listed_facts([
         ("Id", vec![Cell::code(id.as_str())]),
-        ("Address", unless_empty(&info.address, Cell::text)),
+        ("Address", address.into_iter().map(|cell| cell.to(relay::agent_path(id, agent))).collect()),
         ("Resources", vec![Cell::code(info.resources.to_string())]),
         ("Attributes", unless_empty(&info.attributes, Cell::code)),
         ("Region", info.region.iter().map(Cell::text).collect()),

@@ -35,7 +35,7 @@ impl FromRequestParts<Shared> for PageContext {
         Ok(Self {
             shared: shared.clone(),
             visibility: Visibility::of(request.caller.identity()),
-            places: Places::of("", &status.servers, &request),
+            places: Places::through_master("", &status.servers, &request),
             request,
             snapshot: model.snapshot(),
             status,

@@ -5,19 +5,22 @@ mod agents;
 mod apps_and_jobs;
 mod context;
 mod drain;
+mod files;
 mod find;
 mod frameworks;
 mod history;
 mod offers;
 mod overview;
+mod relay;
 mod roles;
 mod sections;
 mod task;
 mod tasks;
+mod terminal;
 
 use crate::shared::Shared;
 use axum::{
-    Router,
+    Extension, Router,
     extract::State,
     middleware::from_fn_with_state,
     response::Response,
@@ -31,7 +34,7 @@ use std::sync::Arc;
 use web_console::{Failure, ticks};
 
 /// Who may ask for which page. Pages for every caller show only what that caller may see.
-pub(crate) const ROUTES: [Route; 20] = [
+pub(crate) const ROUTES: [Route; 29] = [
     Route::new("GET", "/", Caller),
     Route::new("GET", "/ui/agents", View),
     Route::new("GET", "/ui/agents/{id}", View),
@@ -52,6 +55,16 @@ pub(crate) const ROUTES: [Route; 20] = [
     Route::new("POST", actions::GONE, Operate).changes("mark agent gone"),
     Route::new("POST", actions::KILL, Caller).changes("kill task"),
     Route::new("POST", actions::TEARDOWN, Caller).changes("remove framework"),
+    Route::new("GET", files::PAGE, Caller),
+    Route::new("GET", files::DOWNLOAD, Caller).stream(),
+    Route::new("GET", terminal::PAGE, Caller),
+    Route::new("POST", terminal::OPEN, Caller).changes("run command in task").stream(),
+    Route::new("POST", terminal::INPUT, Caller),
+    // The other server checks the object, and records changes.
+    Route::new("GET", "/ui/via/{server}/ui/changes", Caller).stream(),
+    Route::new("GET", "/ui/via/{server}/ui/output", Caller).stream(),
+    Route::new("GET", "/ui/via/{server}/**", Caller),
+    Route::new("POST", "/ui/via/{server}/ui/actions/**", Caller),
 ];
 
 /// The pages. A standby sends visitors to the leader.
@@ -70,6 +83,10 @@ pub(crate) fn router(shared: &Shared) -> Router {
         .route("/ui/roles/{*role}", get(roles::page))
         .route("/ui/history", get(history::page))
         .route("/ui/find", get(find::page))
+        .route(files::PAGE, get(files::page))
+        .route(files::DOWNLOAD, get(files::download))
+        .route(terminal::PAGE, get(terminal::page))
+        .route("/ui/via/{*page}", get(relay::page))
         .route_layer(from_fn_with_state(Arc::clone(&shared.handle), crate::http::redirect))
         // Browsers do not let forms and streams of one server go to another.
         .route("/ui/changes", get(changes))
@@ -80,6 +97,10 @@ pub(crate) fn router(shared: &Shared) -> Router {
         .route(actions::GONE, post(actions::mark_gone))
         .route(actions::KILL, post(actions::kill))
         .route(actions::TEARDOWN, post(actions::teardown))
+        .route("/ui/via/{*page}", post(relay::page))
+        .route(terminal::OPEN, post(terminal::open))
+        .route(terminal::INPUT, post(terminal::input))
+        .layer(Extension(terminal::Terminals::default()))
         .merge(web_console::router())
         .with_state(shared.clone())
 }

@@ -90,12 +90,14 @@ fn servers(context: &PageContext) -> Body {
             ("", true) => Cell::state(Tone::Good, "standby"),
             (why, _) => Cell::state(Tone::Off, "down").note(why),
         };
-        let address = match places::pages_of(server, &context.request) {
+        let address = match places::relay_path(server)
+            .or_else(|| places::pages_of(server, &context.request).map(str::to_owned))
+        {
             None if !said.url.is_empty() && !server.machine.is_empty() => {
                 let machine = if is_loopback(&server.machine) { "the leader's machine" } else { &server.machine };
                 Cell::text(&said.address).note(format!("only on {machine}"))
             }
-            url => Cell::text(&said.address).to(url.filter(|_| server.down.is_empty()).map(str::to_owned)),
+            url => Cell::text(&said.address).to(url.filter(|_| server.down.is_empty())),
         };
         Some(vec![Cell::text(&said.role), address, state, Cell::text(&said.version)])
     });

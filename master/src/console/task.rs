@@ -1,19 +1,31 @@
 //! The page of one task, also of one that only the history knows, and its output.
 
-use super::{actions, context::PageContext, history::TASK_ENDED, sections::unless_empty, tasks};
+use super::{actions, context::PageContext, files, history::TASK_ENDED, sections::unless_empty, tasks, terminal};
+use crate::rpc::exec;
 use access::{Forbidden, Permission};
 use axum::{extract::Path, response::Response};
 use master_core::effect::TaskView;
 use proffer_proto::v1::{self, explain_subject_request::Subject as Question};
-use proto_types::{TaskKey, TaskState, container::Container, subject::Subject, wording::shell_word};
+use proto_types::{
+    TaskKey, TaskState,
+    container::Container,
+    subject::{Subject, SubjectKind},
+    wording::shell_word,
+};
 use std::cmp::Reverse;
 use tonic::Status;
 use web_console::{
     Area, Body, Cell, Failure, Page, Section, Tone, clock,
     output::{self, Chunks, Source},
+    places::{self, encode},
 };
 
 const LABELS_MAX: usize = 30;
+
+/// The labels of a task's tabs.
+const OVERVIEW: &str = "Overview";
+pub(super) const FILES: &str = "Files";
+pub(super) const TERMINAL: &str = "Terminal";
 
 pub(super) async fn page(
     context: PageContext,
@@ -35,6 +47,10 @@ pub(super) async fn page(
         shown.extend(latest_report(task));
         shown.sort_by_key(|event| Reverse(event.time_ms));
     }
+    let page = match exec::check_permissions(&context.request.caller, &context.snapshot, &key) {
+        Ok(()) => with_tabs(page, &located(&context, &key, end), OVERVIEW),
+        Err(_) => page,
+    };
     let page = page
         .crumb(Cell::link("Tasks", "/ui/tasks"))
         .section(Section::new("Output", output_of(&context, &key, end).await))
@@ -44,6 +60,39 @@ pub(super) async fn page(
             Section::timeline(&subject, shown.as_deref().map_err(Status::message), &context.places),
         );
     Ok(context.render(&page, Area::Tasks))
+}
+
+/// The task that a request for its files or its terminal names, if the viewer has the permissions of `proffer exec`.
+pub(super) fn entered(context: &PageContext) -> Result<output::Task, Failure> {
+    let (task, caller) = (output::Task::of(&context.request)?, &context.request.caller);
+    let key = key_of(&task.framework, &task.id).ok_or_else(|| Failure::not_found("there is no such task"))?;
+    caller.set_audit_object(&key);
+    exec::check_permissions(caller, &context.snapshot, &key).map_err(|why| caller.refused(why))?;
+    Ok(task)
+}
+
+/// The address of a route for a task.
+pub(super) fn address(route: &str, task: &output::Task) -> String {
+    let [framework, task, agent] = [&task.framework, &task.id, &task.agent].map(|value| encode(value));
+    format!("{route}?framework={framework}&task={task}&agent={agent}")
+}
+
+/// The top of the page of a task's files or terminal.
+pub(super) fn subpage(title: &str, task: &output::Task, tab: &str) -> Page {
+    with_tabs(Page::new(title), task, tab).crumb(Cell::link("Tasks", "/ui/tasks")).still()
+}
+
+fn with_tabs(page: Page, task: &output::Task, current: &str) -> Page {
+    let overview = places::path(SubjectKind::Task, &task.framework, &task.id).unwrap_or_default();
+    let [files, terminal] = [files::PAGE, terminal::PAGE].map(|route| address(route, task));
+    page.tabs(&[(OVERVIEW, &overview), (FILES, &files), (TERMINAL, &terminal)], current)
+}
+
+/// A task with its agent, if only the history knows that.
+fn located(context: &PageContext, key: &TaskKey, end: Option<&v1::HistoryEvent>) -> output::Task {
+    let agent = end.and_then(|end| end.details.get("agent_id")).filter(|_| !context.snapshot.tasks.contains_key(key));
+    let (framework, agent) = (key.framework.to_string(), agent.cloned().unwrap_or_default());
+    output::Task { framework, id: key.task.to_string(), agent }
 }
 
 /// The latest report of a task as an event, unless the history has it. The history records no starts.
@@ -128,9 +177,7 @@ async fn output_of(context: &PageContext, key: &TaskKey, end: Option<&v1::Histor
     if let Err(why) = may_read(context, key).await {
         return Body::down(why.0);
     }
-    let agent = end.and_then(|end| end.details.get("agent_id")).filter(|_| !context.snapshot.tasks.contains_key(key));
-    let (framework, agent) = (key.framework.to_string(), agent.cloned().unwrap_or_default());
-    let task = output::Task { framework, id: key.task.to_string(), agent };
+    let task = located(context, key, end);
     output::live(context, &task, end.map_or("", |end| &end.output), &context.request).await
 }
 

@@ -22,9 +22,9 @@ use proffer_proto::{
     },
 };
 use proffer_server::gate::Caller;
-use proto_types::{TaskKey, TaskState};
+use proto_types::{Principal, TaskKey, TaskState};
 use std::{sync::Arc, time::Duration};
-use tonic::{Request, Response, Status, Streaming, service::Routes};
+use tonic::{Code, Request, Response, Status, Streaming, service::Routes};
 
 /// How long a caller may take to say what it wants.
 const START_TIMEOUT: Duration = Duration::from_secs(10);
@@ -40,6 +40,11 @@ const ROOT: &str = "root";
 
 type Outputs = BoxStream<'static, Result<v1::ExecOutput, Status>>;
 
+type Inputs = BoxStream<'static, v1::ExecInput>;
+
+/// Validates the action of a session, and names it for the audit log.
+type Check = fn(Option<&Action>) -> Result<String, Invalid>;
+
 #[derive(Debug)]
 struct ExecHandler {
     handle: Arc<Handle>,
@@ -47,8 +52,25 @@ struct ExecHandler {
 }
 
 pub(super) fn add(routes: Routes, shared: &Shared) -> Routes {
-    let handler = ExecHandler { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) };
-    routes.add_service(ExecServiceServer::new(handler).max_decoding_message_size(MESSAGE_BYTES_MAX))
+    routes.add_service(ExecServiceServer::new(ExecHandler::of(shared)).max_decoding_message_size(MESSAGE_BYTES_MAX))
+}
+
+/// Runs a command for the console, with the same checks as the call.
+pub(crate) async fn run(
+    shared: &Shared,
+    caller: &Caller,
+    start: v1::ExecStart,
+    rest: Inputs,
+) -> Result<Outputs, Status> {
+    ExecHandler::of(shared).start(caller, caller.principal.clone(), start, rest, program).await
+}
+
+/// Checks the permissions for a session. The task need not run.
+pub(crate) fn check_permissions(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Result<(), Forbidden> {
+    match authorise(caller, snapshot, key) {
+        Err(status) if status.code() == Code::PermissionDenied => Err(Forbidden(status.message().to_owned())),
+        _ => Ok(()),
+    }
 }
 
 #[tonic::async_trait]
@@ -66,19 +88,30 @@ impl ExecService for ExecHandler {
 }
 
 impl ExecHandler {
-    /// Begins a session. `check` validates its action and names it for the audit log.
-    async fn open(
-        &self,
-        request: Request<Streaming<v1::ExecInput>>,
-        check: fn(Option<&Action>) -> Result<String, Invalid>,
-    ) -> Result<Outputs, Status> {
+    fn of(shared: &Shared) -> Self {
+        Self { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) }
+    }
+
+    async fn open(&self, request: Request<Streaming<v1::ExecInput>>, check: Check) -> Result<Outputs, Status> {
         let (caller, principal) = caller(&request)?;
         let mut inputs = request.into_inner();
         let late = |_| Status::deadline_exceeded("start: no message arrived");
         let first = tokio::time::timeout(START_TIMEOUT, inputs.message()).await.map_err(late)??;
-        let Some(v1::ExecInput { input: Some(Input::Start(start)) }) = &first else {
+        let Some(v1::ExecInput { input: Some(Input::Start(start)) }) = first else {
             return Err(invalid("start", "must be the first message").into());
         };
+        let rest = inputs.scan((), |(), input| async { input.ok() });
+        self.start(&caller, principal, start, rest.boxed(), check).await
+    }
+
+    async fn start(
+        &self,
+        caller: &Caller,
+        principal: Principal,
+        start: v1::ExecStart,
+        rest: Inputs,
+        check: Check,
+    ) -> Result<Outputs, Status> {
         let what = check(start.action.as_ref())?;
         let place =
             transfers::locate(&self.handle, principal, [start.framework_id.as_str(), start.task_id.as_str(), ""])
@@ -88,12 +121,12 @@ impl ExecHandler {
             place.key,
             proffer_client::printable::line(&what, AUDITED_CHARACTERS_MAX)
         ));
-        let only_user = authorise(&caller, &self.handle.model()?.snapshot(), &place.key)?;
-        let rest = inputs.scan((), |(), input| async { input.ok() });
+        let only_user = authorise(caller, &self.handle.model()?.snapshot(), &place.key)?;
+        let first = Some(v1::ExecInput { input: Some(Input::Start(start)) });
         let rest = rest.map(|input| v1::MasterData { input: Some(input), only_user: None });
         // The session ends with the caller's interest in its output, not with its input.
         let inputs = stream::iter([v1::MasterData { input: first, only_user }]).chain(rest).chain(stream::pending());
-        self.transfers.session(&self.handle, &caller, &place, inputs.boxed()).await
+        self.transfers.session(&self.handle, caller, &place, inputs.boxed()).await
     }
 }
 

@@ -7,7 +7,7 @@ pub(crate) mod denied;
 mod disconnect;
 mod discovery;
 mod dry_run;
-mod exec;
+pub(crate) mod exec;
 mod history;
 mod membership;
 mod operator;

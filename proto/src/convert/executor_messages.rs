@@ -84,6 +84,7 @@ fn to_executor(wire: v1::ExecutorEvent, at: &FieldPath<'_>) -> Result<ToExecutor
             ToExecutor::Acknowledged(list(wire.acknowledgements, &at.field("acknowledgements"), acknowledgement)?)
         }
         WireEvent::Message(data) => ToExecutor::Message(message_data(data, &at.field("message"))?),
+        WireEvent::Shutdown(wire) if wire.framework_removed => ToExecutor::FrameworkRemoved,
         WireEvent::Shutdown(wire) => ToExecutor::Shutdown { grace: wire.grace_ms.map(millis) },
     })
 }
@@ -163,7 +164,10 @@ impl From<ToExecutor> for v1::ExecutorEvent {
             }
             ToExecutor::Message(data) => WireEvent::Message(data),
             ToExecutor::Shutdown { grace } => {
-                WireEvent::Shutdown(v1::ExecutorShutdown { grace_ms: grace.map(to_millis) })
+                WireEvent::Shutdown(v1::ExecutorShutdown { grace_ms: grace.map(to_millis), framework_removed: false })
+            }
+            ToExecutor::FrameworkRemoved => {
+                WireEvent::Shutdown(v1::ExecutorShutdown { grace_ms: None, framework_removed: true })
             }
         };
         Self { event: Some(event) }

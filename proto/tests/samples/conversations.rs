@@ -379,7 +379,10 @@ pub(crate) fn to_executor() -> impl Strategy<Value = ToExecutor> {
         (vec(id(), 0..3), kill_policy()).prop_map(|(tasks, policy)| ToExecutor::Kill { tasks, policy }),
         vec((id(), any::<u64>()), 0..3).prop_map(ToExecutor::Acknowledged),
         data().prop_map(ToExecutor::Message),
-        option::of(duration()).prop_map(|grace| ToExecutor::Shutdown { grace }),
+        prop_oneof![
+            option::of(duration()).prop_map(|grace| ToExecutor::Shutdown { grace }),
+            Just(ToExecutor::FrameworkRemoved)
+        ],
     ]
 }
 

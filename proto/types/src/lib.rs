@@ -23,7 +23,7 @@ pub use agents::{agent, attributes, drain};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, offer, verdict};
 pub use protocol::{executor_messages, files, link, reconcile, scheduling, weight};
-pub use tasks::{container, health, ipc, metering, output, reported_output, status, successors, task};
+pub use tasks::{container, health, ipc, limits, metering, output, reported_output, status, successors, task};
 
 pub use agent::AgentInfo;
 pub use agents::{

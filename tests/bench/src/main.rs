@@ -68,8 +68,14 @@ enum Name {
     Slurm,
     /// Apps made, listed, scaled and replaced through marathon-lite's API.
     Services,
+    /// A change of a configuration file that 1,000 apps use.
+    Secrets,
+    /// From a tenfold load to the moment at which an app begins to scale up, by requests and by CPU use.
+    Autoscaling,
     /// Requests through HAProxy while services change.
     Traffic,
+    /// Requests through a stable address and through a hand-written HAProxy, and the time until a new instance gets them.
+    StableAddresses,
     /// The pages of a master with 1,000 agents and 10,000 tasks, 100 open consoles, and `proffer status`.
     Console,
     /// Python's `Pool` with TLS, against Dask, Ray and `ProcessPoolExecutor`. Installs them from PyPI once.
@@ -187,8 +193,11 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
         Name::Jobs => batch::jobs::run(&figures("jobs"), runs).await,
         Name::Accounting => batch::accounting::run(&figures("accounting"), runs).await,
         Name::Trace => trace::run(&figures("trace"), options.swf.as_deref()),
+        Name::Secrets => services::secrets::run(&figures("secrets"), runs).await,
         Name::Services => services::run(&figures("services"), runs).await,
+        Name::Autoscaling => Box::pin(services::autoscaling::run(&figures("autoscaling"), runs)).await,
         Name::Traffic => traffic::run(&figures("traffic")).await,
+        Name::StableAddresses => Box::pin(traffic::stable_addresses::run(&figures("stable-addresses"))).await,
         Name::Console => Box::pin(console::run(&figures("console"))).await,
         Name::Python => python::run(&figures("python"), runs),
         Name::Growth => growth::run(&options.operation, options.json),

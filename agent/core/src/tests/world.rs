@@ -449,6 +449,6 @@ fn executor_line(message: &ToExecutor) -> String {
             format!("safe {}", list.collect::<Vec<_>>().join(" "))
         }
         ToExecutor::Message(_) => "message".to_owned(),
-        ToExecutor::Shutdown { .. } => "shutdown".to_owned(),
+        ToExecutor::Shutdown { .. } | ToExecutor::FrameworkRemoved => "shutdown".to_owned(),
     }
 }

@@ -33,6 +33,7 @@ impl Executor {
                 self.unknown = !self.subscribed;
                 self.on_shutdown(grace);
             }
+            ToExecutor::FrameworkRemoved => self.on_shutdown(None),
         }
     }
 

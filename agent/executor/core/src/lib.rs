@@ -25,7 +25,7 @@ mod termination;
 
 pub use control::{ControlAction, InvalidControl, PreemptionSignal, TaskControl};
 pub use input::{Adoption, Effect, Exit, Input};
-pub use memory::oom_cause;
+pub use memory::{oom_cause, task_oom_cause};
 pub use scripts::{Script, ScriptError, script_labels};
 
 use proto_types::{

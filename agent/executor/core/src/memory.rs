@@ -1,7 +1,7 @@
 //! Reports that the kernel killed processes for lack of memory.
 
 use crate::{Executor, Exit, status_updates::running, task::Phase};
-use proto_types::{ResourceName, TaskId, status::Reason};
+use proto_types::{TaskId, status::Reason};
 
 /// Why the kernel killed a process of a task with this limit, for people. A limit of 0 is none.
 #[must_use]
@@ -11,6 +11,16 @@ pub fn oom_cause(limit_mib: u64, is_machine_full: bool) -> String {
         (_, true) => format!("the machine ran out of memory, although it stayed within its {limit_mib} MiB"),
         (_, false) => format!("it used more than its {limit_mib} MiB of memory"),
     }
+}
+
+/// The same for a task whose limit may be above its request.
+#[must_use]
+pub fn task_oom_cause(limit_mib: u64, may_exceed_request: bool, is_machine_full: bool) -> String {
+    if may_exceed_request && (is_machine_full || limit_mib == 0) {
+        let remedy = "request more mem to protect it";
+        return format!("the machine ran out of memory, and tasks with a limit above their request go first; {remedy}");
+    }
+    oom_cause(limit_mib, is_machine_full)
 }
 
 impl Exit {
@@ -39,9 +49,24 @@ impl Executor {
     pub(crate) fn on_oom_killed(&mut self, id: &TaskId, count: u64, is_machine_full: bool) {
         let task = self.tasks.get(id).filter(|task| matches!(task.phase, Phase::Running { .. }) && task.kill.is_none());
         let Some(task) = task else { return };
-        let why = oom_cause(task.launch.task.resources.scalar(&ResourceName::Mem).milli() / 1000, is_machine_full);
+        let limit_mib = task.launch.task.memory_limit().map_or(0, |limit| limit.milli() / 1000);
+        let why = task_oom_cause(limit_mib, task.launch.task.may_exceed_memory(), is_machine_full);
         let message = format!("the kernel killed {count} of its processes because {why}");
         let status = running(task, self.now.wall).because(Reason::ContainerLimitationMemory, message);
         self.report(id, status);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_task_above_its_request_is_told_why_it_went_first() {
+        assert_eq!(task_oom_cause(256, true, false), "it used more than its 256 MiB of memory");
+        for (limit, is_machine_full) in [(256, true), (0, false)] {
+            assert!(task_oom_cause(limit, true, is_machine_full).contains("above their request go first"));
+            assert_eq!(task_oom_cause(limit, false, is_machine_full), oom_cause(limit, is_machine_full));
+        }
     }
 }

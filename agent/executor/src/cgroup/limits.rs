@@ -22,7 +22,32 @@ pub fn cpu_weight(milli: u64) -> u64 {
     (milli / 10).clamp(1, 10_000)
 }
 
+/// The period in which the kernel counts CPU time against a limit, in microseconds. It is the kernel's default.
+pub(crate) const CPU_PERIOD: u64 = 100_000;
+
+/// The CPU time per period for these cpus, within the range that the kernel accepts.
+pub(crate) fn cpu_quota(milli: u64) -> u64 {
+    milli.saturating_mul(CPU_PERIOD / 1000).clamp(1000, 1 << 40)
+}
+
 impl Hierarchy {
+    /// Lets the cgroup `name` use at most so many thousandths of a cpu. 0: unlimited.
+    pub(crate) fn set_cpu_limit(&self, name: &Path, milli: u64) -> io::Result<()> {
+        if !self.has("cpu") {
+            return Ok(());
+        }
+        let (cgroup, quota) = (self.base("cpu").join(name), if milli == 0 { 0 } else { cpu_quota(milli) });
+        if matches!(self, Self::V2 { .. }) {
+            return fs::write(cgroup.join("cpu.max"), format!("{} {CPU_PERIOD}", text(quota, "max")));
+        }
+        let file = cgroup.join("cpu.cfs_quota_us");
+        match fs::write(&file, text(quota, "-1")) {
+            // Version 1 refuses a quota above that of a parent, which limits the task already.
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => fs::write(file, "-1"),
+            written => written,
+        }
+    }
+
     /// Sets the limits of the cgroup `name`.
     ///
     /// # Errors
@@ -95,6 +120,24 @@ mod tests {
         hierarchy.set_limits(Path::new(""), LIMITS).unwrap();
         let read = |file| fs::read_to_string(root.path().join(file)).unwrap_or_default();
         assert_eq!(["cpu.weight", "memory.max", "memory.swap.max", "pids.max"].map(read), ["", "4096", "0", "max"]);
+    }
+
+    #[test]
+    fn a_cpu_limit_is_set_and_lifted_in_both_versions() {
+        let top = tempfile::tempdir().unwrap();
+        let unified = Hierarchy::V2 { root: top.path().into(), controllers: vec!["cpu"] };
+        let split = Hierarchy::V1 { mounts: top.path().into(), controllers: vec!["cpu"] };
+        for (hierarchy, file, expected) in [
+            (unified, "cpu.max", ["150000 100000", "1000 100000", "max 100000"]),
+            (split, "cpu.cfs_quota_us", ["150000", "1000", "-1"]),
+        ] {
+            fs::create_dir_all(hierarchy.base("cpu")).unwrap();
+            let written = [1500, 1, 0].map(|milli| {
+                hierarchy.set_cpu_limit(Path::new(""), milli).unwrap();
+                fs::read_to_string(hierarchy.base("cpu").join(file)).unwrap()
+            });
+            assert_eq!(written, expected);
+        }
     }
 
     #[test]

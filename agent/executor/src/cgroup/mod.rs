@@ -8,6 +8,7 @@ mod limits;
 pub mod mounts;
 
 pub use containers::container_cgroup;
+pub(crate) use limits::{CPU_PERIOD, cpu_quota};
 pub use limits::{Limits, PIDS_MAX_DEFAULT, cpu_weight};
 
 use mounts::Tree;

@@ -4,14 +4,14 @@ use super::{Error, ipc::NamespacePaths, mounts};
 use crate::{
     environment::{ExecutorContext, environment, with_machine},
     host::{
-        gpus, recent_users,
+        gpus, oom_score, recent_users,
         rlimits::{self, Limit},
         users::{self, Account},
     },
     layout::Layout,
 };
 use proffer_proto::storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser};
-use proto_types::{ResourceName, executor_messages::TaskLaunch, task::Rlimit};
+use proto_types::{ResourceName, Scalar, executor_messages::TaskLaunch, task::Rlimit};
 use std::path::Path;
 
 /// What the launcher needs to know, or why the task cannot be started.
@@ -59,7 +59,9 @@ pub(crate) async fn spec(
         devices: gpus::restriction(&gpus::read(&Layout::around(sandbox)), &launch.gpus),
         measured: task.reports_usage(),
         pids_max: Some(command.pids_max.unwrap_or(context.pids_max)),
-        memory_bytes: task.resources.scalar(&ResourceName::Mem).milli() * (1024 * 1024 / 8) / 125,
+        memory_bytes: task.memory_limit().map_or(0, Scalar::milli).saturating_mul(1024 * 1024 / 8) / 125,
+        cpu_limit_milli: task.cpu_limit().map_or(0, Scalar::milli),
+        oom_score: oom_score::of(task).unwrap_or(0),
     };
     mounts::wrap(&mut spec, launch, ipc)?;
     Ok(spec)

@@ -603,6 +603,24 @@ async fn limits_are_set_and_felt() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_container_with_limits_exceeds_its_request_and_is_killed_first() {
+    require!(Docker);
+    let bench = Bench::new().await;
+    let line = "dd if=/dev/zero of=/dev/null bs=40M count=1 && [ $(cat /proc/self/oom_score_adj) -ge 500 ]";
+    let command = Command { value: line.to_owned(), shell: true, ..Command::default() };
+    let mut limited = task(command, &[(ResourceName::Cpus, 500), (ResourceName::Mem, 16_000)]);
+    limited.set_limits("cpus:1.5;mem:128".parse().unwrap());
+    let mut spec = bench.spec("");
+    spec.task = Arc::new(limited);
+    let started = bench.start(&spec).await.unwrap();
+    let inspected = bench.engine.docker().unwrap().inspect_container(&started.id, None).await.unwrap();
+    let host = inspected.host_config.unwrap();
+    assert_eq!((host.memory, host.cpu_shares, host.cpu_quota), (Some(128 << 20), Some(512), Some(150_000)));
+    assert_eq!(bench.wait(&started.id).await.code, 0);
+    bench.end().await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn options_of_the_engine_are_felt() {
     require!(Docker);
     let bench = Bench::new().await;

@@ -2,6 +2,7 @@
 
 mod built_in;
 mod harness;
+mod limits;
 mod metering;
 mod output;
 mod secured;
@@ -32,8 +33,16 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
         _ => {
             return Ok(harness::run(
                 &words,
-                &[tasks::TESTS, taking_over::TESTS, metering::TESTS, output::TESTS, secured::TESTS, built_in::TESTS]
-                    .concat(),
+                &[
+                    tasks::TESTS,
+                    taking_over::TESTS,
+                    metering::TESTS,
+                    output::TESTS,
+                    secured::TESTS,
+                    built_in::TESTS,
+                    limits::TESTS,
+                ]
+                .concat(),
             ));
         }
     }

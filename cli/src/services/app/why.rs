@@ -21,7 +21,7 @@ pub(crate) fn describe(explanation: &Value) -> String {
     let summary = explanation["summary"].as_str().unwrap_or_default();
     let mut text = format!("{}: {summary}", explanation["id"].as_str().unwrap_or_default());
     let lines = |key: &str| explanation[key].as_array().into_iter().flatten().filter_map(Value::as_str);
-    let reasons = lines("reasons").chain(lines("deployments"));
+    let reasons = lines("reasons").chain(lines("deployments")).chain(lines("scaling"));
     // The summary holds the weightiest reason.
     for reason in reasons.filter(|reason| !summary.contains(reason)) {
         text.push_str("\n  ");

@@ -25,6 +25,10 @@ impl Failure {
         Self { status, message: message.into(), field: None, is_unsent: false }
     }
 
+    pub(crate) fn message(&self) -> &str {
+        &self.message
+    }
+
     /// It may be otherwise in a moment.
     pub(crate) fn unavailable(message: impl Into<String>) -> Self {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, message)

@@ -55,6 +55,13 @@ pub(crate) struct Submitter {
     request_id: Option<String>,
 }
 
+impl Submitter {
+    /// The caller, with this id of the submission.
+    pub(super) fn once(request_id: Option<String>) -> Self {
+        Self { user: anonymous(), request_id }
+    }
+}
+
 /// How much is shown of a job.
 #[derive(Debug, Default, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]

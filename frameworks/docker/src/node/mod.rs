@@ -39,8 +39,8 @@ const REPORTS_MAX: usize = 4096;
 /// How long the engine's event may take after a container was stopped. The task then ends without it.
 const EVENT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Containers that a shutdown removes at a time.
-const REMOVALS_MAX: usize = 256;
+/// Containers that a shutdown stops at a time.
+const STOPS_MAX: usize = 256;
 
 /// Runs the executor until its agent shuts it down.
 ///
@@ -121,16 +121,16 @@ impl Node {
         self.change(|state| state.killed(&task, &message));
     }
 
-    async fn shut_down(self: Arc<Self>, grace: Duration, reporter: Reporter) {
+    async fn shut_down(self: Arc<Self>, grace: Duration, removes_containers: bool, reporter: Reporter) {
         let ids = self.change(State::shut_down);
         let engine = &self.engine;
-        let remove = |id: String| async move {
+        let end = |id: String| async move {
             let _ = engine.stop(&id, grace).await;
-            if let Err(error) = engine.remove(&id).await {
+            if removes_containers && let Err(error) = engine.remove(&id).await {
                 tracing::warn!(container = id, %error, "cannot remove a container");
             }
         };
-        futures::stream::iter(ids).for_each_concurrent(REMOVALS_MAX, remove).await;
+        futures::stream::iter(ids).for_each_concurrent(STOPS_MAX, end).await;
         self.change(|state| state.kill_all("the node executor was shut down"));
         self.sockets.close_all();
         reporter.stop().await;
@@ -178,6 +178,10 @@ impl Executor for Handlers {
 
     fn shutdown(&mut self, context: &mut Context<'_>, grace: Option<Duration>) {
         let grace = grace.or(self.grace).unwrap_or_default();
-        tokio::spawn(Arc::clone(&self.node).shut_down(grace, context.reporter()));
+        tokio::spawn(Arc::clone(&self.node).shut_down(grace, false, context.reporter()));
+    }
+
+    fn framework_removed(&mut self, context: &mut Context<'_>) {
+        tokio::spawn(Arc::clone(&self.node).shut_down(self.grace.unwrap_or_default(), true, context.reporter()));
     }
 }

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping
 
 from proffer.arguments import one_or_many, optional_milliseconds, text_map, valid_id
-from proffer.resources import Resources
+from proffer.resources import Resources, format_value, mebibytes
 from proffer.task_settings import (
     CommandLine,
     Directory,
@@ -28,6 +29,9 @@ class Task:
         id: An id that the framework has never used before.
         command: A program with its arguments, or a line for the shell.
         resources: Further resources, for example those that `Packing.take` returns.
+        cpus_limit: The most CPUs that the task may use. Default: all idle ones.
+        mem_limit: Lets the task use more than `mem`; `math.inf` is unlimited. If the machine runs out of memory, such
+            tasks are killed first.
         name: The display name. Default: the id.
         user: The Unix user. Default: the framework's user.
         working_directory: A path in the sandbox, or an absolute path in a container.
@@ -62,6 +66,8 @@ class Task:
         gpus: float = 0,
         ports: Iterable[int] = (),
         resources: Resources | str | None = None,
+        cpus_limit: float | None = None,
+        mem_limit: float | str | None = None,
         name: str | None = None,
         env: Mapping[str, str] | None = None,
         user: str | None = None,
@@ -110,6 +116,7 @@ class Task:
             owner=owner or "",
             app_id=app_id or "",
             job_id=job_id,
+            limits=_limits(self._resources, cpus_limit, mem_limit),
         )
         switches = {"exclusive_cores": exclusive_cores, "report_usage": report_usage, "report_output": report_output}
         for switch in filter(switches.get, switches):
@@ -253,6 +260,26 @@ def _total(named: Resources, further: Resources | str | None) -> Resources:
     return total
 
 
+def _limits(resources: Resources, cpus: float | None, mem: float | str | None) -> types_pb2.ResourceLimits | None:
+    if cpus is None and mem is None:
+        return None
+    mem = None if mem is None else mebibytes(mem, "mem_limit")
+    return types_pb2.ResourceLimits(
+        cpus_milli=_limit("cpus_limit", cpus, max(resources.amount("cpus"), 0.001)),
+        mem_milli=_limit("mem_limit", mem, max(resources.amount("mem"), 1)),
+    )
+
+
+def _limit(name: str, amount: float | None, least: float) -> int | None:
+    if amount is None:
+        return None
+    if not isinstance(amount, int | float):
+        raise TypeError(f"{name}: expected a number, not {amount!r}")
+    if not amount >= least:
+        raise ValueError(f"{name}: must be at least {least:g}, not {amount:g}")
+    return 0 if math.isinf(amount) else round(amount * 1000)
+
+
 def _data(data: bytes) -> bytes:
     if not isinstance(data, bytes):
         raise TypeError(f"data: expected bytes, not {type(data).__name__}")
@@ -284,7 +311,10 @@ def _check(info: types_pb2.TaskInfo) -> None:
 def _add_old_forms(info: types_pb2.TaskInfo) -> None:
     """Masters before 0.3 ignore the fields, and read these labels and variables instead."""
     ipc = info.private_ipc
+    limits = {field.name.removesuffix("_milli"): milli for field, milli in info.limits.ListFields()}
+    parts = [f"{name}:{format_value(milli) if milli else 'unlimited'}" for name, milli in limits.items()]
     labels = {
+        "proffer.limits": ";".join(parts),
         "proffer.successor_of": info.successor_of,
         "proffer.owner": info.owner,
         "proffer.path": info.app_id,

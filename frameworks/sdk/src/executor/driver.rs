@@ -162,6 +162,7 @@ impl<E: Executor> Driver<'_, E> {
             }
             ToExecutor::Message(data) => self.call_handler(|executor, context| executor.message(context, data)),
             ToExecutor::Shutdown { grace } => self.call_handler(|executor, context| executor.shutdown(context, grace)),
+            ToExecutor::FrameworkRemoved => self.call_handler(|executor, context| executor.framework_removed(context)),
         }
     }
 

@@ -47,6 +47,12 @@ pub trait Executor: Send {
 
     /// Kill all tasks without draining them, then call [`Context::stop`].
     fn shutdown(&mut self, context: &mut Context<'_>, grace: Option<Duration>);
+
+    /// The framework was removed, so what the executor kept for it may be deleted. By default, this calls
+    /// [`Executor::shutdown`].
+    fn framework_removed(&mut self, context: &mut Context<'_>) {
+        self.shutdown(context, None);
+    }
 }
 
 /// The calls that a handler can make.

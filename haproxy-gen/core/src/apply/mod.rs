@@ -22,7 +22,8 @@ pub use plan::{Applied, Plan, Reason, plan};
 pub use processes::{Process, Processes, parse_processes};
 pub use response::{Failed, answers};
 pub use state::{
-    Responses, Running, RunningServer, Stats, Unreadable, parse_map_dump, parse_servers, parse_stats, state_question,
+    BackendSessions, Responses, Running, RunningServer, Stats, Unreadable, parse_map_dump, parse_servers, parse_stats,
+    state_question,
 };
 pub use stopping_tasks::{StoppingTasks, busy_servers};
 

@@ -35,6 +35,15 @@ pub struct Running {
     pub failures: BTreeMap<String, u64>,
     /// What became of the requests of each HTTP server.
     pub responses: BTreeMap<ServerKey, Responses>,
+    pub backend_sessions: BTreeMap<String, BackendSessions>,
+}
+
+/// A backend's sessions. In mode http, each request is a session.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct BackendSessions {
+    /// Since the worker started.
+    pub total: u64,
+    pub open: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -78,9 +87,9 @@ impl Running {
         let mut next = || answers.next().unwrap_or_default();
         let pid = next().lines().find_map(|line| line.strip_prefix("Pid: ")?.parse().ok());
         let servers = parse_servers(next())?;
-        let Stats { frontends, backends, sessions, down, failures, responses } = parse_stats(next())?;
+        let Stats { frontends, backends, sessions, down, failures, responses, backend_sessions } = parse_stats(next())?;
         let (pid, maps) = (pid.unwrap_or(0), BTreeMap::new());
-        let mut running = Self { pid, frontends, backends, servers, maps, down, failures, responses };
+        let mut running = Self { pid, frontends, backends, servers, maps, down, failures, responses, backend_sessions };
         for (key, number) in sessions {
             if let Some(server) = running.servers.get_mut(&key) {
                 server.sessions = number;
@@ -150,9 +159,10 @@ fn server_of(words: &[&str]) -> Option<(ServerKey, RunningServer)> {
 /// The columns that are read of `show stat`; their order is fixed.
 const COLUMNS: &str = "# pxname,svname,qcur,qmax,scur,";
 
-/// The positions of the columns `qcur`, `scur`, `econ`, `wretr`, `wredis` and `status`.
+/// The positions of the columns `qcur`, `scur`, `stot`, `econ`, `wretr`, `wredis` and `status`.
 const QUEUED: usize = 2;
 const CURRENT: usize = 4;
+const TOTAL: usize = 7;
 const FAILURES: [usize; 3] = [13, 15, 16];
 const STATUS: usize = 17;
 /// Those of `eresp`, and of `hrsp_1xx` to `hrsp_other`, which are empty for TCP.
@@ -174,6 +184,7 @@ pub struct Stats {
     pub failures: BTreeMap<String, u64>,
     /// What became of the requests of each HTTP server.
     pub responses: BTreeMap<ServerKey, Responses>,
+    pub backend_sessions: BTreeMap<String, BackendSessions>,
 }
 
 pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
@@ -194,6 +205,8 @@ pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
             "FRONTEND" => drop(stats.frontends.insert(proxy.to_owned())),
             "BACKEND" => {
                 stats.backends.insert(proxy.to_owned());
+                let total = fields.get(TOTAL).and_then(|field| field.parse().ok()).unwrap_or(0);
+                stats.backend_sessions.insert(proxy.to_owned(), BackendSessions { total, open: number(CURRENT) });
                 stats.failures.insert(proxy.to_owned(), FAILURES.into_iter().map(number).sum());
             }
             server => {

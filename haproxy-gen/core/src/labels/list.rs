@@ -1,6 +1,6 @@
 //! The labels, for people.
 
-/// All labels that apps may have, each with what it says. They are those of marathon-lb, but for the last.
+/// All labels that apps may have, each with what it says. Up to SERVER_WEIGHT, they are those of marathon-lb.
 pub const LIST: &str = "\
 App labels:
   HAPROXY_GROUP               load balancers (--group) that serve the app, separated by commas
@@ -19,6 +19,8 @@ Port labels (0 is the app's first port):
   HAPROXY_0_BIND_ADDR         address that HAProxy listens on. Default: --bind
   HAPROXY_0_BIND_OPTIONS      extra options for HAProxy's bind line
   HAPROXY_0_SSL_CERT          certificates below --certificate-root, separated by commas
+  HAPROXY_0_ACME              whether to get certificates for the host names from marathon-lite's
+                              --acme-server
   HAPROXY_0_MODE              http or tcp. Default: http for ports with a VHOST or an HTTP health
                               check
   HAPROXY_0_BALANCE           balancing method: roundrobin, leastconn, source, uri, random ...
@@ -38,5 +40,13 @@ Port labels (0 is the app's first port):
   HAPROXY_0_BACKEND_HEALTHCHECK_PORT_INDEX
                               index of the port for HAProxy's own health check
   HAPROXY_0_SERVER_WEIGHT     weight of each instance, 0 to 256
+  HAPROXY_0_BACKEND_PROTOCOL  protocol of the instances: http, http2 or grpc. Default: http
+  HAPROXY_0_BACKEND_TLS       whether to connect to the instances with TLS. Default: true for an
+                              HTTP port with an HTTPS health check
+  HAPROXY_0_BACKEND_PROXY_PROTOCOL
+                              version of the PROXY protocol to send to the instances: v1 or v2
+  HAPROXY_0_TIMEOUT_SERVER    how long a request may be idle, such as 10m. Default: 50s, or 1h for
+                              grpc
+  HAPROXY_0_TIMEOUT_TUNNEL    how long a websocket or TCP connection may be idle. Default: 1h
 A port is not served if its labels contain HAProxy configuration, such as HAPROXY_0_BACKEND_HEAD.
 To serve it, pass --ignore-template-labels and put that configuration in --templates.";

@@ -11,6 +11,7 @@ mod network;
 mod parse;
 mod path;
 mod port;
+mod upstream;
 mod value;
 
 pub use app::{AppLabels, Deployment};
@@ -23,6 +24,7 @@ pub use network::Prefix;
 pub use parse::{Labels, OverrideLabels, Parsed, Policy, parse};
 pub use path::Paths;
 pub use port::{Mode, PortLabels};
+pub use upstream::{BackendProtocol, ProxyProtocol, Upstream};
 pub use value::{CertificatePath, Host, RedirectTarget, UrlPath, shown};
 
 #[cfg(test)]

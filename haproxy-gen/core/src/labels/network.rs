@@ -55,6 +55,12 @@ impl Prefix {
     }
 }
 
+impl From<ipnet::Ipv4Net> for Prefix {
+    fn from(range: ipnet::Ipv4Net) -> Self {
+        Self { address: range.network().into(), length: Some(range.prefix_len()) }
+    }
+}
+
 impl fmt::Display for Prefix {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.length {

@@ -1,7 +1,8 @@
 //! Labels about one port: `HAPROXY_{n}_*`.
 
 use super::{
-    Auth, Balance, BindAddress, BindOption, CertificatePath, Host, Paths, Policy, Prefix, RedirectTarget, UrlPath,
+    Auth, Balance, BindAddress, BindOption, CertificatePath, Host, Paths, Policy, Prefix, RedirectTarget, Upstream,
+    UrlPath,
     bind::parse_options,
     fault::InvalidValue,
     value::{flag, group, items, number, port, spaced, words},
@@ -40,6 +41,8 @@ pub struct PortLabels {
     pub hsts: bool,
     /// SSL_CERT: certificates.
     pub certificates: Vec<CertificatePath>,
+    /// ACME: whether marathon-lite orders certificates for its names. It is not one of marathon-lb's.
+    pub acme: bool,
     /// BIND_OPTIONS: words of the `bind` line.
     pub bind_options: Vec<BindOption>,
     /// Files that BIND_OPTIONS name.
@@ -64,6 +67,7 @@ pub struct PortLabels {
     pub check_port_index: Option<u32>,
     /// SERVER_WEIGHT: the share of each task, 0 to 256. It is not one of marathon-lb's.
     pub server_weight: Option<u16>,
+    pub upstream: Upstream,
 }
 
 impl PortLabels {
@@ -110,6 +114,7 @@ impl PortLabels {
                     }
                 }
             }
+            "ACME" => self.acme = flag(text)?,
             "BIND_ADDR" => self.bind_address = Some(BindAddress::parse(text)?),
             "BIND_OPTIONS" => self.add_options(text, policy)?,
             "SSL_CERT" => {
@@ -155,7 +160,7 @@ impl PortLabels {
                 self.check_port_index = u32::try_from(number(text, 0, 999)?).ok();
             }
             "SERVER_WEIGHT" => self.server_weight = u16::try_from(number(text, 0, 256)?).ok(),
-            _ => return Ok(false),
+            _ => return self.upstream.take(label, text),
         }
         Ok(true)
     }

@@ -2,10 +2,12 @@
 
 use super::{
     Options, Owners, PortKey, Report, Routes, Service,
+    acme::{Acme, acme_of},
     assign::assign,
     certificates::{certificates_of, copies_of, first_fault, with_copies},
     deployment::{Candidate, LabelledApp, join},
-    health::{CheckPort, check_of, mode_of},
+    health::{CheckPort, check_of, mode_of, upstream_of},
+    host_names,
     owners::Claimant,
     routes::route,
     selection::is_selected,
@@ -26,6 +28,7 @@ use std::{
 pub struct Model {
     pub services: BTreeMap<String, Service>,
     pub routes: Routes,
+    pub acme: Acme,
     /// Service ports that were given to services without one; to be given back with the next [`Options`].
     pub assigned: BTreeMap<PortKey, u16>,
     /// Who has the ports and routes; to be given back likewise.
@@ -44,8 +47,12 @@ pub struct Built {
 #[must_use]
 pub fn build(apps: &Apps, options: &Options) -> Built {
     let mut built = Built::default();
-    let labelled = apps.values().filter_map(|app| read_labels(app, options, &mut built.reports)).collect();
-    let candidates = join(labelled, &mut built.reports);
+    let candidates = if let Some(stable) = &options.stable {
+        super::stable::candidates(apps, stable, &mut built.reports)
+    } else {
+        let labelled = apps.values().filter_map(|app| read_labels(app, options, &mut built.reports)).collect();
+        join(labelled, &mut built.reports)
+    };
     let unlabelled = PortLabels::default();
     let chosen = choose(&candidates, &unlabelled, options);
     let named: BTreeSet<u16> = chosen.iter().filter_map(|choice| choice.port).collect();
@@ -66,15 +73,19 @@ pub fn build(apps: &Apps, options: &Options) -> Built {
     placed.sort_by_cached_key(|(choice, port)| options.owners.rank(&choice.claim(*port), &choice.claimant));
     let mut by_port: BTreeMap<u16, Vec<String>> = BTreeMap::new();
     let mut claimants = BTreeMap::new();
+    let mut with_acme = BTreeSet::new();
     for (choice, port) in placed {
         let on_port = by_port.entry(port).or_default();
         if let Some(name) = admit(choice, port, on_port, options, &mut built) {
             on_port.push(name.clone());
+            with_acme.extend(choice.labels.acme.then(|| name.clone()));
             claimants.insert(name, &choice.claimant);
         }
     }
     let Built { model, reports } = &mut built;
+    host_names::remove_foreign(&mut model.services, &claimants, &options.owners, &mut model.owners, reports);
     model.routes = route(&model.services, &claimants, &options.owners, &mut model.owners, reports);
+    model.acme = acme_of(&with_acme, &model.routes, options);
     model.owners.inherit(&options.owners, reports);
     built.reports.sort_by(|one, other| (&one.app, one.port, &one.label).cmp(&(&other.app, other.port, &other.label)));
     built
@@ -232,6 +243,10 @@ fn conflict(
     rivals: &[&Service],
 ) -> Option<(String, &'static str)> {
     let (address, name) = (choice.address(port, options), choice.name(port));
+    if options.taken_ports.contains(&(port, address)) && options.stable.is_some() {
+        let why = format!("another process on this machine listens on port {port} of {address}, or of all addresses");
+        return Some((why, "let that process listen on single addresses, or choose another port in the VIP label"));
+    }
     if options.taken_ports.contains(&(port, address)) {
         let why = format!("another process on the load balancer's machine listens on port {port}");
         return Some((why, "stop that process, or choose another service port"));
@@ -251,6 +266,10 @@ fn refusal(choice: &SelectedPort<'_>, port: u16, options: &Options) -> Option<(S
     if choice.labels.auth.is_some() && choice.mode() == Mode::Tcp {
         let why = "passwords do not work in mode tcp".to_owned();
         return Some((label("AUTH"), why, "set the port's MODE to http, or give it a VHOST"));
+    }
+    if choice.labels.upstream.protocol.is_some() && choice.mode() == Mode::Tcp {
+        let why = "a protocol cannot be chosen in mode tcp".to_owned();
+        return Some((label("BACKEND_PROTOCOL"), why, "remove this label, or the port's MODE"));
     }
     if let Some(complaint) = options.refused.get(&choice.name(port)) {
         let why = format!("HAProxy rejects the configuration from these labels: {}", shown(complaint));
@@ -280,7 +299,10 @@ fn serve(
         Report { effect: Effect::Ignored, ..choice.report(&format!("HAPROXY_{}_SSL_CERT", choice.index), why, remedy) }
     }));
     let mode = choice.mode();
-    let (check, asked) = match check_of(app, choice.index, &choice.candidate.current.labels.ports, reports) {
+    // Each agent has a proxy for stable addresses. Together, their checks would burden the instances.
+    let check =
+        options.stable.is_none().then(|| check_of(app, choice.index, &choice.candidate.current.labels.ports, reports));
+    let (check, asked) = match check.flatten() {
         Some((check, asked)) => (Some(check), asked),
         None => (None, CheckPort::Same),
     };
@@ -311,6 +333,7 @@ fn serve(
         proxypass: labels.proxypass,
         revproxy: labels.revproxy,
         redirect: labels.redirect,
+        upstream: upstream_of(app, choice.index, choice.labels),
         check,
         servers: servers_of(choice.candidate, &common, reports),
     }

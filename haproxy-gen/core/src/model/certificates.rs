@@ -22,6 +22,7 @@ pub fn certificates_named(apps: &Apps, options: &Options) -> BTreeMap<String, Fi
             }
         }
     }
+    named.extend(options.acme.certificates.values().map(|file| (file.clone(), FileKind::Certificate)));
     named.extend(options.owners.all_certificates().map(|file| (file.clone(), FileKind::Certificate)));
     named
 }

@@ -2,7 +2,7 @@
 
 use super::{Check, Report};
 use crate::{
-    labels::{Effect, Host, Mode, PortLabels, UrlPath},
+    labels::{Effect, Host, Mode, PortLabels, Upstream, UrlPath},
     source::{App, CheckProtocol, HealthCheck},
 };
 use std::collections::BTreeMap;
@@ -28,9 +28,18 @@ pub(super) fn mode_of(app: &App, index: u32, labels: &PortLabels) -> Mode {
     match labels.mode {
         _ if !labels.vhosts.is_empty() => Mode::Http,
         Some(mode) => mode,
-        None if is_asked() => Mode::Http,
+        None if is_asked() || labels.upstream.protocol.is_some() => Mode::Http,
         None => Mode::Tcp,
     }
+}
+
+/// How HAProxy talks to the servers. An HTTP port that answers an HTTPS health check needs TLS for requests too.
+pub(super) fn upstream_of(app: &App, index: u32, labels: &PortLabels) -> Upstream {
+    let is_https = |check: &HealthCheck| {
+        check.protocol == CheckProtocol::Https && check.port_index == Some(index) && check.port.is_none()
+    };
+    let implied = || mode_of(app, index, labels) == Mode::Http && app.checks.iter().any(is_https);
+    Upstream { tls: Some(labels.upstream.tls.unwrap_or_else(implied)), ..labels.upstream }
 }
 
 /// The check of a port, or one with a fixed port, and its place in the app's list.

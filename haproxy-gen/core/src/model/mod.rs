@@ -1,11 +1,13 @@
 //! What HAProxy is to do: services with their servers, and which names and paths lead to them. A pure function of what
 //! runs and of the operator's options; what it leaves out it reports.
 
+mod acme;
 mod assign;
 mod build;
 mod certificates;
 mod deployment;
 mod health;
+mod host_names;
 mod options;
 mod owners;
 mod report;
@@ -13,7 +15,9 @@ mod routes;
 mod selection;
 mod servers;
 mod service;
+mod stable;
 
+pub use acme::{Acme, AcmeFiles};
 pub use build::{Built, Model, build};
 pub use certificates::{certificates_named, hosts_named};
 pub use options::{Options, PortKey};
@@ -21,6 +25,7 @@ pub use owners::Owners;
 pub use report::Report;
 pub use routes::Routes;
 pub use service::{Check, Server, ServerState, Service};
+pub use stable::StableOptions;
 
 #[cfg(test)]
 mod tests;

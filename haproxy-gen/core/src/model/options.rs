@@ -31,6 +31,7 @@ pub struct Options {
     pub certificate_copies: BTreeMap<String, String>,
     /// Certificates that are expired or not valid yet, and why. A port gets one only if it has no other.
     pub invalid_certificates: BTreeMap<String, String>,
+    pub acme: super::AcmeFiles,
     /// Services, by the name of their backend, that HAProxy itself refused, and what it said. See
     /// [`crate::render::blame`].
     pub refused: BTreeMap<String, String>,
@@ -50,6 +51,8 @@ pub struct Options {
     /// The weight of servers, if no label says another. With 1 a server could not start slowly, with 256 none could
     /// get more than the others.
     pub server_weight: u16,
+    /// Set for a proxy that serves only stable addresses.
+    pub stable: Option<super::StableOptions>,
 }
 
 impl Default for Options {
@@ -63,6 +66,7 @@ impl Default for Options {
             unusable_certificates: BTreeMap::new(),
             certificate_copies: BTreeMap::new(),
             invalid_certificates: BTreeMap::new(),
+            acme: super::AcmeFiles::default(),
             refused: BTreeMap::new(),
             address: BindAddress::Any,
             reserved_ports: BTreeSet::from([80, 443, 9090, 9091]),
@@ -72,6 +76,7 @@ impl Default for Options {
             assigned: BTreeMap::new(),
             owners: Owners::default(),
             server_weight: 100,
+            stable: None,
         }
     }
 }

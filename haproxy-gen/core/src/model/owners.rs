@@ -13,6 +13,8 @@ pub struct Owners {
     claims: BTreeMap<String, Vec<String>>,
     /// The certificate files of each port, by app and index.
     certificates: BTreeMap<String, Vec<String>>,
+    /// False until the claims include host names.
+    pub(super) knows_host_names: bool,
     #[serde(skip)]
     goes_by_id: bool,
 }
@@ -26,6 +28,13 @@ pub(super) struct Claimant<'a> {
     started: Option<&'a str>,
     /// Whether a label sets the service's precedence.
     pub(super) has_weight: bool,
+}
+
+impl<'a> Claimant<'a> {
+    /// Sorts the app with the oldest task first.
+    pub(super) fn seniority(&self) -> (bool, Option<&'a str>) {
+        (self.started.is_none(), self.started)
+    }
 }
 
 /// The lower rank wins: the earlier owner, else the app with the older task.
@@ -49,6 +58,12 @@ impl Owners {
         let is_claimant = |owner: &String| claimant.apps.iter().any(|app| app.as_str() == owner);
         let place = self.claims.get(claim).and_then(|owners| owners.iter().position(is_claimant));
         (place.unwrap_or(usize::MAX), claimant.started.is_none(), claimant.started)
+    }
+
+    /// The claims that start with `prefix`, without it, each with an app that has it.
+    pub(super) fn claims_with<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = (&'a str, &'a str)> {
+        let claims = self.claims.iter().filter_map(move |(claim, apps)| Some((claim.strip_prefix(prefix)?, apps)));
+        claims.flat_map(|(claim, apps)| apps.iter().map(move |app| (claim, app.as_str())))
     }
 
     pub(super) fn grant(&mut self, claim: String, claimant: &Claimant<'_>) {

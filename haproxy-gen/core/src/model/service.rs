@@ -2,7 +2,8 @@
 
 use crate::{
     labels::{
-        Auth, Balance, BindAddress, BindOption, CertificatePath, Host, Mode, Paths, Prefix, RedirectTarget, UrlPath,
+        Auth, Balance, BindAddress, BindOption, CertificatePath, Host, Mode, Paths, Prefix, RedirectTarget, Upstream,
+        UrlPath,
     },
     source::{AppId, TaskId},
 };
@@ -44,6 +45,7 @@ pub struct Service {
     pub revproxy: Option<UrlPath>,
     /// Where the root is redirected to.
     pub redirect: Option<RedirectTarget>,
+    pub upstream: Upstream,
     pub check: Option<Check>,
     pub servers: BTreeMap<String, Server>,
 }

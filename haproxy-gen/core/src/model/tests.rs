@@ -122,6 +122,63 @@ fn an_owner_keeps_its_place_through_a_wrong_label_but_not_through_its_removal() 
 }
 
 #[test]
+fn a_host_name_belongs_to_the_group_that_had_it_first() {
+    let rival = |id, name| {
+        app(id, &[2], json!({"HAPROXY_0_VHOST": name, "HAPROXY_0_PATH": "/p", "HAPROXY_0_BACKEND_WEIGHT": "5"}))
+    };
+    for (owned, wanted) in [("x.org", "x.org"), ("x.org", "*.org"), ("*.org", "x.org")] {
+        let owner = app("/z/web", &[1], vhost(owned));
+        for id in ["/a/web", "/web"] {
+            let Built { model, reports } = after_arrival(owner.clone(), rival(id, wanted));
+            assert_eq!((model.routes.domains[owned].as_str(), model.routes.paths.len()), ("z_web_1", 0));
+            assert!(reports[0].why.starts_with(&format!("{wanted} is in use by the group /z,")), "{reports:?}");
+        }
+        assert_eq!(after_arrival(owner, rival("/z/eu/api", wanted)).model.routes.paths.len(), 1);
+    }
+}
+
+#[test]
+fn a_group_keeps_a_host_name_until_none_of_its_apps_asks_for_it() {
+    let (owner, rival) = (app("/z/web", &[1], vhost("x.org")), app("/a/web", &[2], vhost("x.org")));
+    let both = [owner, rival.clone()];
+    let holder = |owner: Value| {
+        let built = in_turn(&[&both[..1], &both, &[owner, rival.clone()]], Options::default());
+        built.model.routes.domains.get("x.org").cloned()
+    };
+    assert_eq!(holder(app("/z/web", &[1], vhost("http://x.org"))), None, "its label is only wrong");
+    assert_eq!(holder(app("/z/new", &[1], vhost("x.org"))).as_deref(), Some("z_new_1"));
+    assert_eq!(holder(app("/z/web", &[1], vhost("y.org"))).as_deref(), Some("a_web_2"));
+}
+
+#[test]
+fn groups_that_shared_a_host_name_before_its_owner_was_recorded_keep_it() {
+    let at = |id, port, path| app(id, &[port], json!({"HAPROXY_0_VHOST": "x.org", "HAPROXY_0_PATH": path}));
+    let all = [at("/a/web", 1, "/a"), at("/b/web", 2, "/b"), at("/c/web", 3, "/c")];
+    let owners = serde_json::from_str(r#"{"claims": {"route x.org/a": ["/a/web"]}}"#).expect("owners");
+    let built = in_turn(&[&all[..2], &all, &all], Options { owners, ..Options::default() });
+    assert_eq!(built.model.routes.paths.keys().collect::<Vec<_>>(), ["x.org/a", "x.org/b"]);
+}
+
+#[test]
+fn an_https_health_check_of_an_http_port_implies_tls() {
+    let tls = |labels, index: u32| {
+        checked(labels, json!([{"protocol": "HTTPS", "portIndex": index}])).model.services["a_1"].upstream.tls
+    };
+    assert_eq!(tls(vhost("x.org"), 0), Some(true));
+    assert_eq!(tls(vhost("x.org"), 1), Some(false), "another port");
+    assert_eq!(tls(json!({}), 0), Some(false), "the client's TLS is passed on");
+    assert_eq!(tls(json!({"HAPROXY_0_VHOST": "x.org", "HAPROXY_0_BACKEND_TLS": "false"}), 0), Some(false));
+}
+
+#[test]
+fn a_backend_protocol_needs_mode_http() {
+    let grpc = checked(json!({"HAPROXY_0_BACKEND_PROTOCOL": "grpc"}), json!([]));
+    assert_eq!(grpc.model.services["a_1"].mode, Mode::Http);
+    let tcp = checked(json!({"HAPROXY_0_BACKEND_PROTOCOL": "grpc", "HAPROXY_0_MODE": "tcp"}), json!([]));
+    assert_eq!((tcp.model.services.len(), tcp.reports[0].label.as_str()), (0, "HAPROXY_0_BACKEND_PROTOCOL"));
+}
+
+#[test]
 fn a_deployment_group_passes_its_port_on() {
     let of = |id: &str, started: &str| {
         app(id, &[100], json!({"HAPROXY_DEPLOYMENT_GROUP": "web", "HAPROXY_DEPLOYMENT_STARTED_AT": started}))

@@ -16,7 +16,7 @@ impl Reporter {
     }
 
     fn broken(&self, certificate: &Certificate) -> Option<PendingProblem> {
-        let Certificate { file, served, fault } = certificate;
+        let Certificate { file, served, fault, .. } = certificate;
         let effect = match served {
             Some(_) => "HAProxy keeps the last good version",
             None => "HAProxy leaves it out",
@@ -33,6 +33,18 @@ impl Reporter {
     fn expiry(&self, certificate: &Certificate, warning: Duration, now: Wall) -> Option<PendingProblem> {
         let (file, validity) = (&certificate.file, certificate.served.as_ref()?.validity?);
         let left = Duration::from_millis(validity.expires_ms.saturating_sub(now.0));
+        // The successor of a certificate by ACME is due after two thirds of its life, however short that is.
+        let overdue = Duration::from_millis(validity.expires_ms.saturating_sub(validity.begins_ms) / 6);
+        let (warning, advice, remedy) = if certificate.by_acme {
+            let advice = format!("{} has not got a new one from marathon-lite; their logs say why.", self.name());
+            (warning.min(overdue), advice, "proffer status".to_owned())
+        } else {
+            (
+                warning,
+                format!("Replace the file on the machine of {}, which then loads it.", self.name()),
+                replace(file),
+            )
+        };
         let (severity, state, effect) = match validity.fault(now) {
             Some(fault) => (Severity::Critical, fault, "Clients reject it"),
             None if left < warning => {
@@ -44,8 +56,8 @@ impl Reporter {
             cause: Cause::CertificateExpiry(file.clone()),
             severity,
             title: format!("The site certificate {file} {state}"),
-            reason: format!("{effect}. Replace the file on the machine of {}, which then loads it.", self.name()),
-            remedy: replace(file),
+            reason: format!("{effect}. {advice}"),
+            remedy,
         })
     }
 }

@@ -322,7 +322,8 @@ mod tests {
         let on_day = |day: u64, fault: Option<&str>| {
             let validity = Some(Validity { begins_ms: 0, expires_ms: 90 * DAY });
             let served = Some(Version { copy: String::new(), validity });
-            let certificates = &[Certificate { file: "a.pem".into(), served, fault: fault.map(Into::into) }];
+            let certificates =
+                &[Certificate { file: "a.pem".into(), served, fault: fault.map(Into::into), by_acme: false }];
             let expiry_warning = Duration::from_millis(14 * DAY);
             lasting(Findings { certificates, expiry_warning, ..Findings::default() }, day * DAY)
         };
@@ -330,6 +331,18 @@ mod tests {
         assert_eq!(on_day(77, None), ["warning: The site certificate a.pem expires in 13 days"]);
         assert_eq!(on_day(93, None), ["critical: The site certificate a.pem expired 3 days ago"]);
         assert_eq!(on_day(1, Some("empty")), ["warning: haproxy-gen lb1:9092 cannot use the certificate file a.pem"]);
+    }
+
+    #[test]
+    fn a_short_lived_certificate_by_acme_is_a_problem_only_if_its_successor_is_late() {
+        use crate::certificates::{Validity, Version};
+        const HOUR: u64 = 3_600_000;
+        let validity = Some(Validity { begins_ms: 0, expires_ms: 120 * HOUR });
+        let served = Some(Version { copy: String::new(), validity });
+        let certificates = &[Certificate { file: "a.pem".into(), served, fault: None, by_acme: true }];
+        let expiry_warning = Duration::from_millis(336 * HOUR);
+        let at = |hour| lasting(Findings { certificates, expiry_warning, ..Findings::default() }, hour * HOUR);
+        assert_eq!((at(99).len(), at(101).len()), (0, 1));
     }
 
     #[test]

@@ -1,5 +1,6 @@
 //! The model as text: the configuration of HAProxy and its maps.
 
+mod acme;
 mod blame;
 mod lines;
 mod maps;

@@ -121,7 +121,7 @@ impl<'t> ConfigBuilder<'t> {
     }
 
     fn frontends(&mut self, model: &Model) -> Result<(), TemplateError> {
-        let list = certificate_list(model);
+        let list = certificate_list(model) + &super::acme::certificate_lines(model);
         if !list.is_empty() && self.params.https_port.is_some() {
             // Each list has a name of its own, so that the configuration before it still finds its own.
             // A dry run uses another directory, and must get the same name.
@@ -133,6 +133,7 @@ impl<'t> ConfigBuilder<'t> {
         let crt_list = self.rendered.certificates.as_ref().map(|(path, _)| path.clone());
         let (params, maps) = (self.params_value.clone(), self.maps_value.clone());
         let routing = self.part(Part::Routing, context! { params => params.clone(), maps => maps.clone() })?;
+        let routing = super::acme::challenge_rules(model) + &routing;
         let routing = routing.trim_end_matches('\n');
         let encrypted = crt_list.is_some() || !self.params.certificates.is_empty();
         let wanted = [

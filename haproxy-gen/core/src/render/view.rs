@@ -2,7 +2,7 @@
 
 use super::redirect_variable;
 use crate::{
-    labels::Mode,
+    labels::{BackendProtocol, Mode, ProxyProtocol},
     model::{Check, Service},
 };
 use serde::Serialize;
@@ -41,6 +41,13 @@ pub(super) struct ServiceView {
     proxypass: Option<String>,
     revproxy: Option<String>,
     redirect: Option<String>,
+    /// Whether the servers speak HTTP/2, and whether they speak TLS.
+    http2: bool,
+    tls: bool,
+    /// The server option for the PROXY protocol.
+    send_proxy: Option<&'static str>,
+    server_timeout_ms: Option<i64>,
+    tunnel_timeout_ms: Option<i64>,
     check: Option<CheckView>,
 }
 
@@ -72,6 +79,9 @@ const ASKED_SERVER: &str = r#"'%[bc_dst,regsub(.*:.*,"[\0]")]:%[bc_dst_port]'"#;
 /// How often a server is asked that has just failed or come back, at least.
 const FAST_MS: u64 = 1_000;
 
+/// How long a gRPC call may be idle by default. Streams often wait for long.
+const GRPC_TIMEOUT_MS: i64 = 3_600_000;
+
 fn texts<T: ToString>(items: &[T]) -> Vec<String> {
     items.iter().map(T::to_string).collect()
 }
@@ -82,6 +92,8 @@ impl ServiceView {
             service.vhosts.iter().filter(|host| !host.is_wildcard()).map(ToString::to_string).collect();
         let host_pattern = hosts.iter().map(|host| host.replace('.', "[.]")).collect::<Vec<_>>().join("|");
         let bind_options = texts(&service.bind_options);
+        let upstream = service.upstream;
+        let is_grpc = upstream.protocol == Some(BackendProtocol::Grpc);
         Self {
             name: service.name.clone(),
             app: service.app.to_string(),
@@ -113,6 +125,14 @@ impl ServiceView {
             proxypass: service.proxypass.as_ref().map(|path| path.pattern()),
             revproxy: service.revproxy.as_ref().map(|path| path.as_str().trim_end_matches('/').to_owned()),
             redirect: service.redirect.as_ref().map(ToString::to_string),
+            http2: is_grpc || upstream.protocol == Some(BackendProtocol::Http2),
+            tls: upstream.tls == Some(true),
+            send_proxy: upstream.proxy_protocol.map(|version| match version {
+                ProxyProtocol::V1 => "send-proxy",
+                ProxyProtocol::V2 => "send-proxy-v2",
+            }),
+            server_timeout_ms: upstream.server_timeout_ms.or(is_grpc.then_some(GRPC_TIMEOUT_MS)),
+            tunnel_timeout_ms: upstream.tunnel_timeout_ms,
             check: service.check.as_ref().map(CheckView::of),
             hosts,
         }

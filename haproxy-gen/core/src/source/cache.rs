@@ -138,7 +138,7 @@ impl AppCache {
     }
 
     fn apply_task(&mut self, id: &AppId, task: &TaskId, mut new: Option<Task>) -> (Merge, Next) {
-        let Some(app) = self.apps.get(id) else {
+        let Some(app) = self.apps.get(id).filter(|app| !app.is_pod()) else {
             return (Merge::default(), Next::Apps([id.clone()].into()));
         };
         let old = app.tasks.get(task).map(Arc::as_ref);
@@ -171,7 +171,7 @@ impl AppCache {
 
     /// Such an event tells of one check alone: of a task with several, only an answer says whether any is passed.
     fn apply_health(&mut self, id: &AppId, instance: &str, alive: bool) -> (Merge, Next) {
-        let Some(app) = self.apps.get(id).filter(|app| app.checks.len() <= 1) else {
+        let Some(app) = self.apps.get(id).filter(|app| app.checks.len() <= 1 && !app.is_pod()) else {
             return (Merge::default(), Next::Apps([id.clone()].into()));
         };
         let verdict = if alive { HealthState::Alive } else { HealthState::Dead };

@@ -10,6 +10,7 @@ mod read;
 mod read_app;
 mod read_ports;
 mod read_task;
+mod stable_address;
 mod task;
 
 pub use app::{App, AppId, AppIdError, AppPort, Apps, CheckProtocol, HealthCheck, Network, Protocol};
@@ -18,6 +19,7 @@ pub use digest::Digest;
 pub use event::{EVENT_TYPES, Event, read_event};
 pub use json::Malformed;
 pub use read::{InvalidResponse, ParsedApps, SkippedPart, read_app, read_apps};
+pub use stable_address::StableAddress;
 pub use task::{HealthState, Task, TaskId, TaskState};
 
 #[cfg(test)]

@@ -55,6 +55,18 @@ impl Haproxy {
     pub(crate) fn start(program: &Path, built: &Built, port: u16) -> Self {
         let directory = tempfile::tempdir().expect("a directory");
         let started = rendered(built, directory.path(), port);
+        Self::run(program, directory, started)
+    }
+
+    /// Starts one with these sections, to stand in for an app's instances.
+    pub(crate) fn start_as_server(program: &Path, sections: &str) -> Self {
+        let directory = tempfile::tempdir().expect("a directory");
+        let mut started = rendered(&Built::default(), directory.path(), free_port());
+        started.config.push_str(sections);
+        Self::run(program, directory, started)
+    }
+
+    fn run(program: &Path, directory: tempfile::TempDir, started: Rendered) -> Self {
         for map in Map::ALL {
             std::fs::write(directory.path().join(map.file_name()), started.maps.text(map)).expect("a map");
         }

@@ -29,6 +29,7 @@ impl Zone {
         let before = old.as_ref().map(|old| old.app.tasks.clone()).unwrap_or_default();
         let mut named = old.unwrap_or_else(|| self.add_app(app));
         named.app = Arc::clone(app);
+        self.set_stable(&app.id, app.stable_addresses());
         for change in before.diff(&app.tasks) {
             match change {
                 DiffItem::Add(id, new) => self.change_task(&mut named, id, None, Some(new)),
@@ -49,6 +50,7 @@ impl Zone {
             self.change_task(&mut named, id, Some(task), None);
         }
         self.set_shared(id, &Layout::default());
+        self.set_stable(id, std::iter::empty());
     }
 
     /// Takes the addresses of hosts as they are now, and updates the tasks on those that changed.

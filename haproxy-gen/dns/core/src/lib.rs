@@ -7,6 +7,7 @@ mod machines;
 mod name;
 mod options;
 mod records;
+mod stable;
 mod table;
 mod tasks;
 mod upstreams;

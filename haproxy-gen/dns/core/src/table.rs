@@ -20,6 +20,8 @@ pub(crate) enum Owner {
     /// An app in a group, by its name in one label.
     Plain(AppId),
     Shortened(AppId),
+    /// An app, by the names of its stable addresses.
+    Stable(AppId),
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

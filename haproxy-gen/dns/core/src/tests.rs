@@ -64,6 +64,20 @@ fn ask(zone: &Zone, text: &str, kind: Kind) -> Vec<String> {
 }
 
 #[test]
+fn stable_addresses_have_names_as_long_as_the_app_has_them() {
+    let db = |label: &str| json!({"id": "/db", "tasks": [], "labels": {"PROFFER_STABLE_ADDRESSES": label}});
+    let mut zone = zone();
+    update(&mut zone, db("db.shop:5432 198.18.0.1 0, old:80 198.18.0.2 0"));
+    assert_eq!(ask(&zone, "old.vip.proffer", Kind::A), ["198.18.0.2"]);
+    update(&mut zone, db("db.shop:5432 198.18.0.1 0"));
+    assert_eq!(ask(&zone, "old.vip.proffer", Kind::A), ["NoSuchName"]);
+    assert_eq!(ask(&zone, "db.shop.vip.proffer", Kind::A), ["198.18.0.1"]);
+    assert_eq!(ask(&zone, "db.shop.vip.proffer", Kind::Aaaa), ["NoData"]);
+    zone.remove_app(&AppId::new("/db").expect("an id"));
+    assert_eq!(ask(&zone, "db.shop.vip.proffer", Kind::A), ["NoSuchName"]);
+}
+
+#[test]
 fn apps_have_addresses_and_ports() {
     let mut zone = zone();
     update(&mut zone, web(&[task("web.1", "10.0.0.1", 31000), task("web.2", "agent2.lan", 31000)]));

@@ -115,6 +115,11 @@ impl Certificates {
         for state in states.values_mut().filter(|state| !named.contains_key(&state.file) && is_removed(&state.file)) {
             state.fault = None;
         }
+        for file in options.acme.certificates.values() {
+            if let Some(state) = states.get_mut(file) {
+                state.by_acme = true;
+            }
+        }
         self.states = states.into_values().collect();
     }
 

@@ -123,8 +123,8 @@ impl Gate {
         (caller, denial)
     }
 
-    /// Checks a proof. A standby that passes a request on is believed where it comes from and, if it was made with a
-    /// certificate, whose that is.
+    /// Checks a proof. A standby or master that passes a request on is believed where it comes from and, if it was made
+    /// with a certificate, whose that is.
     async fn verify(
         &self,
         proof: Proof,
@@ -139,7 +139,8 @@ impl Gate {
             .filter(|tls_credentials| tls_credentials.certificate_error.is_none())
             .and_then(|tls_credentials| tls_credentials.certified.as_ref());
         let is_passed_on = !is_call && headers.contains_key(header::VIA);
-        let standby = match certified.filter(|one| is_passed_on && one.kind == Kind::Service && !one.is_observer) {
+        let may_pass_on = |kind| matches!(kind, Kind::Service | Kind::Master);
+        let standby = match certified.filter(|one| is_passed_on && may_pass_on(one.kind) && !one.is_observer) {
             Some(standby) => Some(verifier.verify(&Proof::Certified(standby.principal()), is_call).await?.identity),
             None => None,
         };

@@ -16,6 +16,10 @@ pub struct Action {
     command: Text,
     hidden: Vec<(&'static str, String)>,
     inputs: Vec<Input>,
+    /// The name, label and text of each field with several lines.
+    areas: Vec<(&'static str, Text, String)>,
+    /// The label, name and value of each further button.
+    buttons: Vec<(Text, &'static str, String)>,
 }
 
 #[derive(Debug, Clone, Serialize)]
@@ -64,6 +68,18 @@ impl Action {
     /// Asks for a line of text, which may stay empty.
     pub fn text(self, name: &'static str, label: &str, value: &str) -> Self {
         self.input(name, label, "text", value)
+    }
+
+    /// Asks for several lines of text. The value is never shortened. Browsers end each line with CRLF.
+    pub fn lines(mut self, name: &'static str, label: &str, value: &str) -> Self {
+        self.areas.push((name, Text::name(label), value.to_owned()));
+        self
+    }
+
+    /// Adds a button that also sends `name=value`. It comes before the form's own button, so Enter presses it.
+    pub fn button(mut self, label: &str, name: &'static str, value: &str) -> Self {
+        self.buttons.push((Text::name(label), name, value.to_owned()));
+        self
     }
 
     fn input(mut self, name: &'static str, label: &str, kind: &'static str, value: &str) -> Self {

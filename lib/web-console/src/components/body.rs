@@ -32,6 +32,8 @@ pub(crate) enum Shape {
     Table(Table),
     Output(Output),
     Form { action: Action },
+    Code { text: String },
+    Terminal { framework: String, task: String },
 }
 
 impl Body {
@@ -95,6 +97,11 @@ impl Body {
 
     pub fn form(action: Action) -> Self {
         Self(Shape::Form { action })
+    }
+
+    /// Text that keeps its lines and spaces, such as a file. It is not shortened, so the caller limits it.
+    pub fn code(text: impl AsRef<str>) -> Self {
+        Self(Shape::Code { text: proffer_client::printable::lines(&text.as_ref().replace("\r\n", "\n")).into_owned() })
     }
 
     pub(crate) fn is_left_out(&self) -> bool {

@@ -29,7 +29,8 @@ fn page_of(text: &str, request: &PageRequest) -> Page {
         Body::charts(&v1::UsageSeries { points }),
         List::new(request, &[text; 3], text).of([()], |_, ()| true, |()| cells()),
         Body::table(&[text], [], text),
-        Body::form(action.clone()),
+        Body::form(action.clone().button(text, "b", "yes")),
+        Body::code(text),
         output::stored(text, text),
     ];
     let page = Page::new(text).crumb(Cell::text(text)).state(Tone::Warn, text).summary(text).tabs(&[(text, "/")], text);
@@ -58,6 +59,17 @@ async fn users_text_stays_text() {
     // Only the filter's hidden fields keep a parameter exactly.
     let visible: String = html.lines().filter(|line| !line.contains("type=\"hidden\"")).collect();
     assert!(!visible.contains(['\x1b', '\u{202e}']), "{html}");
+}
+
+#[tokio::test]
+async fn an_editor_keeps_its_whole_text_and_does_not_update_itself() {
+    let text = format!("\n</textarea>{}", "x".repeat(100_000));
+    let form = Body::form(Action::post("Apply", "/", "").lines("app", "App", &text));
+    let page = Page::new("").section(Section::new("", form)).terminal("F", "\"><b>");
+    let body = page.render(&Frame::default(), Area::Other, &PageRequest::at("/")).into_body();
+    let html = String::from_utf8(axum::body::to_bytes(body, usize::MAX).await.unwrap().to_vec()).unwrap();
+    assert!(html.contains(&format!(">\n\n&lt;&#x2f;textarea&gt;{}</textarea>", "x".repeat(100_000))), "{html:.3000}");
+    assert!(html.contains("terminal.js") && !html.contains("live.js") && !html.contains("<b>"));
 }
 
 #[tokio::test]

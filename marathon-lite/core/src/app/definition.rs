@@ -6,7 +6,7 @@ use super::{
     Volume, drain,
 };
 use framework_core::placement::Strategy;
-use proto_types::{KillPolicy, Labels};
+use proto_types::{KillPolicy, Labels, limits::ResourceLimits};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -21,7 +21,12 @@ pub struct AppDefinition {
     /// The program and its arguments, or the arguments of the image's entrypoint.
     pub args: Vec<String>,
     pub resources: AppResources,
+    pub resource_limits: ResourceLimits,
     pub instances: u32,
+    /// None: `instances` does not follow the load.
+    pub autoscale: Option<super::Autoscale>,
+    /// Whether `instances` follows the agents that the constraints admit, with one instance on each.
+    pub every_agent: bool,
     /// `executor`: empty or `//cmd`, both of which name the built-in one.
     pub executor: String,
     pub env: BTreeMap<String, EnvironmentValue>,
@@ -110,7 +115,10 @@ impl AppDefinition {
             cmd: None,
             args: Vec::new(),
             resources: AppResources::default(),
+            resource_limits: ResourceLimits::default(),
             instances: 1,
+            autoscale: None,
+            every_agent: false,
             executor: String::new(),
             env: BTreeMap::new(),
             labels: Labels::new(),

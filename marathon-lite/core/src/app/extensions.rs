@@ -22,6 +22,7 @@ impl AppDefinition {
     pub fn shown_labels(&self) -> Labels {
         let mut labels = self.labels.clone();
         add(self, &mut labels);
+        super::policy::scaling::add_labels(self, &mut labels);
         labels
     }
 }

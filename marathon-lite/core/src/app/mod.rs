@@ -11,6 +11,8 @@
 //! | `upgradeStrategy.rollbackOnFailure: true` | `PROFFER_ROLLBACK_ON_FAILURE`: `true` | what a failed deployment changed is set back |
 //! | `upgradeStrategy.canarySteps` | `PROFFER_CANARY_STEPS` | `[{"instances": 1, "pauseSeconds": 60}, {"share": 0.25, "pauseSeconds": 300}]`: how many new instances there are, and for how long, before the rest follows |
 //! | `placementStrategy` | `PROFFER_PLACEMENT_STRATEGY` | `spread`, `binpack` or `random`: which agent gets an instance that fits on several |
+//! | `autoscale` | `PROFFER_AUTOSCALE`, in JSON | the number of instances follows the load |
+//! | `everyAgent: true` | `PROFFER_EVERY_AGENT`: `true` | one instance runs on each agent that the constraints admit |
 //! | | `PROFFER_DRAIN_SECONDS` | load balancers have so long to take an instance out of use before it is asked to end |
 //! | `constraints`: `["prefer:rack", "UNIQUE"]` | | a preference: agents that do not match are the second choice |
 
@@ -46,7 +48,9 @@ pub use policy::drain::DRAIN_LABEL;
 pub(crate) use policy::drain::{drain, read_drain};
 pub(crate) use policy::placement_strategy;
 pub use policy::residency::{Residency, TaskLostBehavior};
+pub(crate) use policy::resource_limits;
 pub use policy::run_once::RunOnce;
+pub use policy::scaling::{Autoscale, Metric};
 pub use policy::unreachable::UnreachableStrategy;
 pub use policy::upgrade::{CanarySize, CanaryStep, UpgradeStrategy};
 pub use read::{Purpose, read};

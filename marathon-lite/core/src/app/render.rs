@@ -56,6 +56,7 @@ impl AppDefinition {
         put_some(out, "user", self.user.clone());
         put_some(out, "role", self.role.clone());
         put_some(out, "tty", self.tty);
+        super::resource_limits::render(self.resource_limits, out);
         put_some(out, "taskKillGracePeriodSeconds", self.kill_grace.map(seconds));
         put_some(out, "container", self.container.as_ref().map(|one| container(one, self.uses_host_network())));
         put_list(out, "args", self.args.iter().map(|arg| arg.clone().into()));

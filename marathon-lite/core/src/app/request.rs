@@ -98,6 +98,9 @@ fn change_of(
     if partial && let Some(version) = update.version() {
         return Change::Back(version);
     }
+    if let Some(existing) = existing.filter(|_| partial) {
+        super::policy::scaling::refuse_scaling_by_hand(&update, existing, at, report);
+    }
     let app = update.apply(id, existing.filter(|_| partial), capabilities);
     let role = existing.map(|existing| existing.role.as_deref().unwrap_or(&capabilities.role));
     validate::app(&app, role, at, capabilities, report);

@@ -1,23 +1,27 @@
 //! Completes and validates a changed root group before it is deployed.
 
-use super::{Root, service_ports, users, versions};
+use super::{Root, host_names, service_ports, stable_addresses, users, versions};
 use crate::{
     app::Timestamp,
     capabilities::Capabilities,
     json::{Refusal, Report},
     pods,
     run_spec::RunSpec,
-    validate,
+    secrets, validate,
 };
 
-/// Gives changed apps their service ports, users and versions, and checks the tree.
+/// Gives changed apps their service ports, users and versions, and checks the tree. If the server chooses an app's number
+/// of instances, that number stays.
 pub fn finalize(
     before: &Root,
     mut after: Root,
     version: Timestamp,
     capabilities: &Capabilities,
 ) -> Result<Root, Refusal> {
+    super::instance_counts::keep(before, &mut after, version);
     service_ports::assign(before, &mut after, version, capabilities)?;
+    secrets::pin(before, &mut after, version, &capabilities.catalog);
+    stable_addresses::assign(before, &mut after, version, capabilities.stable_addresses)?;
     if let Some(user) = &capabilities.user {
         users::assign(before, &mut after, version, user);
     }
@@ -25,6 +29,7 @@ pub fn finalize(
     let report = Report::default();
     validate::root(before, &after, &report);
     service_ports::check(before, &after, &report);
+    host_names::check(before, &after, &report);
     for change in after.changed_apps(before) {
         let Some(new) = change.after else { continue };
         validate::disks(change.before.as_deref(), &new, "", &report);

@@ -1,6 +1,6 @@
 //! Everything that is wanted: all groups, apps and pods.
 
-use super::{Changed, Group, changed::changes, port_uses::PortUses, role_uses::RoleUses};
+use super::{Changed, Group, changed::changes, host_names::HostNames, port_uses::PortUses, role_uses::RoleUses};
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
     pods::PodDefinition,
@@ -20,6 +20,7 @@ pub struct Root {
     /// Always has the root, and every group that something is in.
     groups: OrdMap<PathId, Arc<Group>>,
     service_ports: PortUses,
+    pub(super) host_names: HostNames,
     roles: RoleUses,
     run_once_apps: usize,
     /// The names of the top-level groups that enforce their role.
@@ -35,6 +36,7 @@ impl Root {
             pods: OrdMap::new(),
             groups: OrdMap::unit(PathId::root(), Arc::new(root)),
             service_ports: PortUses::default(),
+            host_names: HostNames::default(),
             roles: RoleUses::default(),
             run_once_apps: 0,
             enforcing: OrdSet::new(),
@@ -178,6 +180,11 @@ impl Root {
         old
     }
 
+    /// Replaces an app with one that only differs in its number of instances. No version changes.
+    pub(crate) fn put_scaled_app(&mut self, app: Arc<AppDefinition>) {
+        self.apps.insert(app.id.clone(), app);
+    }
+
     /// Takes an app away; its group stays.
     pub fn remove_app(&mut self, id: &PathId, version: Timestamp) -> Option<Arc<AppDefinition>> {
         let app = self.apps.remove(id)?;
@@ -257,8 +264,9 @@ impl Root {
         }
     }
 
-    /// Counts the service ports, the role and the kind of an app that was added or taken away.
+    /// Counts the service ports, the host names, the role and the kind of an app that was added or taken away.
     fn count(&mut self, app: &AppDefinition, added: bool) {
+        self.host_names.count(app, added);
         if app.run_once.is_some() {
             self.run_once_apps = if added { self.run_once_apps + 1 } else { self.run_once_apps - 1 };
         }

@@ -23,7 +23,7 @@ pub(super) fn bump(before: &Root, after: &mut Root, version: Timestamp) {
             Some(old) if is_marked(&app, version) && app.version != old.version => app,
             Some(old) if equal_but_versions(&app, old) => Arc::clone(old),
             Some(old) => {
-                let scaled = AppDefinition { instances: old.instances, ..AppDefinition::clone(&app) };
+                let scaled = app.scaled_like(old);
                 let last_config_change_at =
                     if equal_but_versions(&scaled, old) { old.version_info.last_config_change_at } else { version };
                 with_version(&app, version, VersionInfo { last_scaling_at: version, last_config_change_at })

@@ -1,7 +1,7 @@
 //! A container of a pod.
 
 use crate::app::{AppResources, Artifact, EnvironmentValue, LinuxInfo, Protocol, Scheme};
-use proto_types::Labels;
+use proto_types::{Labels, limits::ResourceLimits};
 use std::{collections::BTreeMap, time::Duration};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -13,6 +13,7 @@ pub struct PodContainer {
     /// `exec.overrideEntrypoint`: whether the command replaces the image's entrypoint; none: not said.
     pub override_entrypoint: Option<bool>,
     pub resources: AppResources,
+    pub resource_limits: ResourceLimits,
     pub endpoints: Vec<Endpoint>,
     /// Its image; none: a process of the agent.
     pub image: Option<Image>,

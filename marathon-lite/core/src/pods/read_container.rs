@@ -2,7 +2,7 @@
 
 use super::{Endpoint, Image, PodCommand, PodContainer, PodHealthCheck, PodProbe, VolumeMount};
 use crate::{
-    app::{AppResources, EnvironmentValue, LinuxInfo, read as parts},
+    app::{AppResources, EnvironmentValue, LinuxInfo, read as parts, resource_limits},
     json::{Fields, Item},
 };
 use proto_types::Scalar;
@@ -30,6 +30,7 @@ pub(super) fn container(item: &Item<'_>) -> Option<PodContainer> {
         kill_grace: lifecycle.and_then(|fields| fields.read("killGracePeriodSeconds", parts::pod_seconds)),
         tty: fields.read("tty", Item::flag),
         linux_info: LinuxInfo::read(&fields),
+        resource_limits: resource_limits::read(&fields).unwrap_or_default(),
         name: name?,
         resources: resources?,
     })
@@ -172,7 +173,6 @@ fn volume_mount(item: &Item<'_>) -> Option<VolumeMount> {
 
 fn refuse_unsupported(fields: &Fields<'_>) {
     parts::refuse_generic_check(fields, "check");
-    parts::refuse_resource_limits(fields);
     if fields.read("tty", Item::flag) == Some(true) {
         let why = "a terminal cannot be attached; leave it out or set it to false";
         fields.report().refuse(&fields.path_of("tty"), why);

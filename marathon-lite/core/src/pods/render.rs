@@ -11,6 +11,7 @@ use crate::{
             artifact, environment, field_text, network, persistent, put_labels, put_list, put_some, secrets,
             unreachable_strategy,
         },
+        resource_limits,
     },
     json::{amount, number, seconds},
 };
@@ -102,6 +103,7 @@ fn container(container: &PodContainer) -> Value {
         container.kill_grace.map(|grace| json!({"killGracePeriodSeconds": seconds(grace)})),
     );
     put_some(&mut out, "tty", container.tty);
+    resource_limits::render(container.resource_limits, &mut out);
     put_some(&mut out, "linuxInfo", container.linux_info.as_ref().map(LinuxInfo::render));
     Value::Object(out)
 }

@@ -5,7 +5,7 @@ use super::{
     read_container::{NAME_RULE, is_name},
 };
 use crate::{
-    app::{Network, UnreachableStrategy},
+    app::{Network, UnreachableStrategy, resource_limits},
     capabilities::Capabilities,
     json::Report,
     validate::{
@@ -120,6 +120,7 @@ fn container(pod: &PodDefinition, container: &PodContainer, at: &str, capabiliti
     if let Some(secret) = container.image.as_ref().and_then(|image| image.pull_secret.as_ref()) {
         secret_reference(secret, &pod.secrets, &format!("{at}/image/pullConfig/secret"), capabilities, report);
     }
+    resource_limits::check(container.resource_limits, &container.resources, at, report);
     if let Some(linux) = &container.linux_info {
         linux.check(container.image.is_some(), at, report);
     }

@@ -83,7 +83,7 @@ fn excerpt(message: &str) -> String {
 }
 
 /// A clause as a sentence.
-fn sentence(clause: &str) -> String {
+pub(crate) fn sentence(clause: &str) -> String {
     let mut sentence = excerpt(clause);
     if let Some(first) = sentence.get_mut(..1) {
         first.make_ascii_uppercase();

@@ -3,6 +3,7 @@
 use crate::{
     capabilities::Capabilities,
     launch::{Settings, Unavailable},
+    secrets::{Catalog, Content, Kind, Name, Source},
 };
 use std::{fmt, sync::Arc, time::Duration};
 
@@ -27,7 +28,12 @@ pub struct Config {
 
 /// What secrets hold, by the source that apps name; who sets this server up knows where to look.
 #[derive(Clone)]
-pub struct SecretStore(Arc<LookUp>);
+pub struct SecretStore {
+    look_up: Arc<LookUp>,
+    decrypt: Arc<Decrypt>,
+}
+
+type Decrypt = dyn Fn(&Name, &[u8]) -> Result<Arc<[u8]>, Unavailable> + Send + Sync;
 
 type LookUp = dyn Fn(&str) -> Result<Arc<[u8]>, Unavailable> + Send + Sync;
 
@@ -35,12 +41,34 @@ impl SecretStore {
     /// One that answers with this function: the same answer every time, as far as possible.
     #[must_use]
     pub fn new(look_up: impl Fn(&str) -> Result<Arc<[u8]>, Unavailable> + Send + Sync + 'static) -> Self {
-        Self(Arc::new(look_up))
+        Self { look_up: Arc::new(look_up), decrypt: Arc::new(|_: &Name, stored: &[u8]| Ok(stored.into())) }
+    }
+
+    /// Decrypts stored secrets with this function. Without it, they are used as they are.
+    #[must_use]
+    pub fn decrypting(
+        self,
+        decrypt: impl Fn(&Name, &[u8]) -> Result<Arc<[u8]>, Unavailable> + Send + Sync + 'static,
+    ) -> Self {
+        Self { decrypt: Arc::new(decrypt), ..self }
+    }
+
+    /// The value for any source: from the catalog, or from where the server looks.
+    pub(crate) fn resolve(&self, catalog: &Catalog, source: &str) -> Result<Arc<[u8]>, Unavailable> {
+        let Some(Source { name, version }) = Source::valid(source) else { return self.get(source) };
+        self.open(&name, catalog.content(&name, version).map_err(Unavailable::Unusable)?.1)
+    }
+
+    pub(crate) fn open(&self, name: &Name, content: &Content) -> Result<Arc<[u8]>, Unavailable> {
+        match name.kind {
+            Kind::Secret => (self.decrypt)(name, &content.0),
+            Kind::Config => Ok(Arc::clone(&content.0)),
+        }
     }
 
     /// What the secret holds.
     pub fn get(&self, source: &str) -> Result<Arc<[u8]>, Unavailable> {
-        self.0(source)
+        (self.look_up)(source)
     }
 }
 

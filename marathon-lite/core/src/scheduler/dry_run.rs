@@ -45,7 +45,7 @@ impl DryRun<'_> {
     pub fn drain(&self, scenario: Scenario) -> TaskOutcomes {
         let all = self.view.instances.values().flat_map(|all| all.values());
         let leaving: Vec<&Arc<Instance>> = all.filter(|one| scenario.without.contains(&one.agent)).collect();
-        let secrets = |source: &str| self.config.secrets.get(source);
+        let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let mut simulation = self.simulation(scenario, &secrets);
         let mut task_outcomes = TaskOutcomes::new();
         let mut replaced: BTreeMap<&PathId, (RunSpec, Vec<&Instance>)> = BTreeMap::new();
@@ -53,7 +53,9 @@ impl DryRun<'_> {
             // One that a drain is ending already still needs a place.
             let is_needed = instance.condition.is_active() && !instance.goal_stopped;
             let finishes = |spec: &RunSpec| simulation.scenario.let_jobs_finish && spec.run_once().is_some();
-            match RunSpec::find(&self.view.root, &instance.app).filter(|spec| is_needed && !finishes(spec)) {
+            match RunSpec::find(&self.view.root, &instance.app)
+                .filter(|spec| is_needed && !finishes(spec) && !spec.is_every_agent())
+            {
                 Some(spec) => {
                     simulation.mark_leaving(instance);
                     replaced.entry(&instance.app).or_insert((spec, Vec::new())).1.push(instance);
@@ -94,7 +96,7 @@ impl DryRun<'_> {
     /// Where the new instances of a planned deployment would run, after the instances that it ends are gone.
     #[must_use]
     pub fn deploy(&self, plan: &Deployment, scenario: Scenario) -> Vec<Placement> {
-        let secrets = |source: &str| self.config.secrets.get(source);
+        let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let mut simulation = self.simulation(scenario, &secrets);
         let (mut wanted, mut missing_of_each, mut budget) = (Vec::new(), Vec::new(), INSTANCES_MAX);
         for id in changed(plan) {
@@ -117,7 +119,7 @@ impl DryRun<'_> {
 
     /// Those apps and pods for which one more instance finds a place.
     pub(super) fn with_room(&self, specs: &[RunSpec], scenario: Scenario) -> BTreeSet<PathId> {
-        let secrets = |source: &str| self.config.secrets.get(source);
+        let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let wanted: Vec<(RunSpec, u32)> = specs.iter().map(|spec| (spec.clone(), 1)).collect();
         let outcomes = launch(&mut self.simulation(scenario, &secrets), &wanted);
         outcomes.into_iter().filter(|(_, outcome)| !outcome.placed.is_empty()).map(|(id, _)| id).collect()
@@ -133,7 +135,10 @@ impl DryRun<'_> {
             one.is_wanted() && spec.is_some_and(|spec| spec.config_version() == one.config_version)
         };
         let mut staying: BTreeSet<_> = active().filter(is_current).map(|instance| instance.id.clone()).collect();
-        let wanted = spec.map_or(0, |spec| spec.instances().saturating_sub(self.view.runs_over(spec)));
+        let wanted = match spec.and_then(RunSpec::app).filter(|app| app.every_agent) {
+            Some(app) => count(super::scaling::every_agent::Matching::new(app, &simulation.scenario).agents.len()),
+            None => spec.map_or(0, |spec| spec.instances().saturating_sub(self.view.runs_over(spec))),
+        };
         if let Some(spec) = spec.filter(|_| count(staying.len()) > wanted) {
             for instance in surplus(spec, active().filter(is_current), staying.len() - wanted as usize) {
                 staying.remove(&instance);
@@ -147,7 +152,7 @@ impl DryRun<'_> {
         wanted.saturating_sub(count(staying.len()))
     }
 
-    fn simulation<'a>(&'a self, scenario: Scenario, secrets: Secrets<'a>) -> Simulation<'a> {
+    pub(super) fn simulation<'a>(&'a self, scenario: Scenario, secrets: Secrets<'a>) -> Simulation<'a> {
         let (instances, reservations) = (self.view.instances.clone(), self.view.reservations.clone());
         Simulation { settings: &self.config.launch, secrets, now: self.now, scenario, instances, reservations }
     }

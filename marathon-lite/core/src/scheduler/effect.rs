@@ -45,6 +45,8 @@ pub enum Body {
         /// The roles whose limits matter.
         roles: BTreeSet<Role>,
     },
+    /// Ask the master for the CPU use of all tasks. It answers with [`super::Input::CpuUsage`], or not at all.
+    ListCpuUsage(proto_types::FrameworkId),
     /// Ask an instance again and again, until told to stop.
     StartHealthProbe(TaskId, usize, Probe),
     /// As long as it is not ready.
@@ -114,6 +116,7 @@ impl Action for Body {
             | Self::Revive
             | Self::SetRoles(_)
             | Self::ListFreeResources { .. }
+            | Self::ListCpuUsage(_)
             | Self::StartHealthProbe(..)
             | Self::StartReadinessProbe(..)
             | Self::StopProbes(_) => false,

@@ -23,6 +23,8 @@ pub struct Explanation {
     pub reasons: Vec<String>,
     /// The deployments that change it, and how far they are.
     pub deployments: Vec<String>,
+    /// How its number of instances is chosen, and whether they are being moved.
+    pub scaling: Vec<String>,
     /// Of an app that runs to its end: how many runs succeeded, and how many failed for the last time.
     pub runs: Option<(u32, u32)>,
     /// How often its instances had to be started again; none: never since its configuration changed.
@@ -98,7 +100,14 @@ impl View {
             format!("deployment {} is in progress, step {step} of {steps}", one.id)
         });
         let restarts = restarts.cloned();
-        Some(Explanation { summary, reasons, deployments: deployments.collect(), runs, restarts })
+        Some(Explanation {
+            summary,
+            reasons,
+            deployments: deployments.collect(),
+            scaling: self.explain_scaling(id, now),
+            runs,
+            restarts,
+        })
     }
 }
 

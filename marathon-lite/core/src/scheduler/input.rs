@@ -57,6 +57,8 @@ pub enum Input {
         /// The free resources, including those in offers.
         scenario: Box<Scenario>,
     },
+    /// The master has answered [`super::Body::ListCpuUsage`]: the busy processors of each task, in thousandths.
+    CpuUsage(std::collections::BTreeMap<TaskId, u64>),
     /// Time passes; several times a second.
     Tick,
 }
@@ -96,8 +98,19 @@ pub enum Command {
         /// Whether what it changed is changed back.
         revert: bool,
     },
+    /// A load balancer says how much traffic it sends to apps.
+    ReportTraffic { balancer: String, apps: std::collections::BTreeMap<PathId, super::Traffic> },
+    /// Spread the apps and pods at or below a path evenly. Without a limit: stop doing that.
+    Rebalance { path: PathId, max_per_hour: Option<std::num::NonZeroU32> },
     /// Launch an app again at once, whatever failed before.
     ResetDelay(PathId),
+    /// Change a secret or configuration file, and deploy its users.
+    Secret {
+        name: crate::secrets::Name,
+        change: super::SecretChange,
+        /// Cancel deployments that are in the way.
+        force: bool,
+    },
 }
 
 /// A change of what is wanted. Bodies are JSON as clients send it.

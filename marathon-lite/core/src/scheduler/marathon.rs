@@ -44,6 +44,7 @@ pub struct Marathon {
     pub(super) queue: LaunchQueue,
     pub(super) reservations: Reservations,
     pub(super) drains: Drains,
+    pub(super) scaling: super::scaling::Scaling,
     pub(super) free_query: FreeResourcesQuery,
     pub(super) restore_grace: Option<RestoreGrace>,
     pub(super) outbox: Outbox<Body>,
@@ -96,6 +97,7 @@ impl Machine for Marathon {
             Input::Health { instance, check, result } => self.on_health(&instance, check, &result),
             Input::Readiness { instance, response } => self.on_readiness(&instance, response),
             Input::FreeResources { asked, scenario } => self.on_free_resources(asked, *scenario),
+            Input::CpuUsage(milli) => self.on_cpu_usage(milli),
             Input::Tick => self.on_tick(),
         }
         self.work(is_tick);
@@ -146,6 +148,7 @@ impl Marathon {
             queue,
             reservations,
             drains: Drains::default(),
+            scaling: super::scaling::Scaling::default(),
             free_query: FreeResourcesQuery::default(),
             restore_grace: None,
             outbox: Outbox::default(),
@@ -187,6 +190,7 @@ impl Marathon {
             self.apply_transition(transition);
         }
         self.watch_drains();
+        self.watch_scaling();
         self.watch_restore_grace();
         self.watch_deployments();
         if self.subscribed && self.now.monotonic >= self.reconciled + CONFIRMATION_TIMEOUT {

@@ -20,6 +20,7 @@ mod instances;
 mod marathon;
 mod master;
 mod requests;
+mod scaling;
 mod stored;
 mod view;
 
@@ -32,5 +33,8 @@ pub use failover::recover::Unreadable;
 pub use input::{Command, Edit, Input, RequestId};
 pub use marathon::Marathon;
 pub use requests::authorise::deploys;
+pub use requests::secrets::{SecretChange, value_stored_under};
 pub use requests::targets::Named;
+pub(crate) use scaling::every_agent::replaced;
+pub use scaling::{MOVES_MAX, Move, Moves, Rebalancing, Traffic};
 pub use view::View;

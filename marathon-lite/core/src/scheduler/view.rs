@@ -11,6 +11,7 @@ use crate::{
     reservations::Reservations,
     run_spec::RunSpec,
     scope::Scope,
+    secrets::Catalog,
 };
 use imbl::OrdMap;
 use proto_types::{FrameworkId, TaskId};
@@ -42,6 +43,12 @@ pub struct View {
     pub runs: OrdMap<PathId, RunProgress>,
     /// The run-once app for whose success an app or pod of a deployment waits.
     pub awaited: OrdMap<PathId, PathId>,
+    /// How the server chooses the number of an app's instances, in sentences.
+    pub scaling: OrdMap<PathId, Vec<String>>,
+    /// The requests to rebalance that have moves left, by their paths.
+    pub rebalancing: OrdMap<PathId, super::Rebalancing>,
+    /// Why the latest move of an app or pod failed. Its next deployment clears this.
+    pub failed_moves: OrdMap<PathId, String>,
     /// The versions of each app that are kept, the newest last.
     pub app_versions: OrdMap<PathId, OrdMap<Timestamp, Arc<AppDefinition>>>,
     /// Of each pod.
@@ -50,6 +57,8 @@ pub struct View {
     pub root_versions: OrdMap<Timestamp, Root>,
     /// What a restore has changed. Empty in a part of the view.
     pub restore: Restore,
+    /// The stored secrets and configuration files. Empty in a part of the view.
+    pub secrets: Catalog,
 }
 
 impl View {
@@ -72,10 +81,14 @@ impl View {
             restarts: scope.select(&self.restarts),
             runs: scope.select(&self.runs),
             awaited: scope.select(&self.awaited),
+            scaling: scope.select(&self.scaling),
+            rebalancing: scope.select(&self.rebalancing),
+            failed_moves: scope.select(&self.failed_moves),
             app_versions: scope.select(&self.app_versions),
             pod_versions: scope.select(&self.pod_versions),
             root_versions: self.root_versions.clone(),
             restore: Restore::default(),
+            secrets: Catalog::default(),
         }
     }
 

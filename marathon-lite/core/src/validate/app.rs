@@ -2,7 +2,7 @@
 
 use super::{health, networking, storage, strategy};
 use crate::{
-    app::{AppDefinition, Constraint, PathId, Volume},
+    app::{AppDefinition, Constraint, PathId, Volume, resource_limits},
     capabilities::Capabilities,
     constraints,
     json::Report,
@@ -21,7 +21,10 @@ pub fn app(app: &AppDefinition, previous: Option<&str>, at: &str, capabilities: 
     storage::check(app, at, capabilities, report);
     health::check(app, at, report);
     strategy::check(app, at, report);
+    crate::acme::check(app, at, capabilities, report);
+    super::scaling::check(app, at, report);
     resources(app, at, capabilities, report);
+    resource_limits::check(app.resource_limits, &app.resources, at, report);
     patterns(&app.constraints, &format!("{at}/constraints"), report);
     let own = app.role.as_deref().unwrap_or(&capabilities.role);
     accepted_roles(&app.accepted_resource_roles, own, &format!("{at}/acceptedResourceRoles"), report);

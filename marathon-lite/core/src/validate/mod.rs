@@ -6,6 +6,7 @@ mod health;
 mod limits;
 mod networking;
 mod root;
+mod scaling;
 mod storage;
 mod strategy;
 mod task_size;

@@ -129,10 +129,11 @@ pub(crate) fn secret_reference(
     capabilities: &Capabilities,
     report: &Report,
 ) {
-    if !capabilities.secrets {
+    let is_stored = secrets.get(secret).is_some_and(|source| crate::secrets::Source::parse(source).is_some());
+    if !capabilities.secrets && !is_stored {
         report.refuse(
             path,
-            "secrets are not available: start this server with --secrets-dir or --secrets-env to let apps use them",
+            "the source must be 'secret:/PATH' or 'config:/PATH', because this server has no --secrets-dir or --secrets-env",
         );
     }
     if !secrets.contains_key(secret) {

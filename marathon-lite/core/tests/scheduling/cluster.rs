@@ -30,6 +30,7 @@ pub(crate) struct Task {
     pub(crate) state: TaskState,
     /// The command that it runs.
     pub(crate) command: String,
+    pub(crate) environment: BTreeMap<String, String>,
     /// For which role its resources were offered.
     pub(crate) role: Role,
     /// Whether it is drained when it is killed, until somebody says that it need not be any longer.
@@ -81,6 +82,8 @@ pub(crate) struct Cluster {
     pub(crate) kills_are_lost: bool,
     /// How new tasks end, by a part of their command; the others run until they are killed.
     pub(crate) ends: Vec<(String, TaskState)>,
+    /// The CPU use of each task, in thousandths. None: it is not measured.
+    pub(crate) cpu_milli: Option<u64>,
     offers_made: u64,
     reported: Vec<MasterEvent>,
 }
@@ -214,6 +217,7 @@ impl Cluster {
                 volumes: volumes(task),
                 state: TaskState::Staging,
                 command: command.clone(),
+                environment: task.command.environment.clone(),
                 role: role.clone(),
                 is_drained: task.kill_policy.drain.is_some_and(|drain| !drain.is_zero()),
                 sequence: 0,

@@ -20,4 +20,6 @@ mod reservations;
 mod resident_pods;
 mod restores;
 mod roles;
+mod scaling;
+mod secrets;
 mod world;

@@ -239,6 +239,11 @@ impl World {
                     self.input(Input::FreeResources { asked, scenario: Box::new(self.cluster.vacancies()) });
                 }
             }
+            Body::ListCpuUsage(_) => {
+                let used = |(id, _): (&TaskId, _)| Some((id.clone(), self.cluster.cpu_milli?));
+                let milli = self.cluster.alive().filter_map(used).collect();
+                self.input(Input::CpuUsage(milli));
+            }
             Body::StartHealthProbe(task, check, _) => drop(self.probes.insert((task, Some(check)), ())),
             Body::StartReadinessProbe(task, _) => drop(self.probes.insert((task, None), ())),
             Body::StopProbes(task) => self.probes.retain(|(probed, _), ()| *probed != task),

@@ -15,6 +15,8 @@ pub(crate) struct AppEmbed {
     pub(crate) last_task_failure: bool,
     /// How many instances of which version there are, and how old they are.
     pub(crate) task_stats: bool,
+    /// Whether pods with stable addresses count as apps.
+    pub(crate) stable_pods: bool,
 }
 
 impl AppEmbed {
@@ -26,6 +28,7 @@ impl AppEmbed {
         readiness: false,
         last_task_failure: false,
         task_stats: false,
+        stable_pods: false,
     };
 
     /// What is always told of a single app.
@@ -36,6 +39,7 @@ impl AppEmbed {
         readiness: false,
         last_task_failure: true,
         task_stats: false,
+        stable_pods: false,
     };
 
     /// These and those that are asked for. Unknown names mean nothing.
@@ -56,6 +60,7 @@ impl AppEmbed {
             "readiness" => self.readiness = true,
             "lastTaskFailure" => self.last_task_failure = true,
             "taskStats" => self.task_stats = true,
+            "stablePods" => self.stable_pods = true,
             "failures" => (self.tasks, self.deployments, self.last_task_failure) = (true, true, true),
             other => tracing::debug!(name = other, "ignoring an unknown embed"),
         }

@@ -2,6 +2,7 @@
 
 pub(crate) mod embeds;
 pub(crate) mod info;
+mod stable_pods;
 
 use super::{
     Api, Term,
@@ -87,7 +88,21 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
 /// Apps of one snapshot under a name, written without an intermediate form: lists are long.
 struct Apps<'a> {
     name: &'static str,
-    apps: Vec<AppInfo<'a>>,
+    apps: Vec<Entry<'a>>,
+}
+
+enum Entry<'a> {
+    App(AppInfo<'a>),
+    Pod(Value),
+}
+
+impl Serialize for Entry<'_> {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        match self {
+            Self::App(app) => app.serialize(serializer),
+            Self::Pod(pod) => pod.serialize(serializer),
+        }
+    }
 }
 
 impl Serialize for Apps<'_> {
@@ -132,7 +147,9 @@ async fn list(api: &Api, term: &Term, call: &Call) -> Answered {
     api.write(move || {
         let apps = view.root.apps().filter(|app| filter.matches(app));
         let info = |app| AppInfo { app, view: &view, embed, role: &role };
-        ok_unless_known(known.as_ref(), &Apps { name: "apps", apps: apps.map(|app| info(app)).collect() })
+        let pods = view.root.pods().take_while(|_| embed.stable_pods).filter_map(|pod| stable_pods::as_app(pod, &view));
+        let apps = apps.map(|app| Entry::App(info(app))).chain(pods.map(Entry::Pod)).collect();
+        ok_unless_known(known.as_ref(), &Apps { name: "apps", apps })
     })
     .await
 }
@@ -142,14 +159,17 @@ async fn below_group(api: &Api, term: &Term, call: &Call, group: PathId) -> Answ
     let (view, role) = (call.view(term), api.shown.role.clone());
     api.write(move || {
         let info = |app| AppInfo { app, view: &view, embed, role: &role };
-        ok(&Apps { name: "*", apps: view.root.apps_below(&group).map(|app| info(app)).collect() })
+        ok(&Apps { name: "*", apps: view.root.apps_below(&group).map(|app| Entry::App(info(app))).collect() })
     })
     .await
 }
 
 fn single(api: &Api, view: &VisibleView, call: &Call, id: &PathId) -> Answered {
-    let app = view.root.app(id).ok_or_else(|| Failure::no_app(id))?;
     let embed = AppEmbed::SINGLE.asked(&call.query);
+    if let Some(pod) = view.root.pod(id).filter(|_| embed.stable_pods).and_then(|pod| stable_pods::as_app(pod, view)) {
+        return ok(&json!({"app": pod}));
+    }
+    let app = view.root.app(id).ok_or_else(|| Failure::no_app(id))?;
     let info = AppInfo { app, view, embed, role: &api.shown.role };
     ok(&json!({"app": serde_json::to_value(&info).unwrap_or_default()}))
 }

@@ -5,7 +5,7 @@ use proffer_server::openapi::{Description, list_of, reference};
 use serde_json::{Value, json};
 
 /// Rows of `route | query parameters | body | status and answer | summary`. After an empty line, rows of
-/// `parameter | type | meaning`.
+/// `parameter | type | meaning`. A suffix after a colon tells parameters of the same name apart.
 const ROUTES: &str = include_str!("routes.txt");
 
 /// A paragraph for each type: `name | meaning`, then rows of `field | type | default | meaning`. The default is JSON,
@@ -57,7 +57,7 @@ fn add_route(api: &mut Description, row: &str, parameters: &str) {
     let mut operation = api.route(route, summary);
     for [name, kind, about] in parameters.lines().map(cells::<3>) {
         if route.contains(&format!("{{{name}}}")) || query.split(' ').any(|one| one == name) {
-            operation.parameter(name, about, schema(kind));
+            operation.parameter(name.split(':').next().unwrap_or(name), about, schema(kind));
         }
     }
     if !body.is_empty() {

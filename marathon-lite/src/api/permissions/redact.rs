@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 
 /// Stands in the place of a value.
-const HIDDEN: &str = "***";
+pub(crate) const HIDDEN: &str = "***";
 
 /// Redacts an app, a pod, or a container of a pod.
 pub(crate) fn definition(definition: &mut Map<String, Value>) {

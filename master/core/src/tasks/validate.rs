@@ -18,6 +18,9 @@ pub(crate) fn validate_task(at: FieldPath<'_>, task: &TaskInfo) -> Result<(), Re
     if let Some(mistake) = task.resources.mistaken() {
         return invalid("resources", mistake);
     }
+    if let Err(mistake) = task.limits() {
+        return invalid("limits", mistake.to_string());
+    }
     if task.command.shell && task.command.value.trim().is_empty() {
         return invalid("command.value", "must not be blank; specify what to run".to_owned());
     }

@@ -332,4 +332,6 @@ fn what_nobody_can_mean_is_refused() {
     assert!(blank.starts_with(&format!("{at}.command.value: must not be blank")), "{blank}");
     let hurried = refused(5, "cpus:1", |task| task.max_completion_time = Some(Duration::ZERO));
     assert!(hurried.starts_with(&format!("{at}.max_completion_time_ms: must be at least 1")), "{hurried}");
+    let low = refused(6, "cpus:1", |task| task.set_limits("cpus:0.5".parse().unwrap()));
+    assert!(low.starts_with(&format!("{at}.limits: the limit of cpus is 0.5, but the task needs 1")), "{low}");
 }

@@ -12,8 +12,9 @@ use crate::{
     v1,
 };
 use proto_types::{
-    TaskInfo, TaskStatus,
+    Scalar, TaskInfo, TaskStatus,
     ipc::{PRIVATE_IPC, PrivateIpc},
+    limits::{LIMITS, Limit, ResourceLimits},
     metering::{self, CPU_SYSTEM_MS, CPU_USER_MS, EXCLUSIVE_CORES, MEMORY_PEAK_BYTES, REPORT_USAGE},
     output::{self, KEEP_OUTPUT},
     reported_output::REPORT_OUTPUT,
@@ -36,6 +37,9 @@ pub(super) fn read_task(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<(
     }
     if let Some(job) = wire.job_id.take() {
         labels(&mut wire.labels).merge(JOB_LABEL, &job, parsed, &at.field("job_id"))?;
+    }
+    if let Some(limits) = wire.limits.take().map(limits_from_wire).filter(|limits| !limits.is_empty()) {
+        labels(&mut wire.labels).merge(LIMITS, &limits, parsed, &at.field("limits"))?;
     }
     // "Off" needs no old form, but must agree with one that is there.
     let parse_switch = |text: &str| Some(u8::from(metering::is_on(text)));
@@ -81,8 +85,19 @@ pub(super) fn task_fields(task: &TaskInfo) -> v1::TaskInfo {
         owner: task.owner().unwrap_or_default().to_owned(),
         app_id: task.app_id().unwrap_or_default().to_owned(),
         job_id: task.job_id(),
+        limits: task.limits().ok().filter(|limits| !limits.is_empty()).map(limits_to_wire),
         ..v1::TaskInfo::default()
     }
+}
+
+fn limits_from_wire(wire: v1::ResourceLimits) -> ResourceLimits {
+    let limit = |milli: u64| if milli == 0 { Limit::Unlimited } else { Limit::Amount(Scalar::from_milli(milli)) };
+    ResourceLimits::new(wire.cpus_milli.map(limit), wire.mem_milli.map(limit))
+}
+
+fn limits_to_wire(limits: ResourceLimits) -> v1::ResourceLimits {
+    let milli = |limit: Limit| limit.amount().map_or(0, Scalar::milli);
+    v1::ResourceLimits { cpus_milli: limits.cpus.map(milli), mem_milli: limits.mem.map(milli) }
 }
 
 /// Moves the usage of an update into its labels.

@@ -98,6 +98,8 @@ pub enum ToExecutor {
         /// From the polite to the hard kill; none: what each task says.
         grace: Option<Duration>,
     },
+    /// The same for a custom executor whose framework was removed.
+    FrameworkRemoved,
 }
 
 /// One task to start.

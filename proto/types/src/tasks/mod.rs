@@ -4,6 +4,7 @@ pub mod container;
 pub mod health;
 pub mod ipc;
 pub(crate) mod kill;
+pub mod limits;
 pub mod metering;
 pub mod output;
 pub mod reported_output;

@@ -3,11 +3,12 @@
 use crate::{
     TaskInfo,
     container::{Container, EngineOption},
+    limits::LIMITS,
 };
 
 /// Version of the task descriptions that this release's agents can read. Agents of the first release don't report it,
 /// which means 0.
-pub const TASK_FORMAT: u32 = 4;
+pub const TASK_FORMAT: u32 = 5;
 
 /// Options of containers that came with format 1.
 const NEW_OPTIONS: [&str; 14] = [
@@ -37,7 +38,9 @@ impl TaskInfo {
         let of_third = || (format < 3 && self.successor_of().is_some()).then(|| "successors".to_owned());
         let has_secret_files = || self.command.secret_files().next().is_some();
         let of_fourth = || (format < 4 && has_secret_files()).then(|| "secret files".to_owned());
-        of_first.or_else(of_second).or_else(of_third).or_else(of_fourth)
+        let has_limits = || !own_executor && self.labels.contains_key(LIMITS);
+        let of_fifth = || (format < 5 && has_limits()).then(|| "resource limits".to_owned());
+        of_first.or_else(of_second).or_else(of_third).or_else(of_fourth).or_else(of_fifth)
     }
 
     fn new_in_format_2(&self, own_executor: bool) -> Option<String> {

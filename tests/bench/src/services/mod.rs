@@ -1,9 +1,11 @@
 //! Services through marathon-lite's API: made one by one, listed, scaled and replaced.
 
+pub(crate) mod autoscaling;
 mod creation;
 mod listing;
 mod replacement;
 mod scaling;
+pub(crate) mod secrets;
 
 use crate::harness::{
     agents::{Agent, Agents, Lifetime},

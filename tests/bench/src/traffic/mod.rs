@@ -3,6 +3,7 @@
 mod arrival;
 mod changes;
 mod rendering;
+pub(crate) mod stable_addresses;
 
 use crate::harness::{clusters, figures::Figures};
 use anyhow::Result;

@@ -104,7 +104,7 @@ fn config(directory: &Path) -> Result<ServerConfig> {
 }
 
 /// Makes an authority, and has it certify this machine's loopback address.
-fn certify(directory: &Path) -> Result<PathBuf> {
+pub(super) fn certify(directory: &Path) -> Result<PathBuf> {
     let new = ["-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"];
     let authority = ["-keyout", "authority.key", "-out", "authority.pem", "-subj", "/CN=an authority of a test"];
     let server = ["-keyout", "server.key", "-out", "server.pem", "-subj", "/CN=a server of a test"];

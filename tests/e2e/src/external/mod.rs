@@ -5,6 +5,7 @@ pub mod docker_plugins;
 pub mod haproxies;
 pub mod https;
 pub mod image;
+pub mod pebble;
 pub mod postgres;
 pub mod python;
 pub mod zookeeper;

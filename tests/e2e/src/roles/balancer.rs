@@ -32,6 +32,8 @@ pub struct Balancer {
     _haproxy: KillOnDrop,
     /// The port of virtual hosts.
     pub http: u16,
+    /// The same for HTTPS. It opens with the first certificate.
+    pub https: u16,
     /// The address of its own pages.
     pub own: String,
     auth: Auth,
@@ -43,7 +45,12 @@ pub struct Balancer {
 impl Balancer {
     /// Starts one that follows the marathon-lite at this address.
     pub async fn start(directory: &Path, binary: &Path, marathon: &str) -> Result<Self> {
-        let (own, stats, http) = (free_port()?, free_port()?, free_port()?);
+        Self::start_at(directory, binary, marathon, free_port()?).await
+    }
+
+    /// The same with this port for virtual hosts.
+    pub async fn start_at(directory: &Path, binary: &Path, marathon: &str, http: u16) -> Result<Self> {
+        let (own, stats, https) = (free_port()?, free_port()?, free_port()?);
         let home = directory.join("haproxy");
         let own = format!("127.0.0.1:{own}");
         let flags = [
@@ -53,7 +60,7 @@ impl Balancer {
             ("--stats", format!("127.0.0.1:{stats}")),
             ("--bind", "127.0.0.1".to_owned()),
             ("--http-port", http.to_string()),
-            ("--https-port", "0".to_owned()),
+            ("--https-port", https.to_string()),
             ("--appid-port", "0".to_owned()),
         ];
         let flags = flags.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]);
@@ -63,7 +70,8 @@ impl Balancer {
         arguments.extend(auth.tokens().map(|tokens| format!("--master={}", tokens.master)));
         let process = Process::start("haproxy-gen", directory, binary, &arguments)?;
         let (directory, binary) = (directory.to_owned(), binary.to_owned());
-        let balancer = Self { process, _haproxy: KillOnDrop(home), http, own, auth, directory, binary, arguments };
+        let balancer =
+            Self { process, _haproxy: KillOnDrop(home), http, https, own, auth, directory, binary, arguments };
         balancer.answers().await?;
         Ok(balancer)
     }

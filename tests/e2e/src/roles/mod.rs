@@ -4,3 +4,4 @@ pub mod balancer;
 pub mod batch;
 pub mod dns;
 pub mod marathon;
+pub mod vip_proxy;

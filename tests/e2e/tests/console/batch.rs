@@ -239,3 +239,27 @@ async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result
     agent.signal(nix::sys::signal::Signal::SIGCONT)?;
     seen.map(drop)
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_form_submits_a_job_once_and_keeps_a_refused_script() -> Result<()> {
+    let site = ManualCluster::new()?;
+    let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
+    let (_batch, administrator) = batch(&site, "batch", "").await?;
+    let viewer = User::add(&site, "vic", "view", &administrator.address).await?;
+    let submit = async |user: &User, settings: &str| {
+        let form = format!("form=1&script=a%3D6%0D%0Aecho+up+%24%28%28a*7%29%29&mem=64&{settings}");
+        user.send(Method::POST, "/ui/actions/submit", "application/x-www-form-urlencoded", form).await
+    };
+    administrator.sees("/ui", &["Submit a job"]).await?;
+    assert!(!viewer.sees("/ui", &["no problems"]).await?.contains("Submit a job"));
+    assert_eq!(submit(&viewer, "").await?.status(), 403);
+    let refused = submit(&administrator, "tasks=0").await?;
+    assert_eq!(refused.status(), 400);
+    let page = refused.text().await?;
+    assert!(page.contains("tasks: ") && page.contains("echo up $((a*7))"), "{page}");
+    for _ in 0..2 {
+        let submitted = submit(&administrator, "name=from-form&tasks=").await?;
+        assert!(submitted.headers()["location"].to_str()?.ends_with("/jobs/1"), "{submitted:?}");
+    }
+    administrator.sees("/ui/jobs/1", &["from-form", "up 42"]).await.map(drop)
+}

@@ -1,6 +1,7 @@
 //! The console in a real Chromium.
 
 mod crawl;
+mod one_login;
 mod screenshots;
 mod work;
 

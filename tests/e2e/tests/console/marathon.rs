@@ -67,6 +67,14 @@ impl Viewer {
         let request = request.header("content-type", "application/x-www-form-urlencoded").body(form.to_owned());
         Ok(outcome(&request.send().await?))
     }
+
+    /// Posts the editor's form. Returns the status and the page.
+    async fn edit(&self, fields: &[(&str, &str)]) -> Result<(u16, String)> {
+        let form = reqwest::Url::parse_with_params("http://form", fields)?.query().unwrap_or_default().to_owned();
+        let request = self.request(&Method::POST, "/ui/actions/apply")?;
+        let response = request.header("content-type", "application/x-www-form-urlencoded").body(form).send().await?;
+        Ok((response.status().as_u16(), unescaped(&response.text().await?)))
+    }
 }
 
 fn outcome(response: &Response) -> (u16, String) {
@@ -226,5 +234,62 @@ async fn a_standby_serves_pages_and_a_new_leader_repeats_no_event() -> Result<()
     let mut kinds: Vec<&str> = events.iter().map(|event| event.kind.trim_start_matches("deployment_")).collect();
     kinds.sort_unstable();
     assert_eq!(kinds, ["finished", "finished", "rolled_back", "started", "started", "started"]);
+    Ok(())
+}
+
+fn unescaped(page: &str) -> String {
+    page.replace("&#x2f;", "/").replace("&quot;", "\"").replace("&#x27;", "'")
+}
+
+/// The text between two others.
+fn between<'a>(page: &'a str, start: &str, end: &str) -> Result<&'a str> {
+    Ok(page.split_once(start).and_then(|(_, rest)| rest.split_once(end)).with_context(|| page.to_owned())?.0)
+}
+
+fn fingerprint(page: &str) -> Result<&str> {
+    between(page, r#"name="checked" value=""#, "\"")
+}
+
+#[tokio::test]
+async fn the_editor_applies_only_what_a_dry_run_has_shown_and_keeps_hidden_values() -> Result<()> {
+    let services = Services::start(1, |_| ()).await?;
+    let (api, admin) = (&services.marathon.api, Viewer::new(services.cluster.auth.credential(), &services.marathon));
+    admin.sees("/ui/", &["New app"]).await?;
+    let mut new = app("/shop/web");
+    (new["env"], new["resourceLimits"]) = (json!({"KEY": "hunter2"}), json!({"mem": "unlimited"}));
+    new["cmd"] = "echo score $(cat /proc/self/oom_score_adj); exec sleep 600".into();
+    let new = new.to_string();
+    let (status, page) = admin.edit(&[("definition", &new)]).await?;
+    assert!(status == 200 && page.contains("create /shop/web") && page.contains("New instances: 1 on "), "{page}");
+    assert_eq!(api.get("/v2/apps").await?["apps"], json!([]));
+    assert_eq!(admin.edit(&[("definition", &new), ("checked", fingerprint(&page)?)]).await?.0, 303);
+    admin.sees("/ui/apps/shop/web", &["1 of 1 running", "score 9", "mem:unlimited", "editor?app="]).await?;
+    api.settles().await?;
+    assert_eq!(admin.edit(&[("definition", &new)]).await?.0, 409);
+
+    let page = unescaped(&admin.sees("/ui/editor?app=/shop/web", &["***"]).await?);
+    let mut shown: Value =
+        serde_json::from_str(between(&page, "<textarea", "</textarea>")?.split_once('>').unwrap().1)?;
+    assert!(!page.contains("hunter2"), "{page}");
+    let edit = async |definition: &Value, checked: &str| {
+        let text = format!("{definition:#}").replace('\n', "\r\n");
+        admin.edit(&[("app", "/shop/web"), ("instances", "1"), ("definition", &text), ("checked", checked)]).await
+    };
+    assert!(edit(&shown, "").await?.1.contains("Nothing would change"));
+    shown["mem"] = "<b>much".into();
+    let (status, page) = edit(&shown, "").await?;
+    assert!(status == 422 && page.contains("/mem: ") && page.contains("&lt;b&gt;much"), "{page}");
+    shown["mem"] = 48.into();
+    let (_, first) = edit(&shown, "").await?;
+    assert!(first.contains("change mem of /shop/web") && !first.contains("hunter2"), "{first}");
+
+    api.put("/v2/apps/shop/web", &json!({"instances": 0, "labels": {"team": "a"}})).await?;
+    api.settles().await?;
+    let (status, second) = edit(&shown, fingerprint(&first)?).await?;
+    assert!(status == 200 && second.contains("labels.team"), "{second}");
+    assert_eq!(edit(&shown, fingerprint(&second)?).await?.0, 303);
+    let stored = &api.get("/v2/apps/shop/web").await?["app"];
+    assert_eq!(json!([stored["mem"], stored["instances"], stored["env"]]), json!([48, 0, {"KEY": "hunter2"}]));
+    assert_eq!(stored["resourceLimits"], json!({"mem": "unlimited"}));
     Ok(())
 }

@@ -154,6 +154,13 @@ async fn claims_follow_what_the_engine_the_network_and_operators_do() -> Result<
     pool.docker.eventually("docker exec far echo reached", "reached").await?;
     pool.claims_are(&["always", "far"]).await?;
 
+    // The agents of tests have --stop-tasks.
+    pool.cluster.agents[1].signal(nix::sys::signal::Signal::SIGTERM)?;
+    pool.cluster.agents[1].ended().await?;
+    pool.engine(1).prints("docker inspect --format '{{.State.Status}}' far", "exited").await?;
+    pool.cluster.agents[1] = pool.cluster.start_agent(1)?;
+    pool.docker.eventually("docker start far", "far").await?;
+
     pool.docker.run("proffer teardown docker").await?;
     pool.docker.eventually(&at_engines("-a"), "").await
 }

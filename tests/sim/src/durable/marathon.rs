@@ -112,6 +112,8 @@ impl World {
                 let Some(scenario) = self.free_resources(&roles) else { return };
                 return self.give_marathon(index, Input::FreeResources { asked, scenario: Box::new(scenario) });
             }
+            // No simulated app scales by its CPU use.
+            Body::ListCpuUsage(_) => return,
             Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, check, probe),
             Body::StopProbes(task) => return self.stop_probes(index, &task),
             Body::Reply(request, answer) => return self.on_marathon_answer(request, &answer),

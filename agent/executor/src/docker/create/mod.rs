@@ -9,13 +9,18 @@ mod seccomp;
 mod user;
 
 use super::{Error, Spec, version::EngineKind};
-use crate::{cgroup::PIDS_MAX_DEFAULT, host::safe_path::make_directory, layout::Layout, sandbox::volumes};
+use crate::{
+    cgroup::{CPU_PERIOD, PIDS_MAX_DEFAULT, cpu_quota},
+    host::{oom_score, safe_path::make_directory},
+    layout::Layout,
+    sandbox::volumes,
+};
 use bollard::models::{
     ContainerCreateBody, HostConfig, HostConfigLogConfig, Mount, MountType, PortBinding, PortMap, ResourcesUlimits,
 };
 use confinement::confine;
 use proto_types::{
-    ResourceName,
+    ResourceName, Scalar, TaskInfo,
     container::{self, Docker, Network, Protocol},
     metering,
     task::DirectorySource,
@@ -57,6 +62,7 @@ pub(crate) fn body(spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCrea
         user::set(&mut body, name).map_err(Error::User)?;
     }
     options::set(&docker.options, &mut body)?;
+    set_limits(&spec.task, body.host_config.get_or_insert_default());
     if let Some(user) = spec.user.as_deref().filter(|_| Layout::around(&spec.sandbox).is_secured()) {
         confine(body.host_config.get_or_insert_default(), user);
     }
@@ -64,16 +70,16 @@ pub(crate) fn body(spec: &Spec, engine_kind: EngineKind) -> Result<ContainerCrea
 }
 
 fn host(spec: &Spec, ports: &[container::PortMapping], engine_kind: EngineKind) -> Result<HostConfig, Error> {
-    let amount = |name: &ResourceName| spec.task.resources.scalar(name).milli();
     let clip = |amount: u64| i64::try_from(amount).unwrap_or(i64::MAX);
-    let (cpus, mem) = (amount(&ResourceName::Cpus), clip(amount(&ResourceName::Mem) / 1000));
+    let cpus = spec.task.resources.scalar(&ResourceName::Cpus).milli();
+    let mem = clip(spec.task.memory_limit().map_or(0, Scalar::milli) / 1000);
     let memory = (mem > 0).then(|| mem.max(LEAST_MEMORY).saturating_mul(1 << 20));
     let (binds, mounts) = volumes(spec)?;
     Ok(HostConfig {
         cpu_shares: (cpus > 0).then(|| clip(cpus.saturating_mul(1024) / 1000).clamp(2, 262_144)),
         cpuset_cpus: cpuset(spec, engine_kind),
         memory,
-        // No swap beyond it: what a task gets is what it asked for.
+        // No swap beyond it: a task gets no more than its limit.
         memory_swap: memory,
         pids_limit: Some(pids_limit(spec.task.command.pids_max.unwrap_or(PIDS_MAX_DEFAULT))),
         privileged: Some(spec.docker.privileged),
@@ -85,6 +91,16 @@ fn host(spec: &Spec, ports: &[container::PortMapping], engine_kind: EngineKind) 
         log_config: Some(log(engine_kind)),
         ..HostConfig::default()
     })
+}
+
+/// The task's own options for CPU time win, because the engine refuses two limits. They cannot lower its OOM score.
+fn set_limits(task: &TaskInfo, host: &mut HostConfig) {
+    host.oom_score_adj = host.oom_score_adj.max(oom_score::of(task).map(i64::from));
+    let has_option = [host.nano_cpus, host.cpu_quota, host.cpu_period].iter().any(Option::is_some);
+    // `nano_cpus` would be refused on a machine with fewer cpus.
+    if let Some(cpus) = task.cpu_limit().filter(|_| !has_option) {
+        [host.cpu_quota, host.cpu_period] = [cpu_quota(cpus.milli()), CPU_PERIOD].map(|time| time.try_into().ok());
+    }
 }
 
 /// The task's exclusive cores. Rootless Podman usually lacks the cpuset controller, and would refuse the container.

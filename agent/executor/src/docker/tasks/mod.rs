@@ -11,12 +11,12 @@ use crate::{
     fetch::hex,
     sandbox::{prepare::make_sandbox, substitute_in_container},
 };
-use executor_core::{Adoption, Exit, Input, oom_cause};
+use executor_core::{Adoption, Exit, Input, task_oom_cause};
 use orphans::{OrphanCleanup, Orphans};
 use proffer_client::exit::chain;
 use proffer_server::shutdown::CancellationToken;
 use proto_types::{
-    FrameworkId, ResourceName, TaskId,
+    FrameworkId, TaskId,
     container::{Container, Docker, Network, OF_TASK},
     executor_messages::TaskLaunch,
     status::ContainerStatus,
@@ -297,8 +297,8 @@ async fn exited(engine: &Engine, launch: &TaskLaunch, id: &str, events: &mpsc::S
 }
 
 fn exit_of(launch: &TaskLaunch, exit: &ContainerExit, is_machine_full: bool) -> Exit {
-    let limit_mib = launch.task.resources.scalar(&ResourceName::Mem).milli() / 1000;
-    explain(exit, || oom_cause(limit_mib, is_machine_full), &launch.sandbox)
+    let limit_mib = launch.task.memory_limit().map_or(0, |limit| limit.milli() / 1000);
+    explain(exit, || task_oom_cause(limit_mib, launch.task.may_exceed_memory(), is_machine_full), &launch.sandbox)
 }
 
 fn explain(exit: &ContainerExit, oom_cause: impl FnOnce() -> String, sandbox: &Path) -> Exit {
@@ -333,7 +333,7 @@ mod tests {
         let sandbox = tempfile::tempdir().unwrap();
         let exit = |code, oom_killed| {
             let exit = ContainerExit { code, oom_killed, error: String::new() };
-            explain(&exit, || oom_cause(32, false), sandbox.path())
+            explain(&exit, || task_oom_cause(32, false, false), sandbox.path())
         };
         let why = "it used more than its 32 MiB of memory".to_owned();
         assert_eq!(exit(7, true), Exit::AfterOomKill { code: Some(7), signal: None, why });

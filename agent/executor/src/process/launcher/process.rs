@@ -18,6 +18,8 @@ pub(crate) struct Process {
     /// Its shim, where there are no cgroups. None: somebody killed it.
     pub(crate) shim: Option<Shim>,
     pub(crate) memory_bytes: u64,
+    /// Whether it may use more memory than it has requested.
+    pub(crate) may_exceed_memory: bool,
     pub(crate) begun: Instant,
     /// Whether it was asked to end.
     pub(crate) asked: bool,
@@ -28,8 +30,8 @@ pub(crate) struct Process {
 }
 
 impl Process {
-    pub(crate) fn in_cgroup(slot: Slot, memory_bytes: u64) -> Self {
-        Self::new(Some(slot), None, memory_bytes)
+    pub(crate) fn in_cgroup(slot: Slot, memory_bytes: u64, may_exceed_memory: bool) -> Self {
+        Self { may_exceed_memory, ..Self::new(Some(slot), None, memory_bytes) }
     }
 
     pub(crate) fn with_shim(shim: Shim) -> Self {
@@ -37,7 +39,17 @@ impl Process {
     }
 
     fn new(slot: Option<Slot>, shim: Option<Shim>, memory_bytes: u64) -> Self {
-        Self { pid: None, slot, shim, memory_bytes, begun: Instant::now(), asked: false, ended: None, flushing: None }
+        Self {
+            pid: None,
+            slot,
+            shim,
+            memory_bytes,
+            may_exceed_memory: false,
+            begun: Instant::now(),
+            asked: false,
+            ended: None,
+            flushing: None,
+        }
     }
 
     pub(crate) const fn is_starting_in_cgroup(&self) -> bool {

@@ -35,6 +35,10 @@ pub(crate) struct Placement {
     pub(crate) measured: bool,
     #[prost(message, optional, tag = "20")]
     pub(crate) devices: Option<DeviceRestriction>,
+    #[prost(uint64, tag = "21")]
+    pub(crate) cpu_limit_milli: u64,
+    #[prost(uint32, tag = "22")]
+    pub(crate) oom_score: u32,
 }
 
 /// A [`LauncherRequest`], of which only the start is read.
@@ -81,12 +85,24 @@ mod tests {
             cores: vec![4, 5],
             measured: true,
             devices: devices.clone(),
+            cpu_limit_milli: 3,
+            oom_score: 4,
             ..ProcessSpec::default()
         };
         let bytes = LauncherRequest { request: Some(Request::Start(spec.clone())) }.encode_to_vec();
         let Ok(Incoming::Start(start)) = Incoming::decode(&bytes) else { panic!("it is a start") };
         let (task_id, pids_max, cores) = ("t".to_owned(), Some(0), vec![4, 5]);
-        let expected = Placement { task_id, cpus_milli: 1, memory_bytes: 2, pids_max, cores, measured: true, devices };
+        let expected = Placement {
+            task_id,
+            cpus_milli: 1,
+            memory_bytes: 2,
+            pids_max,
+            cores,
+            measured: true,
+            devices,
+            cpu_limit_milli: 3,
+            oom_score: 4,
+        };
         assert_eq!(start.placement, expected);
         assert_eq!(start.encoded, spec.encode_to_vec());
         let restricted = ProcessSpec::decode(start.restricted().as_slice()).unwrap();

@@ -53,6 +53,8 @@ pub(super) struct Prepared {
     user: Option<(libc::uid_t, libc::gid_t, Vec<libc::gid_t>)>,
     rlimits: Vec<(u32, libc::rlimit)>,
     affinity: Option<CpuSet>,
+    /// None: it inherits its `oom_score_adj`.
+    oom_score: Option<String>,
     // What the pointers above point into.
     _texts: Vec<CString>,
 }
@@ -182,6 +184,7 @@ fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, 
             .map(|of| (of.resource, libc::rlimit { rlim_cur: limit(of.soft), rlim_max: limit(of.hard) }))
             .collect(),
         affinity: affinity(&spec.cores),
+        oom_score: (spec.oom_score > 0).then(|| spec.oom_score.to_string()),
         _texts: arguments.into_iter().chain(variables).collect(),
     })
 }
@@ -224,6 +227,14 @@ pub(super) fn enter_task(prepared: &Prepared) -> Result<(), (Stage, i32)> {
     // SAFETY: every pointer is into `prepared`, which lives until exec; every descriptor is open.
     unsafe {
         libc::setsid();
+        if let Some(score) = &prepared.oom_score {
+            let file = libc::open(c"/proc/self/oom_score_adj".as_ptr(), libc::O_WRONLY | libc::O_CLOEXEC);
+            // This only fails if the agent's own score is higher, and the task then keeps that.
+            if file >= 0 {
+                libc::write(file, score.as_ptr().cast(), score.len());
+                libc::close(file);
+            }
+        }
         for (resource, limit) in &prepared.rlimits {
             if libc::setrlimit(*resource as libc::__rlimit_resource_t, limit) < 0 {
                 return failed(Stage::Limits);

@@ -139,6 +139,12 @@ impl Caller {
         }
     }
 
+    /// Whether the caller may submit a job with the default settings.
+    #[must_use]
+    pub fn may_submit(&self, view: &View) -> bool {
+        self.authorise_submission(view, &mut ANONYMOUS.to_owned(), &mut Spec::default()).is_ok()
+    }
+
     /// The owner of a job that the caller submits for `user`, who may be [`ANONYMOUS`].
     #[must_use]
     pub fn owner_of_submission(&self, view: &View, user: &str) -> String {

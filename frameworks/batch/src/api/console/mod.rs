@@ -7,6 +7,7 @@ mod fair_share;
 mod job;
 mod output;
 mod queue;
+mod submit;
 mod usage;
 
 use super::{Api, Failure, caller::Identified, jobs::LeaderTerm};
@@ -37,7 +38,7 @@ const TABS: [(&str, &str); 5] = [
 ];
 
 /// The routes of [`router`]. The core decides which jobs a caller may see and change.
-pub(super) const ROUTES: [Route; 12] = [
+pub(super) const ROUTES: [Route; 14] = [
     Route::new("GET", "/", Need::Caller),
     Route::new("GET", "/ui", Need::Caller),
     Route::new("GET", "/ui/arrays", Need::Caller),
@@ -45,7 +46,9 @@ pub(super) const ROUTES: [Route; 12] = [
     Route::new("GET", "/ui/jobs/{id}", Need::Caller),
     Route::new("GET", "/ui/shares", Need::Caller),
     Route::new("GET", "/ui/usage", Need::Caller),
+    Route::new("GET", submit::FORM, Need::Caller),
     Route::new("GET", "/ui/output", Need::Caller).stream(),
+    Route::new("POST", submit::ACTION, Need::Caller).changes("submit job"),
     Route::new("POST", actions::CANCEL, Need::Caller).changes("cancel job"),
     Route::new("POST", actions::HOLD, Need::Caller).changes("hold job"),
     Route::new("POST", actions::RELEASE, Need::Caller).changes("release job"),
@@ -87,6 +90,8 @@ pub(super) fn router() -> Router<Api> {
         .route("/ui/usage", get(usage::show))
         .route("/ui/output", get(output::follow))
         .route("/ui/changes", get(changes))
+        .route(submit::FORM, get(submit::form))
+        .route(submit::ACTION, post(submit::submit))
         .route(actions::CANCEL, post(actions::cancel))
         .route(actions::HOLD, post(actions::hold))
         .route(actions::RELEASE, post(actions::release))

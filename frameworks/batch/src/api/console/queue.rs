@@ -27,6 +27,7 @@ pub(super) async fn unended(context: PageContext) -> Response {
         (true, 0) => Page::new("Jobs").state(Tone::Good, "no problems"),
         (true, found) => Page::new("Jobs").state(Tone::Warn, count(found as u64, "problem")),
     };
+    let page = page.actions(super::submit::link(&context));
     let page = page.tabs(&TABS, "Queue").section(context.problem_section(&problems)).section(Section::new("", figures));
     context.render(&page.section(Section::new("Queue", list.of(jobs, matches_filter, row))))
 }

@@ -65,10 +65,12 @@ class ExecutorLaunch(_message.Message):
     def __init__(self, tasks: _Optional[_Iterable[_Union[TaskLaunch, _Mapping]]] = ..., group: bool = ...) -> None: ...
 
 class ExecutorShutdown(_message.Message):
-    __slots__ = ["grace_ms"]
+    __slots__ = ["framework_removed", "grace_ms"]
+    FRAMEWORK_REMOVED_FIELD_NUMBER: _ClassVar[int]
     GRACE_MS_FIELD_NUMBER: _ClassVar[int]
+    framework_removed: bool
     grace_ms: int
-    def __init__(self, grace_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, grace_ms: _Optional[int] = ..., framework_removed: bool = ...) -> None: ...
 
 class ExecutorSubscribe(_message.Message):
     __slots__ = ["executor_id", "framework_id", "pid", "task_ids", "token", "unacknowledged"]

@@ -498,6 +498,14 @@ class Resource(_message.Message):
     volume_id: str
     def __init__(self, name: _Optional[str] = ..., scalar_milli: _Optional[int] = ..., ranges: _Optional[_Union[Ranges, _Mapping]] = ..., set: _Optional[_Union[StringSet, _Mapping]] = ..., reservation: _Optional[_Union[Reservation, _Mapping]] = ..., volume_id: _Optional[str] = ..., revocable: bool = ...) -> None: ...
 
+class ResourceLimits(_message.Message):
+    __slots__ = ["cpus_milli", "mem_milli"]
+    CPUS_MILLI_FIELD_NUMBER: _ClassVar[int]
+    MEM_MILLI_FIELD_NUMBER: _ClassVar[int]
+    cpus_milli: int
+    mem_milli: int
+    def __init__(self, cpus_milli: _Optional[int] = ..., mem_milli: _Optional[int] = ...) -> None: ...
+
 class Rlimit(_message.Message):
     __slots__ = ["hard", "name", "soft"]
     HARD_FIELD_NUMBER: _ClassVar[int]
@@ -515,7 +523,7 @@ class StringSet(_message.Message):
     def __init__(self, items: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_id", "keep_output_mib", "kill_drain_ms", "kill_grace_ms", "labels", "max_completion_time_ms", "name", "owner", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
+    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_id", "keep_output_mib", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -536,6 +544,7 @@ class TaskInfo(_message.Message):
     KILL_DRAIN_MS_FIELD_NUMBER: _ClassVar[int]
     KILL_GRACE_MS_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
+    LIMITS_FIELD_NUMBER: _ClassVar[int]
     MAX_COMPLETION_TIME_MS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
@@ -557,6 +566,7 @@ class TaskInfo(_message.Message):
     kill_drain_ms: int
     kill_grace_ms: int
     labels: _containers.ScalarMap[str, str]
+    limits: ResourceLimits
     max_completion_time_ms: int
     name: str
     owner: str
@@ -565,7 +575,7 @@ class TaskInfo(_message.Message):
     report_usage: bool
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
     successor_of: str
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]

@@ -13,12 +13,10 @@ pub(crate) use container::pull_secret;
 pub(crate) use environment::{artifact, environment, secrets};
 pub(crate) use networking::{is_port_name, network};
 pub(crate) use placement::constraint_of;
-pub(crate) use strategy::{
-    canary_steps, executor_resources, kill_selection, refuse_resource_limits, unreachable_strategy,
-};
+pub(crate) use strategy::{canary_steps, executor_resources, kill_selection, unreachable_strategy};
 pub(crate) use volume::persistent_disk;
 
-use super::{AppUpdate, PathId, RunOnce, extensions};
+use super::{AppUpdate, PathId, RunOnce, extensions, resource_limits};
 use crate::{
     capabilities::Capabilities,
     json::{Fields, Item},
@@ -58,10 +56,11 @@ pub fn read(
         fields.read("dependencies", |item| item.each(|one| one.path_id(base))).map(|ids| ids.into_iter().collect());
     run_once(&fields, &mut update);
     extensions::read(&fields, &mut update);
+    super::policy::scaling::read(&fields, &mut update);
     update.balanced_drain = Some(capabilities.drain);
     strategy::executor_resources(&fields);
     version(&fields, &mut update, purpose);
-    refuse_unsupported(&fields);
+    checks::refuse_generic_check(&fields, "check");
     update
 }
 
@@ -91,6 +90,7 @@ fn resource_fields(fields: &Fields<'_>, update: &mut AppUpdate) {
     update.mem = fields.read("mem", |item| item.amount(0));
     update.disk = fields.read("disk", |item| item.amount(0));
     update.gpus = fields.read("gpus", Item::count);
+    update.resource_limits = resource_limits::read(fields);
     update.instances = fields.read("instances", Item::count);
 }
 
@@ -122,10 +122,4 @@ fn version(fields: &Fields<'_>, update: &mut AppUpdate, purpose: Purpose) {
             .report()
             .refuse(&fields.path_of("version"), "The 'version' field may only be combined with the 'id' field.");
     }
-}
-
-/// Fields of Marathon's that nothing here can honour.
-fn refuse_unsupported(fields: &Fields<'_>) {
-    checks::refuse_generic_check(fields, "check");
-    strategy::refuse_resource_limits(fields);
 }

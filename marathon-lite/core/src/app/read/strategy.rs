@@ -7,7 +7,6 @@ use crate::{
     },
     json::{Fields, Item},
 };
-use serde_json::Value;
 use std::time::Duration;
 
 pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
@@ -109,23 +108,4 @@ pub(crate) fn executor_resources(fields: &Fields<'_>) {
         }
         Some(())
     });
-}
-
-/// Tasks are limited to what they asked for.
-pub(crate) fn refuse_resource_limits(fields: &Fields<'_>) {
-    let read = |item: &Item<'_>| {
-        let fields = item.object()?;
-        let limits = ["cpus", "mem"].map(|key| fields.get(key).is_none_or(|item| limit(&item).is_some()));
-        limits.into_iter().all(|well| well).then_some(())
-    };
-    let why = "limits above the requested resources are not supported; leave them out";
-    fields.refuse_if_present("resourceLimits", read, why);
-}
-
-/// A number or `"unlimited"`.
-fn limit(item: &Item<'_>) -> Option<()> {
-    match item.value {
-        Value::String(_) => item.choice(&[("unlimited", ())]),
-        _ => item.amount(0).map(|_| ()),
-    }
 }

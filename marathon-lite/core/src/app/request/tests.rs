@@ -246,7 +246,6 @@ fn what_cannot_be_honoured_is_refused_where_it_stands() {
         ("tty", json!(true)),
         ("executor", json!("/bin/mine")),
         ("check", json!({"tcp": {}})),
-        ("resourceLimits", json!({"cpus": "unlimited"})),
         ("role", json!("other")),
         ("gpus", json!(-1)),
     ] {

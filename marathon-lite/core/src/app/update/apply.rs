@@ -69,6 +69,7 @@ fn apply_amounts(update: AppUpdate, app: &mut AppDefinition) -> AppUpdate {
     set(&mut app.resources.mem, update.mem);
     set(&mut app.resources.disk, update.disk);
     set(&mut app.resources.gpus, update.gpus);
+    set(&mut app.resource_limits, update.resource_limits);
     set(&mut app.instances, update.instances);
     update
 }
@@ -76,6 +77,8 @@ fn apply_amounts(update: AppUpdate, app: &mut AppDefinition) -> AppUpdate {
 fn apply_placement(mut update: AppUpdate, app: &mut AppDefinition) -> AppUpdate {
     set(&mut app.constraints, update.constraints.take());
     set(&mut app.placement_strategy, update.placement_strategy.take());
+    set(&mut app.autoscale, update.autoscale.take());
+    set(&mut app.every_agent, update.every_agent);
     set(&mut app.accepted_resource_roles, update.accepted_resource_roles.take());
     set(&mut app.dependencies, update.dependencies.take());
     app.role = update.role.take().or(app.role.take());

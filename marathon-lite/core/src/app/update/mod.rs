@@ -8,7 +8,7 @@ use super::{
 };
 use crate::app::CanaryStep;
 use framework_core::placement::Strategy;
-use proto_types::{Labels, Scalar};
+use proto_types::{Labels, Scalar, limits::ResourceLimits};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -25,7 +25,11 @@ pub struct AppUpdate {
     pub(super) mem: Option<Scalar>,
     pub(super) disk: Option<Scalar>,
     pub(super) gpus: Option<u32>,
+    pub(super) resource_limits: Option<ResourceLimits>,
     pub(super) instances: Option<u32>,
+    /// `Some(None)`: no autoscaling.
+    pub(super) autoscale: Option<Option<super::Autoscale>>,
+    pub(super) every_agent: Option<bool>,
     pub(super) executor: Option<String>,
     pub(super) env: Option<BTreeMap<String, EnvironmentValue>>,
     pub(super) labels: Option<Labels>,

@@ -33,7 +33,13 @@ impl Deployment {
     ) -> Option<Decision> {
         let open = self.progress.open(id)?;
         let Some(wanted) = self.spec_of(id, open) else { return Some(Decision::finished()) };
-        let mut views = views(instances, &wanted);
+        let instances: Vec<&Arc<Instance>> = instances.into_iter().collect();
+        let mut views = views(instances.iter().copied(), &wanted);
+        if open.kind == ActionKind::RestartApplication && wanted.is_every_agent() {
+            // The old instance that goes first is the one whose agent has a new one.
+            let replaced = crate::scheduler::replaced(instances.iter().map(|one| &***one), wanted.config_version());
+            views.iter_mut().for_each(|view| view.leaving |= replaced.contains(&view.id));
+        }
         if open.kind == ActionKind::ScaleApplication {
             // The drain stops them when their replacements serve.
             views.retain(|view| !view.leaving);

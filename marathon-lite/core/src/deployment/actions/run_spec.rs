@@ -10,8 +10,8 @@ impl RunSpec {
         }
         match (self, before) {
             (Self::App(after), Self::App(before)) => {
-                let (instances, version, version_info) = (before.instances, before.version, before.version_info);
-                AppDefinition { instances, version, version_info, ..AppDefinition::clone(after) } != **before
+                let (version, version_info) = (before.version, before.version_info);
+                AppDefinition { version, version_info, ..after.scaled_like(before) } != **before
             }
             (Self::Pod(after), Self::Pod(before)) => {
                 let (instances, version, version_info) = (before.instances, before.version, before.version_info);

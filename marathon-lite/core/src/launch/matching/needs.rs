@@ -1,7 +1,10 @@
 //! The resources that one instance needs, computed once for all offers.
 
 use super::ports::{self, PortRequest};
-use crate::{launch::Settings, run_spec::RunSpec};
+use crate::{
+    launch::{Settings, queue::instance_counts::InstanceCounts},
+    run_spec::RunSpec,
+};
 use framework_core::placement::Strategy;
 use proto_types::{ResourceName, Scalar};
 use std::collections::BTreeSet;
@@ -26,6 +29,10 @@ pub(crate) struct Needs {
     pub(crate) needs_no_gpus: bool,
     pub(crate) tasks: usize,
     pub(crate) strategy: Option<Strategy>,
+    /// Whether an agent may have only one instance of this version.
+    pub(crate) one_per_agent: bool,
+    /// The only agent that it may use, while it replaces an instance that is moved there.
+    pub(crate) only_on: Option<proto_types::AgentId>,
 }
 
 /// Whose resources may be used.
@@ -38,6 +45,12 @@ pub(crate) struct Accepted {
 }
 
 impl Needs {
+    /// Whether the instance is meant for this agent at all. The offers of other agents lack nothing, so no reason names them.
+    pub(crate) fn is_for(&self, agent: &proto_types::AgentId, tally: &InstanceCounts) -> bool {
+        let has_one = self.one_per_agent && tally.on_agents.get(agent).is_some_and(|(own, _)| *own > 0);
+        !has_one && self.only_on.as_ref().is_none_or(|only| only == agent)
+    }
+
     pub(crate) fn new(spec: &RunSpec, settings: &Settings) -> Self {
         let requests = ports::requests(spec);
         let fixed_ports = ports::fixed(&requests);
@@ -60,6 +73,8 @@ impl Needs {
             needs_no_gpus,
             tasks: spec.tasks(),
             strategy: spec.placement_strategy(),
+            one_per_agent: spec.is_every_agent(),
+            only_on: None,
         }
     }
 }

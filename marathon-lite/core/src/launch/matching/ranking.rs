@@ -73,7 +73,7 @@ impl Rank {
         choice: &Choice,
     ) -> Option<Self> {
         let candidate = &batch.candidates()[index];
-        if !candidate.fits(needs) {
+        if !candidate.fits(needs) || !needs.is_for(&candidate.offer().agent, tally) {
             return None;
         }
         let verdict = tally.rules.evaluate(&AgentView::from(&*candidate.offer().agent_info), &tally.placed);

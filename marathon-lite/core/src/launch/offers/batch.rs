@@ -128,6 +128,12 @@ impl Batch {
     pub(crate) fn filter_candidates(&mut self, needs: &Needs, tally: &InstanceCounts) -> Filtered {
         let mut filtered =
             Filtered { passed: self.roles.get(&needs.role).cloned().unwrap_or_default(), failed: Vec::new() };
+        if needs.one_per_agent || needs.only_on.is_some() {
+            let others =
+                filtered.passed.ones().filter(|index| !needs.is_for(&self.candidates[*index].offer().agent, tally));
+            let others: Vec<usize> = others.collect();
+            others.into_iter().for_each(|index| filtered.passed.remove(index));
+        }
         filtered.keep(self.column(Measure::Offered(needs.accepted)).at_least(1));
         filtered.keep(self.places.allowed(&tally.rules, &tally.placed));
         filtered.keep(self.column(Measure::InService).at_least(1));

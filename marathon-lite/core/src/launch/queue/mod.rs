@@ -131,6 +131,19 @@ impl LaunchQueue {
         self.delay(id, now);
     }
 
+    /// Limits the wanted instances of an app or pod to one agent, or lifts that limit.
+    pub(crate) fn pin(&mut self, id: &PathId, agent: Option<&AgentId>) {
+        if let Some(demand) = self.demands.get_mut(id).filter(|demand| demand.needs.only_on.as_ref() != agent) {
+            demand.needs.only_on = agent.cloned();
+            self.news = true;
+        }
+    }
+
+    /// Whether the master has had the time to learn of all its agents.
+    pub(crate) fn knows_all_agents(&self, now: Timestamp) -> bool {
+        now >= self.offered_since
+    }
+
     /// Nothing more is wanted of this; its failures are remembered, should it want something again.
     pub fn clear_demand(&mut self, id: &PathId) {
         self.remove(id);
@@ -170,7 +183,8 @@ impl LaunchQueue {
         if let Some(demand) = self.demands.get_mut(id) {
             demand.searches(now);
         }
-        self.news |= self.items.get(id).is_some_and(|item| !item.spec.constraints().is_empty());
+        self.news |=
+            self.items.get(id).is_some_and(|item| !item.spec.constraints().is_empty() || item.spec.is_every_agent());
     }
 
     /// An instance runs that a leader before this one launched.

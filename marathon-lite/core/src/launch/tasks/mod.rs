@@ -80,7 +80,8 @@ fn with_tasks(
         RunSpec::App(app) => {
             let resources = take(&app.resources, &instance.host_ports).ok_or(LaunchError::ResourcesTaken)?;
             instance.health = vec![Default::default(); app.health_checks.len()];
-            let task = app::task(app, &instance, ports, resources, context)?;
+            let mut task = app::task(app, &instance, ports, resources, context)?;
+            task.set_limits(app.resource_limits);
             Ok(NewInstance { instance, tasks: vec![Arc::new(task)], group: false })
         }
         RunSpec::Pod(pod) => {

@@ -58,6 +58,7 @@ pub(super) fn tasks(
         let pull_secret = container.image.as_ref().and_then(|image| image.pull_secret.as_ref());
         let credentials = pull_secret.map(|secret| secrets::held(secret, &pod.secrets, context.secrets));
         let mut task = task(pod, container, id, ports, resources, environment);
+        task.set_limits(container.resource_limits);
         task.command.directories = directories(pod, container, instance)?;
         task.command.uris.extend(secrets::files_of_pod(pod, container, context.secrets)?);
         if let Some(Container::Docker(docker)) = &mut task.container {

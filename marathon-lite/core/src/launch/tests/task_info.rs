@@ -242,6 +242,21 @@ fn profiles_and_private_ipc_reach_only_agents_that_know_them() {
 }
 
 #[test]
+fn limits_reach_the_task_and_only_the_request_is_taken() {
+    let limits = json!({"cpus": 100, "mem": "unlimited"});
+    let container = json!({
+        "name": "c", "resources": {"cpus": 1, "mem": 128}, "exec": {"command": {"shell": "x"}}, "resourceLimits": limits,
+    });
+    let of_pod = Arc::clone(&launch(&pod_spec(json!({"id": "/p", "containers": [container]}))).tasks[0]);
+    for task in [task(json!({"id": "/a", "cmd": "x", "portDefinitions": [], "resourceLimits": limits})), of_pod] {
+        assert_eq!(task.limits().unwrap().to_string(), "cpus:100;mem:unlimited");
+        assert_eq!(task.resources.to_string(), "cpus:1;mem:128");
+    }
+    let labelled = task(json!({"id": "/a", "cmd": "x", "labels": {"proffer.limits": "much"}}));
+    assert!(labelled.limits().unwrap().is_empty());
+}
+
+#[test]
 fn processes_of_a_pod_share_its_memory_unless_they_have_their_own() {
     let container = |name: &str, mode: &str| {
         json!({

@@ -111,7 +111,9 @@ impl Marathon {
         let report = Report::default();
         validate::root(&self.view.root, &root, &report);
         report.finish().map_err(Refused::Request)?;
-        self.deploy(caller, root, true, true)
+        let rollback = self.deploy(caller, root, true, true)?;
+        self.take_back_secret(&deployment.id);
+        Ok(rollback)
     }
 
     /// Goes on to the next step, if the current one is done.

@@ -15,6 +15,7 @@ use crate::{
         instances::transitions::rules,
         stored::{self, Key, Undo},
     },
+    secrets::{Catalog, Content},
     stored::Malformed,
 };
 use imbl::OrdMap;
@@ -94,10 +95,14 @@ impl Found {
                 restarts: OrdMap::new(),
                 runs: OrdMap::new(),
                 awaited: OrdMap::new(),
+                scaling: OrdMap::new(),
+                rebalancing: OrdMap::new(),
+                failed_moves: OrdMap::new(),
                 app_versions: OrdMap::new(),
                 pod_versions: OrdMap::new(),
                 root_versions: OrdMap::new(),
                 restore: Restore::default(),
+                secrets: Catalog::default(),
             },
             apps: Vec::new(),
             pods: Vec::new(),
@@ -166,6 +171,11 @@ impl Found {
             Key::Attempt(id) => {
                 let attempt = serde_json::from_slice(bytes).map_err(Malformed::Json)?;
                 self.attempts.push((id, attempt));
+            }
+            Key::Secret(name) => drop(self.view.secrets.entries.insert(name, Arc::new(stored::read_secret(bytes)?))),
+            Key::SecretValue(name, at) => drop(self.view.secrets.contents.insert((name, at), Content(bytes.into()))),
+            Key::Rebalancing(path) => {
+                drop(self.view.rebalancing.insert(path, crate::scheduler::Rebalancing::read(bytes)?))
             }
             Key::Runs(id) => {
                 self.view.runs.insert(id, RunProgress::read(bytes)?);

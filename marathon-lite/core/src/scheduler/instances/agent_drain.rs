@@ -32,6 +32,10 @@ pub(crate) struct Drains {
 }
 
 impl Drains {
+    pub(crate) fn contains(&self, agent: &AgentId) -> bool {
+        self.agents.contains_key(agent)
+    }
+
     fn is_due(&self, agent: &AgentId, now: Timestamp) -> bool {
         self.agents.get(agent).and_then(|(_, stop_at)| *stop_at).is_some_and(|stop_at| stop_at <= now)
     }
@@ -119,7 +123,7 @@ impl Marathon {
         let replaced = if maximum > wanted { (counts.wanted() - starting).saturating_sub(wanted) } else { u32::MAX };
         let spare = counts.serving.saturating_sub(minimum).min(replaced);
         let is_settled = counts.stopping == 0 && starting == 0;
-        if spec.is_exclusive() {
+        if spec.is_exclusive() || spec.is_every_agent() {
             counts.leaving
         } else if spare > 0 || !is_settled || !self.has_no_room(spec.id()) {
             spare

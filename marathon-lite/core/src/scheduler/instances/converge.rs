@@ -20,11 +20,14 @@ use std::{
 impl Marathon {
     /// Looks at one app or pod, and does what is missing to what it is to be.
     pub(crate) fn converge(&mut self, id: &PathId) {
+        self.follow_scaling(id);
         let Some(deployment) = self.view.deployment_of(id).cloned() else {
             return self.keep(id, RunSpec::find(&self.view.root, id));
         };
         if deployment.progress.open(id).is_some() {
-            if let Some(deployment) = self.await_dependencies(id, deployment) {
+            if !self.awaits_agent_count(id)
+                && let Some(deployment) = self.await_dependencies(id, deployment)
+            {
                 self.run_step_action(id, &deployment);
             }
         } else if self.view.locks.get(id).is_some_and(|lock| lock.last_step > deployment.current_step) {
@@ -91,7 +94,7 @@ impl Marathon {
             }
         }
         let old = OldInstances { order: &order, instances, specs: &specs };
-        let secrets = |source: &str| self.config.secrets.get(source);
+        let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let in_the_way = self.queue.in_the_way(id, old, &secrets, now);
         if in_the_way.is_empty() || !self.is_cluster_full(id) {
             return decision;
@@ -129,7 +132,7 @@ impl Marathon {
             return;
         };
         self.stop_leaving(&spec);
-        let (count, counts) = (self.needed(&spec), self.instances.counts(id));
+        let (count, counts) = (self.needed(&spec) + self.moving_count(id), self.instances.counts(id));
         let missing = count.saturating_sub(self.placed(&spec) - counts.leaving).min(self.launch_limit(&spec));
         let extra = (counts.wanted() - counts.leaving).saturating_sub(count) as usize;
         if extra > 0 && !self.may_have_too_few(id, Some(&spec)) {
@@ -141,6 +144,7 @@ impl Marathon {
     fn want(&mut self, spec: &RunSpec, count: u32) {
         let count = if self.view.awaits_release(spec) { 0 } else { count };
         self.queue.want(spec, count, self.wall());
+        self.pin_replacement(spec.id());
     }
 
     /// How many instances an app or pod needs now.

@@ -53,6 +53,7 @@ impl Marathon {
     }
 
     pub(crate) fn on_free_resources(&mut self, asked: Timestamp, scenario: Scenario) {
+        self.on_agents(asked, &scenario);
         let now = self.wall();
         let answered = self.free_query.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
         let specs: Vec<RunSpec> = answered.filter_map(|id| Some(self.queue.items().get(id)?.spec.clone())).collect();

@@ -11,8 +11,8 @@ impl Marathon {
     pub(crate) fn on_offers(&mut self, offers: Vec<Offer>) {
         // A master of an earlier release sends no notice when a drain ends.
         offers.iter().for_each(|offer| self.end_agent_drain(&offer.agent));
-        let Self { queue, instances, reservations, ids, config, .. } = self;
-        let secrets = |source: &str| config.secrets.get(source);
+        let Self { queue, instances, reservations, ids, config, view, .. } = self;
+        let secrets = |source: &str| config.secrets.resolve(&view.secrets, source);
         let now = crate::app::Timestamp::from_millis(self.now.wall.0);
         let input = MatchInput { now, instances: instances.by_app(), reservations, secrets: &secrets };
         let uses = queue.use_offers(offers, &input, &mut |app| ids.instance(app));

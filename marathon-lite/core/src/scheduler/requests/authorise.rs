@@ -55,6 +55,10 @@ impl Marathon {
             Command::TakenOut { task, .. } => may_end(task)?,
             Command::KillInstances { instances, .. } => instances.iter().try_for_each(may_end)?,
             Command::EndDeployment { id, .. } => self.may_cancel(caller, id)?,
+            Command::Secret { name, .. } => deploys(caller, &name.path)?,
+            Command::ReportTraffic { .. } if is_balancer(caller) => return Ok(()),
+            Command::ReportTraffic { .. } => caller.require(&Permission::Operate)?,
+            Command::Rebalance { path, .. } => deploys(caller, path)?,
             Command::ResetDelay(id) => deploys(caller, id)?,
         }
         deploys_within(caller, &PathId::root())
@@ -99,7 +103,8 @@ fn deploys_within(caller: &Identity, group: &PathId) -> Result<(), Forbidden> {
     if caller.permissions.iter().any(|held| whole.includes(held)) { Ok(()) } else { caller.require(&whole) }
 }
 
-/// Load balancers join as services that only view. What they say only shortens the wait of a task that is being killed.
+/// Load balancers join as services that only view. What they say only shortens the wait of a task that is being killed,
+/// or scales an app within its bounds.
 fn is_balancer(caller: &Identity) -> bool {
     caller.may(if caller.kind == Kind::Service { &Permission::View } else { &Permission::Operate })
 }
@@ -164,6 +169,15 @@ fn joins_foreign_container(task: &TaskInfo, instance: &[Arc<TaskInfo>]) -> bool 
 
 /// The file `shop/db/password` of the secrets' directory belongs to the group `/shop/db`.
 fn may_read_secret(caller: &Identity, source: &str) -> Result<(), Forbidden> {
+    match crate::secrets::Source::parse(source) {
+        Some(Ok(stored)) => {
+            let about = |why| Forbidden(format!("you may not use {}: {why}", stored.name.in_words()));
+            return deploys(caller, &stored.name.path).map_err(about);
+        }
+        // It is refused later, with the cause.
+        Some(Err(_)) => return Ok(()),
+        None => {}
+    }
     let name = source.strip_prefix("file:").unwrap_or(source);
     let is_in_directory = !source.starts_with("env:") && name.split('/').all(|part| !["", ".", ".."].contains(&part));
     let is_privileged = caller.may(&Permission::Privileged);

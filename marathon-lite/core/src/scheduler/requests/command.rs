@@ -33,6 +33,9 @@ impl Marathon {
             }
             Command::TakenOut { task, balancer, balancers } => self.taken_out(&task, &balancer, balancers),
             Command::EndDeployment { id, revert } => self.end_deployment(caller, &id, revert),
+            Command::Secret { name, change, force } => self.change_secret(caller, &name, change, force),
+            Command::ReportTraffic { balancer, apps } => Ok(self.on_traffic(&balancer, apps)),
+            Command::Rebalance { path, max_per_hour } => self.rebalance(&path, max_per_hour),
             Command::ResetDelay(app) => self.reset_delay(&app),
         }
     }
@@ -43,10 +46,16 @@ impl Marathon {
         }
         let version = self.next_version();
         let user = caller.map(|caller| caller.unix_user.as_deref().unwrap_or(NOBODY).to_owned());
-        let capabilities = Capabilities { user, ..self.config.capabilities.within(&self.view.root) };
+        let capabilities = Capabilities {
+            user,
+            catalog: self.view.secrets.clone(),
+            ..self.config.capabilities.within(&self.view.root)
+        };
         let editor = Editor { view: &self.view, capabilities: &capabilities, version };
         let edited = editor.edit(edit)?;
         self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
+        // Only now, so that a refusal does not tell which secrets others have.
+        crate::secrets::check(&self.view.root, &edited.root, &self.view.secrets).map_err(Refused::Request)?;
         if dry_run {
             let none = DeploymentId(String::new());
             let plan = plan(&self.view.root, &edited.root, &BTreeSet::new(), none, version);
@@ -120,7 +129,12 @@ impl Marathon {
         Ok(Answer::Done)
     }
 
-    fn end_deployment(&mut self, caller: Option<&Identity>, id: &DeploymentId, back: bool) -> Result<Answer, Refused> {
+    pub(super) fn end_deployment(
+        &mut self,
+        caller: Option<&Identity>,
+        id: &DeploymentId,
+        back: bool,
+    ) -> Result<Answer, Refused> {
         let missing = || Refused::NotFound(format!("DeploymentPlan {id} does not exist"));
         let deployment = self.view.deployments.get(id).cloned().ok_or_else(missing)?;
         if !back {

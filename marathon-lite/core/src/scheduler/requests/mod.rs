@@ -5,4 +5,5 @@ pub(crate) mod authorise;
 pub(crate) mod command;
 pub(crate) mod duplicates;
 pub(crate) mod edit;
+pub(crate) mod secrets;
 pub(crate) mod targets;

@@ -3,6 +3,7 @@
 use crate::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
+    secrets::{Name, Source},
 };
 use durable_core::RESTORED_KEY;
 use proto_types::TaskId;
@@ -30,7 +31,10 @@ pub(crate) enum Key {
     Delay(PathId),
     Restarts(PathId),
     Runs(PathId),
+    Rebalancing(PathId),
     Attempt(TaskId),
+    Secret(Name),
+    SecretValue(Name, u32),
 }
 
 impl fmt::Display for Key {
@@ -54,6 +58,9 @@ impl fmt::Display for Key {
             Self::Delay(id) => write!(f, "delays{id}"),
             Self::Restarts(id) => write!(f, "restarts{id}"),
             Self::Runs(id) => write!(f, "runs{id}"),
+            Self::Rebalancing(path) => write!(f, "rebalancing{path}"),
+            Self::Secret(name) => write!(f, "secrets/{name}"),
+            Self::SecretValue(name, version) => write!(f, "secret-values/{}", name.at(*version)),
             Self::Attempt(id) => write!(f, "attempts/{id}"),
         }
     }
@@ -95,6 +102,9 @@ impl Key {
             "delays" => path().map(Self::Delay),
             "restarts" => path().map(Self::Restarts),
             "runs" => path().map(Self::Runs),
+            "rebalancing" => path().map(Self::Rebalancing),
+            "secrets" => Source::valid(name).map(|source| Self::Secret(source.name)),
+            "secret-values" => Source::valid(name).and_then(|one| Some(Self::SecretValue(one.name, one.version?))),
             "attempts" => TaskId::new(name).ok().map(Self::Attempt),
             _ => None,
         }
@@ -127,6 +137,7 @@ mod tests {
             Key::Delay(path()),
             Key::Restarts(path()),
             Key::Runs(path()),
+            Key::Rebalancing(PathId::root()),
         ] {
             assert_eq!(Key::parse(&key.to_string()), Some(key));
         }

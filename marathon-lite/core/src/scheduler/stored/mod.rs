@@ -14,6 +14,8 @@
 //! | `failures/a/b` | the last failure of an app |
 //! | `delays/a/b` | how long an app waits after failures |
 //! | `restarts/a/b` | how often instances of an app had to be started again, and why last |
+//! | `secrets/secret:/a/b`, `secrets/config:/a/b` | the versions of a secret or configuration file |
+//! | `secret-values/secret:/a/b@3` | the bytes of one version, not as JSON |
 //! | `runs/a/b` | how far an app that runs to its end is |
 
 mod changes;
@@ -23,6 +25,7 @@ mod ended;
 mod failure;
 mod key;
 mod restarts;
+mod secret;
 
 pub(super) use changes::{Changes, Undo, read_undo, undo};
 pub(super) use definition::{app, group, pod, read_app, read_group, read_pod};
@@ -31,3 +34,4 @@ pub(super) use ended::{ended, read_ended};
 pub(super) use failure::{failure, read_failure};
 pub(super) use key::Key;
 pub(super) use restarts::{read_restarts, restarts};
+pub(super) use secret::{read_secret, secret};

@@ -23,7 +23,7 @@ const PAGES_PER_KIND: usize = 2;
 const KINDS: &str = "master master-agents master-agents-one master-agents-drain master-tasks master-tasks-one \
     master-frameworks master-frameworks-one master-offers master-roles master-roles-one master-history agent marathon \
     marathon-apps-one marathon-deployments marathon-deployments-one batch batch-arrays batch-shares batch-jobs-one haproxy-gen \
-    haproxy-gen-servers dns";
+    haproxy-gen-servers dns master-files-framework-task-agent master-terminal-framework-task-agent";
 
 /// Users' text that would break a page if it were taken for markup, or if it did not wrap.
 const AWKWARD: &str =
@@ -49,8 +49,7 @@ async fn no_page_has_errors_or_faint_text_or_is_too_wide() -> Result<()> {
     crawl.check("login", &format!("https://{master}/"), 401).await?;
     crawl.notices_planted_faults().await?;
 
-    let addresses: Vec<&str> = servers.iter().map(|(_, address)| address.as_str()).collect();
-    log_in(&crawl.browser, &addresses, &administrator(cluster)?).await?;
+    log_in(&crawl.browser, &[master, marathon], &administrator(cluster)?).await?;
     crawl.browser.open(&format!("https://{master}/")).await?;
     for title in [&format!("{FAILING_APP} keeps failing"), "/shop/search gets no traffic", "can never start"] {
         crawl.browser.shows(title).await?;
@@ -64,7 +63,8 @@ async fn no_page_has_errors_or_faint_text_or_is_too_wide() -> Result<()> {
         crawl.browser.shows(text).await?;
     }
     crawl.check("healthy-app", &format!("https://{marathon}/ui/apps/shop/web"), 200).await?;
-    crawl.follow_links(addresses.iter().map(|address| format!("https://{address}/")).collect()).await?;
+    // The browser has no login for the other servers, so their pages must come through the master.
+    crawl.follow_links([format!("https://{master}/")].into()).await?;
 
     let missing: Vec<&str> = KINDS.split_whitespace().filter(|kind| !crawl.checked.contains_key(*kind)).collect();
     assert!(crawl.faults.is_empty() && missing.is_empty(), "{}\nno link to {missing:?}", crawl.faults.join("\n"));
@@ -137,8 +137,12 @@ impl Crawl {
     /// Names the kind of a page, such as `master-tasks-one`. None: it is no page of the console.
     fn kind(&self, url: &str) -> Option<String> {
         let url = Url::parse(url).ok()?;
-        let mut words = vec![*self.roles.get(url.authority())?];
-        let below = if url.path() == "/" { "" } else { url.path().strip_prefix("/ui/")? };
+        let (role, path) = match url.path().strip_prefix("/ui/via/") {
+            Some(rest) => (self.roles.values().find(|role| rest.starts_with(**role))?, &rest[rest.find('/')?..]),
+            None => (self.roles.get(url.authority())?, url.path()),
+        };
+        let mut words = vec![*role];
+        let below = if path == "/" { "" } else { path.strip_prefix("/ui/").filter(|below| *below != "download")? };
         let (list, object) = below.split_once('/').unwrap_or((below, ""));
         let view = object.strip_suffix("/drain").map_or("one", |_| "drain");
         words.extend([list, if object.is_empty() { "" } else { view }]);

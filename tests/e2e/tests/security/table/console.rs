@@ -17,6 +17,9 @@ pub(super) fn request(objects: &Objects, case: &Case) -> Option<(String, String)
         Role::Batch => &objects.job_task,
         _ => &objects.task,
     };
+    if let Some(request) = of_task_or_relayed(objects, case) {
+        return Some(request);
+    }
     let id = match path.split('/').next() {
         Some("agents") => agent,
         Some("tasks") => task,
@@ -36,6 +39,8 @@ pub(super) fn request(objects: &Objects, case: &Case) -> Option<(String, String)
         (Role::Master, "actions/teardown") => format!("framework={}", objects.session.framework),
         // The only agent has to stay in service.
         (Role::Master, _) => "agent=no-such-agent".to_owned(),
+        (Role::Marathon, "actions/apply") => format!(r#"definition={{"id":"/{}/new","cmd":"true"}}"#, group.path),
+        (Role::Batch, "actions/submit") => "script=true&cpus=0.1&mem=32".to_owned(),
         (Role::Batch, _) => format!("job={}", objects.job),
         _ => format!(
             "force=true&app=/{}/app&instances=0&version={}&deployment={}",
@@ -43,4 +48,25 @@ pub(super) fn request(objects: &Objects, case: &Case) -> Option<(String, String)
         ),
     };
     Some((format!("/ui/{path}"), form))
+}
+
+/// The same for the master's routes to a task's files and terminal, and to the pages of marathon-lite.
+fn of_task_or_relayed(objects: &Objects, case: &Case) -> Option<(String, String)> {
+    let (path, group) = (case.route.path, &objects.group);
+    let named = |task: &Task| format!("framework={}&task={}", task.framework, task.id);
+    let (task, via) = (named(&objects.task), format!("/ui/via/marathon-{}/ui", group.running.framework));
+    let (address, form) = match path {
+        "/ui/files" | "/ui/download" | "/ui/terminal" => (format!("{path}?{task}&path=stdout"), String::new()),
+        "/ui/actions/terminal" => (path.to_owned(), format!("{task}&command=true&rows=24&columns=80")),
+        "/ui/actions/terminal-input" => (path.to_owned(), "session=none&text=a".to_owned()),
+        "/ui/via/{server}/ui/changes" => (format!("{via}/changes"), String::new()),
+        "/ui/via/{server}/ui/output" => (format!("{via}/output?{}", named(&group.running)), String::new()),
+        "/ui/via/{server}/**" => (format!("{via}/apps/{}/app", group.path), String::new()),
+        // The app has this many instances already, so later rows find it as it was.
+        "/ui/via/{server}/ui/actions/**" => {
+            (format!("{via}/actions/scale"), format!("force=true&app=/{}/app&instances=1", group.path))
+        }
+        _ => return None,
+    };
+    Some((address, form))
 }

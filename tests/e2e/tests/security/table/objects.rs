@@ -115,6 +115,7 @@ impl Objects {
         call(channel, "/proffer.v1.OperatorService/UpdateRole", role.encode_to_vec()).await?;
         objects.start_task(cluster).await?;
         objects.deploy(cluster).await?;
+        objects.store_values(cluster).await?;
         objects.submit(cluster).await?;
         cluster.site.eventually("top apps --json", |measured| measured.contains(OWNER)).await?;
         Ok(objects)
@@ -130,6 +131,11 @@ impl Objects {
                 Ok(())
             }
             (Role::Marathon, "leader" | "eventSubscriptions" | "release") => Ok(()),
+            (Role::Marathon, _)
+                if ["/v2/secrets", "/v2/configs"].iter().any(|one| case.route.path.starts_with(one)) =>
+            {
+                self.store_values(cluster).await
+            }
             (Role::Marathon, _) => {
                 let old = cluster.at(Role::Marathon, "/v2/groups/?force=true");
                 cluster.administrator.ask("DELETE", &old, &Value::Null).await?;
@@ -168,6 +174,15 @@ impl Objects {
             instance: find(format!("/v2/pods/{path}/pod::status"), "/instances/0/id").await?,
             path,
         };
+        Ok(())
+    }
+
+    /// A secret and a configuration file, each with a version to roll back to.
+    async fn store_values(&self, cluster: &Cluster) -> Result<()> {
+        for (kind, value) in [("secrets", "1"), ("secrets", "2"), ("configs", "1"), ("configs", "2")] {
+            let address = cluster.at(Role::Marathon, &format!("/v2/{kind}/{OWNER}/value"));
+            self.owner.ask("PUT", &address, &json!({"value": value})).await?;
+        }
         Ok(())
     }
 

@@ -38,6 +38,7 @@ fn marathon_path(objects: &Objects, method: &str, pattern: &str) -> String {
         Some("groups") if method == "POST" => (format!("{}/new", group.path), &group.version),
         Some("groups") => (group.path.clone(), &group.version),
         Some("pods") => (format!("{}/pod", group.path), &group.pod_version),
+        Some("secrets" | "configs" | "secret-values" | "config-values") => (format!("{OWNER}/value"), &group.version),
         Some("queue") => (format!("{}/waiting", group.path), &group.app_version),
         _ => (format!("{}/app", group.path), &group.app_version),
     };
@@ -46,6 +47,8 @@ fn marathon_path(objects: &Objects, method: &str, pattern: &str) -> String {
     let query = match (method, pattern) {
         (_, "/v2/eventSubscriptions") => format!("?callbackUrl={}", objects.callback),
         ("GET", _) | (_, "/v2/deployments/{id}") => String::new(),
+        // A real request would show in the rows of other routes.
+        ("POST", "/v2/rebalance/**") => "?dryRun=true".to_owned(),
         // The group always has a deployment under way.
         _ => "?force=true".to_owned(),
     };
@@ -60,12 +63,15 @@ fn marathon_body(group: &Group, case: &Case) -> Value {
         ("POST", "/v2/pods") => pod(&id("new")),
         ("PUT" | "PATCH", "/v2/apps") => json!([{"id": id("app"), "instances": 0}]),
         ("PUT" | "PATCH", "/v2/apps/**") => json!({"instances": 0}),
+        ("PUT", "/v2/secrets/**" | "/v2/configs/**") => json!({"value": "new"}),
         ("PUT", "/v2/apply") => json!({"apps": [app(&id("new"))]}),
         ("POST", "/v2/groups/**") => json!({"id": id("new")}),
         ("PUT", "/v2/groups/**") => json!({"scaleBy": 0}),
         ("PATCH", "/v2/groups/**") => json!({"enforceRole": false}),
         ("PUT", "/v2/pods/**") => pod(&id("pod")),
         ("DELETE", "/v2/pods/**/::instances") => json!([group.instance]),
+        ("POST", "/v2/acme") => json!({"hosts": {}}),
+        ("POST", "/v2/load") => json!({"balancer": "any", "apps": {}}),
         ("POST", "/v2/tasks/delete") => json!({"ids": [group.running.id]}),
         _ => Value::Null,
     };

@@ -292,6 +292,7 @@ impl World {
                 self.end_if_done(index, id);
             }
             ToExecutor::Shutdown { grace } => self.shut_down(index, id, grace),
+            ToExecutor::FrameworkRemoved => self.shut_down(index, id, None),
         }
     }
 

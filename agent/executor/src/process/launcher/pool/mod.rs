@@ -32,6 +32,8 @@ const EARLIER_PIDS_MAX: u32 = 4096;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) struct Limits {
     cpus_milli: u64,
+    /// 0: unlimited.
+    cpu_limit_milli: u64,
     memory_bytes: u64,
     /// 0: unlimited.
     pids_max: u32,
@@ -46,6 +48,7 @@ impl Limits {
     pub(crate) fn of(spec: &Placement) -> Self {
         Self {
             cpus_milli: spec.cpus_milli,
+            cpu_limit_milli: spec.cpu_limit_milli,
             memory_bytes: spec.memory_bytes,
             pids_max: spec.pids_max.unwrap_or(EARLIER_PIDS_MAX),
             cores: spec.cores.clone(),
@@ -168,6 +171,9 @@ impl Pool {
     fn limit(&self, slot: &mut Slot, limits: &Limits) -> io::Result<()> {
         let Limits { cpus_milli, memory_bytes, pids_max, .. } = *limits;
         self.hierarchy.set_limits(&slot.name, cgroup::Limits { cpus_milli, memory_bytes, pids_max })?;
+        if limits.cpu_limit_milli > 0 || slot.limits.cpu_limit_milli > 0 {
+            self.hierarchy.set_cpu_limit(&slot.name, limits.cpu_limit_milli)?;
+        }
         if let Some(cpuset) = slot.cpuset.as_ref().filter(|_| slot.limits.cores != limits.cores) {
             controllers::set_cores(cpuset, &limits.cores)?;
         }

@@ -2,7 +2,7 @@
 
 use super::Server;
 use crate::process::launcher::process::Process;
-use executor_core::oom_cause;
+use executor_core::task_oom_cause;
 use proffer_proto::storage::v1::ProcessExited;
 use std::time::{Duration, Instant};
 
@@ -33,7 +33,8 @@ impl Server {
         let (Some(pool), Some(slot)) = (&self.pool, &mut process.slot) else { return };
         let kills = pool.oom_kills(slot);
         if kills.count > 0 {
-            ended.out_of_memory = oom_cause(process.memory_bytes >> 20, kills.is_machine_full());
+            ended.out_of_memory =
+                task_oom_cause(process.memory_bytes >> 20, process.may_exceed_memory, kills.is_machine_full());
         }
         if let Some(meter) = &mut slot.meter {
             meter.measure(ended, kills.count > 0 && !kills.is_machine_full());

@@ -204,7 +204,7 @@ impl Server {
         if self.processes.len() >= OPEN_COUNTERS_MAX {
             slot.close_counters();
         }
-        self.processes.insert(spec.task_id.clone(), Process::in_cgroup(slot, spec.memory_bytes));
+        self.processes.insert(spec.task_id.clone(), Process::in_cgroup(slot, spec.memory_bytes, spec.oom_score > 0));
         Ok(())
     }
 

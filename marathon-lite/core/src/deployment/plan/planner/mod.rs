@@ -94,9 +94,10 @@ impl Changes {
 /// What leads from one version to another; nothing if they differ in versions only.
 fn way(before: &RunSpec, after: &RunSpec, forced: bool) -> Option<ActionKind> {
     let restarts = forced || after.is_reconfigured(before);
+    let has_other_bounds = before.app().zip(after.app()).is_some_and(|(old, new)| old.autoscale != new.autoscale);
     if restarts && after.instances() > 0 {
         Some(ActionKind::RestartApplication)
-    } else if restarts || before.instances() != after.instances() {
+    } else if restarts || has_other_bounds || before.instances() != after.instances() {
         Some(ActionKind::ScaleApplication)
     } else {
         None

@@ -1,0 +1,90 @@
+//! `proffer rebalance`: spreads instances evenly again.
+
+use super::{
+    client::{MarathonOption, Request},
+    ids::GroupId,
+};
+use crate::output::{self, Output};
+use anyhow::Result;
+use clap::Args;
+use proto_types::wording::count;
+use reqwest::Method;
+use serde_json::Value;
+use std::process::ExitCode;
+
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    #[command(flatten)]
+    marathon: MarathonOption,
+    /// Only show the moves.
+    #[arg(long)]
+    dry_run: bool,
+    /// Move at most this many instances per hour, at equal intervals.
+    #[arg(long, value_name = "N", default_value_t = 60, value_parser = clap::value_parser!(u32).range(1..=3600))]
+    max_per_hour: u32,
+    /// Stop rebalancing this path.
+    #[arg(long, conflicts_with_all = ["dry_run", "json"])]
+    cancel: bool,
+    /// Print JSON.
+    #[arg(long)]
+    json: bool,
+    /// An app, a pod or a group.
+    #[arg(value_name = "PATH", default_value = "/")]
+    path: GroupId,
+}
+
+pub(crate) async fn run(options: Options) -> Result<ExitCode> {
+    let Options { marathon, dry_run, max_per_hour, cancel, json, path } = options;
+    let (marathon, route) = (marathon.client()?, format!("rebalance/{path}"));
+    if cancel {
+        marathon.ask(Request::new(Method::DELETE, route)).await?;
+        eprintln!("{path} is no longer being rebalanced");
+        return Ok(ExitCode::SUCCESS);
+    }
+    let request = Request::new(Method::POST, route).with("maxPerHour", max_per_hour).with("dryRun", dry_run);
+    let plan = marathon.ask(request).await?.body;
+    if json {
+        Output::new(true).value(&plan)?;
+    } else {
+        output::text(&describe(&plan, dry_run))?;
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn describe(plan: &Value, dry_run: bool) -> String {
+    let list = |key: &str| plan[key].as_array().map_or(&[][..], Vec::as_slice);
+    let text = |one: &Value, key: &str| one[key].as_str().unwrap_or_default().to_owned();
+    let (moves, mut lines) = (list("moves"), Vec::new());
+    if !moves.is_empty() {
+        let rows = moves.iter().map(|one| ["id", "from", "to", "task"].map(|key| text(one, key)).to_vec());
+        lines.push(output::table(&["app", "from", "to", "instance"], rows));
+    }
+    lines.extend(list("skipped").iter().map(|one| format!("{} stays: {}", text(one, "id"), text(one, "reason"))));
+    let more = if plan["more"] == true { "more than " } else { "" };
+    let (instances, limit) = (count(moves.len() as u64, "instance"), &plan["maxPerHour"]);
+    lines.push(match (moves.is_empty(), dry_run) {
+        (true, _) => "nothing to move: no instance has a better agent with room for it".to_owned(),
+        (false, true) => format!("{more}{instances} would move, at most {limit} per hour"),
+        (false, false) => {
+            format!("{more}{instances} will move, at most {limit} per hour; `proffer app why APP` shows the progress")
+        }
+    });
+    lines.join("\n")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_plan_names_what_moves_and_what_stays() {
+        let plan = json!({"moves": [{"id": "/web", "task": "web.1", "from": "a", "to": "b"}], "maxPerHour": 6,
+                          "skipped": [{"id": "/db", "reason": "it has persistent volumes"}]});
+        let text = describe(&plan, true);
+        let lines: Vec<&str> = text.lines().collect();
+        assert_eq!(lines[1].split_whitespace().collect::<Vec<_>>(), ["/web", "a", "b", "web.1"]);
+        assert_eq!(lines[2..], ["/db stays: it has persistent volumes", "1 instance would move, at most 6 per hour"]);
+        assert!(describe(&json!({"moves": []}), false).starts_with("nothing to move"));
+    }
+}

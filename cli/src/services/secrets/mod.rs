@@ -1,0 +1,188 @@
+//! `proffer secret` and `proffer config`: stored values with versions, for apps, pods and jobs.
+
+mod input;
+mod tables;
+
+use super::{
+    client::{Marathon, MarathonOption, Request},
+    deployment::wait::ChangeOptions,
+    ids::Id,
+    lists::{self, ListOptions},
+};
+use crate::{output::Output, usage};
+use anyhow::{Context, Result};
+use base64::{Engine, prelude::BASE64_STANDARD};
+use clap::{Args, Subcommand};
+use reqwest::Method;
+use serde_json::json;
+use std::{
+    io::{self, Write},
+    path::PathBuf,
+    process::ExitCode,
+};
+use tables::Entry;
+
+/// What `secret` takes.
+#[derive(Debug, Args)]
+pub(crate) struct SecretOptions {
+    #[command(subcommand)]
+    action: SecretAction,
+}
+
+/// What `config` takes.
+#[derive(Debug, Args)]
+pub(crate) struct ConfigOptions {
+    #[command(subcommand)]
+    action: ConfigAction,
+}
+
+#[derive(Debug, Subcommand)]
+enum SecretAction {
+    /// Store a new value, and deploy the apps and pods that use it.
+    Set {
+        #[command(flatten)]
+        change: ChangeOptions,
+        /// The secret's path, such as /shop/db-password.
+        path: Id,
+        /// File with the value. "-" reads standard input, or asks for one line on a terminal.
+        #[arg(default_value = "-")]
+        file: PathBuf,
+    },
+    #[command(flatten)]
+    Other(Action),
+}
+
+#[derive(Debug, Subcommand)]
+enum ConfigAction {
+    /// Store a new version of a file, and deploy the apps and pods that use it.
+    Set {
+        #[command(flatten)]
+        change: ChangeOptions,
+        /// Its path in the cluster, such as /shop/nginx.conf.
+        path: Id,
+        /// The local file. "-" reads standard input.
+        file: PathBuf,
+    },
+    /// Print a configuration file.
+    Show {
+        #[command(flatten)]
+        marathon: MarathonOption,
+        /// The path.
+        path: Id,
+        /// Version from the output of `versions`. Default: the current one.
+        #[arg(value_name = "VERSION")]
+        number: Option<u32>,
+    },
+    #[command(flatten)]
+    Other(Action),
+}
+
+// The subcommands that are the same for secrets and configuration files. A doc comment would become their help text.
+#[derive(Debug, Subcommand)]
+enum Action {
+    /// List the paths, with the apps and pods that use them.
+    List(ListOptions),
+    /// List the versions of a path.
+    Versions {
+        #[command(flatten)]
+        marathon: MarathonOption,
+        /// Print JSON.
+        #[arg(long)]
+        json: bool,
+        /// The path.
+        path: Id,
+    },
+    /// Return to an earlier version, and deploy the apps and pods that use it.
+    Rollback {
+        #[command(flatten)]
+        change: ChangeOptions,
+        /// The path.
+        path: Id,
+        /// Version from the output of `versions`. Default: the one that the current version has replaced.
+        #[arg(value_name = "VERSION")]
+        to: Option<u32>,
+    },
+    /// Remove a path with all its versions, unless an app or pod uses it.
+    Rm {
+        #[command(flatten)]
+        marathon: MarathonOption,
+        /// The path.
+        path: Id,
+    },
+}
+
+pub(crate) async fn secret(options: SecretOptions) -> Result<ExitCode> {
+    match options.action {
+        SecretAction::Set { change, path, file } => {
+            let code = set("secret", &change, &path, &input::secret(&file)?).await?;
+            let stored = change.wait.marathon.client()?.get(format!("secrets/{path}")).await;
+            if stored.is_ok_and(|stored| stored["versions"][0]["encrypted"] == false) {
+                eprintln!(
+                    "proffer: warning: {path} is stored unencrypted, because marathon-lite does not have the cluster's \
+                     key; restart marathon-lite with --join to encrypt it"
+                );
+            }
+            Ok(code)
+        }
+        SecretAction::Other(action) => run("secret", action).await,
+    }
+}
+
+pub(crate) async fn config(options: ConfigOptions) -> Result<ExitCode> {
+    match options.action {
+        ConfigAction::Set { change, path, file } => {
+            let value =
+                input::file(&file).map_err(|error| usage(format!("cannot read {}: {error}", file.display())))?;
+            set("config", &change, &path, &value).await
+        }
+        ConfigAction::Show { marathon, path, number } => {
+            let request = with_version(Request::get(format!("config-values/{path}")), number);
+            let body = marathon.client()?.ask(request).await?.body;
+            let value = BASE64_STANDARD.decode(body["base64"].as_str().context("the answer has no value")?)?;
+            io::stdout().write_all(&value)?;
+            io::stdout().flush()?;
+            Ok(ExitCode::SUCCESS)
+        }
+        ConfigAction::Other(action) => run("config", action).await,
+    }
+}
+
+/// `kind` is `secret` or `config`.
+async fn set(kind: &str, change: &ChangeOptions, path: &Id, value: &[u8]) -> Result<ExitCode> {
+    let body = json!({"base64": BASE64_STANDARD.encode(value)});
+    let request = Request::new(Method::PUT, format!("{kind}s/{path}")).json(body);
+    change.submit(request, &[], &format!("{kind} {path} is set")).await
+}
+
+async fn run(kind: &str, action: Action) -> Result<ExitCode> {
+    match action {
+        Action::List(options) => {
+            let fetch = async |marathon: &Marathon| {
+                let all = marathon.get(format!("{kind}s")).await?;
+                Ok(all.as_array().into_iter().flatten().cloned().map(Entry).collect::<Vec<_>>())
+            };
+            lists::show(&options, fetch).await
+        }
+        Action::Versions { marathon, json, path } => {
+            let entry = Entry(marathon.client()?.get(format!("{kind}s/{path}")).await?);
+            Output::new(json).list(&entry.versions())?;
+            Ok(ExitCode::SUCCESS)
+        }
+        Action::Rollback { change, path, to } => {
+            let request = with_version(Request::new(Method::POST, format!("{kind}s/{path}/rollback")), to);
+            change.submit(request, &[], &format!("{kind} {path} is rolled back")).await
+        }
+        Action::Rm { marathon, path } => {
+            marathon.client()?.ask(Request::new(Method::DELETE, format!("{kind}s/{path}"))).await?;
+            eprintln!("{kind} {path} is removed");
+            Ok(ExitCode::SUCCESS)
+        }
+    }
+}
+
+fn with_version(request: Request, version: Option<u32>) -> Request {
+    match version {
+        Some(version) => request.with("version", version),
+        None => request,
+    }
+}

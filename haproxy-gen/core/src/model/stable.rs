@@ -1,0 +1,108 @@
+//! The services of a proxy that only serves stable addresses.
+
+use super::{
+    Report,
+    deployment::{Candidate, LabelledApp},
+};
+use crate::{
+    labels::{BindAddress, Effect, Labels, Mode, PortLabels, Prefix},
+    source::{App, Apps, StableAddress},
+};
+use ipnet::Ipv4Net;
+use std::{collections::BTreeSet, net::Ipv4Addr, sync::Arc};
+
+const LOOPBACK: Ipv4Net = Ipv4Net::new_assert(Ipv4Addr::new(127, 0, 0, 0), 8);
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StableOptions {
+    /// The addresses that are routed to this machine.
+    pub range: Ipv4Net,
+    /// The networks of this machine's containers.
+    pub bridges: BTreeSet<Ipv4Net>,
+}
+
+/// One candidate for each stable address. The `HAPROXY_*` labels are for load balancers, and mean nothing here.
+pub(super) fn candidates(apps: &Apps, options: &StableOptions, reports: &mut Vec<Report>) -> Vec<Candidate> {
+    // A process that connects to an address of a local route has that address as its source.
+    let clients = [options.range, LOOPBACK].into_iter().chain(options.bridges.iter().copied());
+    let clients: Vec<Prefix> = clients.map(Prefix::from).collect();
+    let mut candidates = Vec::new();
+    for app in apps.values() {
+        for stable in app.stable_addresses() {
+            if options.range.contains(&stable.address) {
+                candidates.push(candidate(app, stable, clients.clone()));
+                continue;
+            }
+            reports.push(Report {
+                app: app.id.clone(),
+                port: Some(stable.index),
+                label: format!("{}.vip", stable.name),
+                why: format!("its address {} is not in {}", stable.address, options.range),
+                remedy: "give marathon-lite and the proxies the same --stable-addresses, then change the app"
+                    .to_owned(),
+                effect: Effect::PortLeftOut,
+            });
+        }
+    }
+    candidates
+}
+
+fn candidate(app: &Arc<App>, stable: StableAddress<'_>, allowed: Vec<Prefix>) -> Candidate {
+    let port = PortLabels {
+        enabled: Some(true),
+        bind_address: Some(BindAddress::One(stable.address.into())),
+        port: Some(stable.port),
+        mode: Some(Mode::Tcp),
+        allowed,
+        ..PortLabels::default()
+    };
+    let mut labels = Labels { ports: [(stable.index, Box::new(port))].into(), ..Labels::default() };
+    // It names the service, because two names of one app may have the same port.
+    labels.app.deployment.group = Some(format!("{}.vip", stable.name));
+    let left_out = (0..).take(app.ports.len()).filter(|index: &u32| *index != stable.index).collect();
+    let current = LabelledApp { app: Arc::clone(app), labels, left_out };
+    Candidate { current, former: Vec::new(), retired: BTreeSet::new() }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::{
+        model::{Options, build},
+        source::{AppCache, read_apps},
+    };
+    use serde_json::json;
+
+    #[test]
+    fn only_stable_addresses_in_the_range_are_served() {
+        let task = |id: &str, ports: [u16; 2], alive: bool| {
+            json!({"id": id, "host": "10.0.0.5", "state": "TASK_RUNNING", "ports": ports,
+                   "healthCheckResults": [{"alive": alive}]})
+        };
+        let addresses = "db:80 198.18.0.1 0, admin:80 198.18.0.2 1, far:80 10.0.0.9 0";
+        let apps = json!({"apps": [
+            {"id": "/db", "ports": [10_000, 10_001], "healthChecks": [{"protocol": "HTTP"}],
+             "labels": {"PROFFER_STABLE_ADDRESSES": addresses, "HAPROXY_0_VHOST": "db.org"},
+             "tasks": [task("a", [1, 2], true), task("b", [3, 4], false)]},
+            {"id": "/web", "ports": [10_002], "tasks": []},
+        ]});
+        let mut cache = AppCache::default();
+        cache.merge(read_apps(apps.to_string().as_bytes()).unwrap());
+        let (range, bridge) = ("198.18.0.0/16".parse().unwrap(), "172.17.0.0/16".parse().unwrap());
+        let stable = Some(StableOptions { range, bridges: [bridge].into() });
+        let built = build(cache.apps(), &Options { stable, reserved_ports: BTreeSet::new(), ..Options::default() });
+        let mut shown = Vec::new();
+        for service in built.model.services.values() {
+            assert!(
+                service.listens && service.mode == Mode::Tcp && service.vhosts.is_empty() && service.check.is_none()
+            );
+            let allowed: Vec<String> = service.allowed.iter().map(ToString::to_string).collect();
+            assert_eq!(allowed, ["198.18.0.0/16", "127.0.0.0/8", "172.17.0.0/16"]);
+            let servers: Vec<&String> = service.servers.keys().collect();
+            shown.push(format!("{} {} {servers:?}", service.name, service.address));
+        }
+        assert_eq!(shown, [r#"admin.vip_80 198.18.0.2 ["10_0_0_5_2"]"#, r#"db.vip_80 198.18.0.1 ["10_0_0_5_1"]"#]);
+        let reasons: Vec<&str> = built.reports.iter().map(|report| report.why.as_str()).collect();
+        assert_eq!(reasons, ["its address 10.0.0.9 is not in 198.18.0.0/16"]);
+    }
+}

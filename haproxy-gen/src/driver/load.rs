@@ -1,0 +1,17 @@
+//! Measures the load of apps in each round, and passes it on every few seconds.
+
+use super::Driver;
+use crate::config::Apps;
+use haproxy_gen_core::{apply::Running, model::Model};
+use proto_types::time::Monotonic;
+
+impl Driver {
+    /// `read_at` is the time at which HAProxy answered with `running`.
+    pub(super) async fn report_load(&mut self, apps: &Apps, model: &Model, running: &Running, read_at: Monotonic) {
+        // A proxy for stable addresses is no load balancer.
+        if self.parts.route.is_none() && self.load_meter.note(apps, model, running, read_at) {
+            let earlier = self.old_workers.sessions(self.parts.haproxy.master(), &self.status.old_workers).await;
+            self.parts.load_reports.send_replace(self.load_meter.finish_period(&earlier, read_at));
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! Decides which host names need a certificate from the ACME server, and when to order it.
+
+mod labels;
+mod problems;
+mod renewals;
+
+pub use renewals::{Issued, Renewals};
+
+pub(crate) use labels::check;
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,176 @@
+//! Sets, rolls back and removes secrets and configuration files, and deploys the apps and pods that use them.
+
+use super::{authorise::Intent, edit::Editor};
+use crate::{
+    app::PathId,
+    deployment::DeploymentId,
+    run_spec::RunSpec,
+    scheduler::{
+        Answer, Marathon, Refused,
+        stored::{self, Key},
+    },
+    secrets::{self, Content, Entry, Name, Rollout, Use, Version},
+};
+use access::Identity;
+use std::{collections::BTreeSet, sync::Arc};
+
+/// The most users that a refusal names.
+const USERS_NAMED_MAX: usize = 5;
+
+/// A change of a secret or configuration file.
+#[derive(Debug, Clone, PartialEq)]
+pub enum SecretChange {
+    Set(Content),
+    /// Make a kept version the current one; none: the one that the current version has replaced.
+    RollBack(Option<u32>),
+    Remove,
+}
+
+impl Marathon {
+    pub(super) fn change_secret(
+        &mut self,
+        caller: Option<&Identity>,
+        name: &Name,
+        change: SecretChange,
+        force: bool,
+    ) -> Result<Answer, Refused> {
+        match change {
+            SecretChange::Set(content) => self.set_secret(caller, name, content, force),
+            SecretChange::RollBack(to) => self.roll_back_secret(caller, name, to, force),
+            SecretChange::Remove => self.remove_secret(name),
+        }
+    }
+
+    fn set_secret(
+        &mut self,
+        caller: Option<&Identity>,
+        name: &Name,
+        content: Content,
+        force: bool,
+    ) -> Result<Answer, Refused> {
+        let mut entry = self.view.secrets.entries.get(name).map(|entry| Entry::clone(entry)).unwrap_or_default();
+        let current = self.view.secrets.content(name, None).ok();
+        let open = |content: &Content| self.config.secrets.open(name, content).ok();
+        if let Some((same, _)) = current.filter(|(_, old)| open(old).is_some_and(|old| Some(old) == open(&content))) {
+            return self.roll_out(caller, name, entry, same, force);
+        }
+        let (number, replaced) = (entry.last + 1, current.map(|(number, _)| number));
+        let principal = caller.map(|caller| caller.principal.to_string());
+        entry.last = number;
+        entry.versions.insert(number, Version { created: self.wall(), principal, replaced });
+        let mut needed: BTreeSet<u32> = self.uses_of(name).into_iter().map(|(_, version)| version).collect();
+        needed.extend(replaced.into_iter().chain([number]));
+        let surplus = entry.versions.len().saturating_sub(self.config.versions_kept);
+        let gone: Vec<u32> = entry.versions.keys().copied().filter(|one| !needed.contains(one)).take(surplus).collect();
+        entry.versions.retain(|one, _| !gone.contains(one));
+        let answer = self.roll_out(caller, name, entry, number, force)?;
+        self.outbox.put(&Key::SecretValue(name.clone(), number), content.0.to_vec());
+        self.view.secrets.contents.insert((name.clone(), number), content);
+        self.drop_contents(name, gone);
+        Ok(answer)
+    }
+
+    fn roll_back_secret(
+        &mut self,
+        caller: Option<&Identity>,
+        name: &Name,
+        to: Option<u32>,
+        force: bool,
+    ) -> Result<Answer, Refused> {
+        let entry = self.view.secrets.entry(name).map_err(Refused::NotFound)?.clone();
+        let to = to.or_else(|| entry.versions.get(&entry.current)?.replaced);
+        let to = to.ok_or_else(|| Refused::Conflict(format!("{} has no earlier version", name.in_words())))?;
+        self.view.secrets.content(name, Some(to)).map_err(Refused::NotFound)?;
+        match &entry.rollout {
+            // The instances that it has not replaced yet have the right value, and stay.
+            Some(Rollout { deployment, from }) if *from == to && self.view.deployments.contains_key(deployment) => {
+                self.end_deployment(caller, deployment, true)
+            }
+            _ => self.roll_out(caller, name, entry, to, force),
+        }
+    }
+
+    /// Makes a version the current one, and deploys it. A refusal changes nothing.
+    fn roll_out(
+        &mut self,
+        caller: Option<&Identity>,
+        name: &Name,
+        mut entry: Entry,
+        to: u32,
+        force: bool,
+    ) -> Result<Answer, Refused> {
+        if self.view.deployments.len() >= self.config.deployments_max {
+            return Err(Refused::TooManyDeployments);
+        }
+        let version = self.next_version();
+        let editor = Editor { view: &self.view, capabilities: &self.config.capabilities, version };
+        let root = editor.finalized(secrets::move_users(&self.view.root, name, to, version))?.root;
+        // A value can decide what a program does, so this needs the same permissions as any other change of the apps.
+        self.authorise(caller, Intent::Deploy { target: &root, force })?;
+        let deployment = self.deploy(caller, root, force, false)?;
+        if entry.current != to {
+            let from = Some(entry.current).filter(|from| entry.versions.contains_key(from));
+            entry.rollout = from.map(|from| Rollout { deployment: deployment.clone(), from });
+            entry.current = to;
+            self.put_secret(name, entry);
+        }
+        Ok(Answer::Deployed { deployment, version, created: None })
+    }
+
+    /// After the rollback of a deployment, the value that it rolled out is no longer the current one.
+    pub(crate) fn take_back_secret(&mut self, deployment: &DeploymentId) {
+        let found = self.view.secrets.entries.iter().find_map(|(name, entry)| {
+            let rollout = entry.rollout.as_ref().filter(|rollout| rollout.deployment == *deployment)?;
+            Some((name.clone(), Entry { current: rollout.from, rollout: None, ..Entry::clone(entry) }))
+        });
+        if let Some((name, entry)) = found {
+            self.put_secret(&name, entry);
+        }
+    }
+
+    fn remove_secret(&mut self, name: &Name) -> Result<Answer, Refused> {
+        let entry = self.view.secrets.entry(name).map_err(Refused::NotFound)?.clone();
+        let users: BTreeSet<PathId> = self.uses_of(name).into_iter().map(|(user, _)| user).collect();
+        if !users.is_empty() {
+            let named: Vec<&str> = users.iter().take(USERS_NAMED_MAX).map(PathId::as_str).collect();
+            let more = users.len() - named.len();
+            let more = if more == 0 { String::new() } else { format!(" and {more} more") };
+            return Err(Refused::Conflict(format!(
+                "{} is used by {}{more}; change or remove them first, and wait for that deployment",
+                name.in_words(),
+                named.join(", ")
+            )));
+        }
+        self.put_secret(name, Entry { last: entry.last, ..Entry::default() });
+        self.drop_contents(name, entry.versions.into_keys());
+        Ok(Answer::Done)
+    }
+
+    /// The users and their versions, also those that the rollback of a running deployment would bring back.
+    fn uses_of(&self, name: &Name) -> Vec<(PathId, u32)> {
+        let before = self.view.locks.keys().filter_map(|id| RunSpec::find(&self.view.deployment_of(id)?.original, id));
+        let uses = secrets::uses(&self.view.root).chain(before.flat_map(|spec| Use::all_of(&spec)));
+        uses.filter(|one| one.name == *name).map(|one| (one.user, one.version)).collect()
+    }
+
+    fn put_secret(&mut self, name: &Name, entry: Entry) {
+        self.outbox.put(&Key::Secret(name.clone()), stored::secret(&entry));
+        self.view.secrets.entries.insert(name.clone(), Arc::new(entry));
+    }
+
+    fn drop_contents(&mut self, name: &Name, versions: impl IntoIterator<Item = u32>) {
+        for version in versions {
+            self.outbox.remove(&Key::SecretValue(name.clone(), version));
+            self.view.secrets.contents.remove(&(name.clone(), version));
+        }
+    }
+}
+
+/// The secret or configuration file of which a stored object is a value.
+#[must_use]
+pub fn value_stored_under(key: &str) -> Option<Name> {
+    match Key::parse(key)? {
+        Key::SecretValue(name, _) => Some(name),
+        _ => None,
+    }
+}

@@ -1,0 +1,122 @@
+//! What the scheduler does by itself to keep apps in shape: autoscaling, one instance on every agent, and rebalancing.
+//!
+//! None of it is a deployment, so it never locks an app, and it adds no versions.
+
+mod autoscale;
+pub(crate) mod every_agent;
+mod moves;
+mod rebalance;
+
+pub use autoscale::Traffic;
+pub use moves::{MOVES_MAX, Move, Moves};
+pub use rebalance::Rebalancing;
+
+use crate::{
+    app::{AppDefinition, PathId, Timestamp},
+    deployment::Deployment,
+    run_spec::RunSpec,
+    scheduler::{
+        Body, Marathon, View,
+        stored::{self, Key},
+    },
+    scope::is_within,
+};
+use durable_core::dry_run::Scenario;
+use proto_types::time::Monotonic;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+const CHECK_EVERY: Duration = Duration::from_secs(1);
+
+/// The master's answer lists all agents, so it is only asked this often unless somebody waits for it.
+const AGENTS_EVERY: Duration = Duration::from_secs(5);
+
+/// The state that a new leader finds out again.
+#[derive(Debug, Default)]
+pub(crate) struct Scaling {
+    autoscaled: BTreeMap<PathId, autoscale::Load>,
+    cpu: autoscale::CpuUsage,
+    /// The apps that run on every agent. None: the agents are not counted yet.
+    every_agent: BTreeMap<PathId, Option<every_agent::Matching>>,
+    moving: BTreeMap<PathId, rebalance::Moving>,
+    checked: Monotonic,
+    agents_due: Monotonic,
+    agents_asked: Timestamp,
+}
+
+impl Marathon {
+    /// Notes how an app is scaled now, and brings its number of instances and its move up to date.
+    pub(crate) fn follow_scaling(&mut self, id: &PathId) {
+        let app = self.view.root.app(id).cloned();
+        if app.as_ref().is_some_and(|app| app.autoscale.is_some()) {
+            self.scaling.autoscaled.entry(id.clone()).or_default();
+        } else if self.scaling.autoscaled.remove(id).is_some() {
+            self.view.scaling.remove(id);
+        }
+        if let Some(app) = app.filter(|app| app.every_agent) {
+            self.follow_agents(&app);
+        } else if self.scaling.every_agent.remove(id).is_some() {
+            self.view.scaling.remove(id);
+        }
+        if self.view.failed_moves.contains_key(id) && self.view.locks.contains_key(id) {
+            self.view.failed_moves.remove(id);
+        }
+        self.advance_move(id);
+    }
+
+    pub(crate) fn watch_scaling(&mut self) {
+        let now = self.now.monotonic;
+        if !self.subscribed || now < self.scaling.checked + CHECK_EVERY {
+            return;
+        }
+        self.scaling.checked = now;
+        self.autoscale();
+        self.dirty.extend(self.scaling.moving.keys().cloned());
+        let needs_agents = !self.scaling.every_agent.is_empty() || self.is_rebalancing_due();
+        if needs_agents && now >= self.scaling.agents_due {
+            (self.scaling.agents_due, self.scaling.agents_asked) = (now + AGENTS_EVERY, self.wall());
+            let roles = self.roles().into_iter().collect();
+            self.outbox.push(Body::ListFreeResources { asked: self.wall(), roles });
+        }
+    }
+
+    /// The master has listed the active agents.
+    pub(crate) fn on_agents(&mut self, asked: Timestamp, scenario: &Scenario) {
+        // The answers to other questions lack the limits of some roles.
+        if asked == self.scaling.agents_asked {
+            self.count_agents(scenario);
+            self.begin_moves(scenario);
+        }
+    }
+
+    /// Changes an app's number of instances within its current version, also for the deployment that leads to it.
+    fn set_instances(&mut self, app: &AppDefinition, instances: u32) {
+        let (id, version) = (&app.id, app.version);
+        let app = Arc::new(AppDefinition { instances, ..app.clone() });
+        let bytes = stored::app(&app);
+        self.view.app_versions.entry(id.clone()).or_default().insert(version, Arc::clone(&app));
+        self.outbox.put(&Key::AppVersion(id.clone(), version), bytes.clone());
+        self.outbox.put(&Key::App(id.clone()), bytes);
+        let leads_to_it = |one: &&Arc<Deployment>| one.target.app(id).is_some_and(|target| target.version == version);
+        if let Some(mut deployment) = self.view.deployment_of(id).filter(leads_to_it).map(|one| Deployment::clone(one))
+        {
+            deployment.target.put_scaled_app(Arc::clone(&app));
+            self.view.deployments.insert(deployment.id.clone(), Arc::new(deployment));
+        }
+        self.view.root.put_scaled_app(app);
+    }
+}
+
+impl View {
+    /// Whether there is an app, pod or group at this path.
+    #[must_use]
+    pub fn has_path(&self, path: &PathId) -> bool {
+        RunSpec::find(&self.root, path).is_some() || self.root.group(path).is_some()
+    }
+
+    /// How the number and the places of an app's or pod's instances are chosen, with numbers.
+    pub(crate) fn explain_scaling(&self, id: &PathId, now: Timestamp) -> Vec<String> {
+        let requests = self.rebalancing.iter().filter(|(path, _)| is_within(id, path));
+        let own = self.scaling.get(id).into_iter().flatten().chain(self.failed_moves.get(id)).cloned();
+        own.chain(requests.map(|(path, request)| request.describe(path, now))).collect()
+    }
+}

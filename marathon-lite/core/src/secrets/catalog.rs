@@ -1,0 +1,82 @@
+//! All stored secrets and configuration files.
+
+use super::{Kind, Name};
+use crate::{app::Timestamp, deployment::DeploymentId};
+use imbl::OrdMap;
+use std::{collections::BTreeMap, fmt, sync::Arc};
+
+/// A value as it is stored. The server encrypts a secret before the core gets it.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Content(pub Arc<[u8]>);
+
+/// Cheap to clone.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Catalog {
+    pub(crate) entries: OrdMap<Name, Arc<Entry>>,
+    pub(crate) contents: OrdMap<(Name, u32), Content>,
+}
+
+/// One secret or configuration file. A removed one stays without versions, so that no number is used twice.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Entry {
+    pub current: u32,
+    pub versions: BTreeMap<u32, Version>,
+    /// The highest version that ever existed.
+    pub(crate) last: u32,
+    pub(crate) rollout: Option<Rollout>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Version {
+    pub created: Timestamp,
+    /// None: the caller needed no credential.
+    pub principal: Option<String>,
+    /// The version that was current before. A rollback returns to it.
+    pub replaced: Option<u32>,
+}
+
+/// The deployment with which the current version became current.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Rollout {
+    pub(crate) deployment: DeploymentId,
+    pub(crate) from: u32,
+}
+
+impl fmt::Debug for Content {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("Content")
+    }
+}
+
+impl Catalog {
+    /// Those of one kind, by path.
+    pub fn list(&self, kind: Kind) -> impl Iterator<Item = (&Name, &Entry)> {
+        let all = self.entries.iter().map(|(name, entry)| (name, &**entry));
+        all.filter(move |(name, entry)| name.kind == kind && !entry.versions.is_empty())
+    }
+
+    /// # Errors
+    /// A sentence that says that it does not exist.
+    pub fn entry(&self, name: &Name) -> Result<&Entry, String> {
+        let entry = self.entries.get(name).map(Arc::as_ref).filter(|entry| !entry.versions.is_empty());
+        entry.ok_or_else(|| {
+            format!("{} does not exist; create it with `proffer {} set`", name.in_words(), name.kind.word())
+        })
+    }
+
+    /// The number and the content of a version; none: of the current one.
+    ///
+    /// # Errors
+    /// A sentence that says what does not exist.
+    pub fn content(&self, name: &Name, version: Option<u32>) -> Result<(u32, &Content), String> {
+        let version = version.unwrap_or(self.entry(name)?.current);
+        let content = self.contents.get(&(name.clone(), version)).ok_or_else(|| {
+            let (word, path) = (name.kind.word(), &name.path);
+            format!(
+                "{} has no version {version}; `proffer {word} versions {path}` lists those that are kept",
+                name.in_words()
+            )
+        })?;
+        Ok((version, content))
+    }
+}

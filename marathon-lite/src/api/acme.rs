@@ -1,0 +1,23 @@
+//! `/v2/acme`: a load balancer reports which challenges it answers, and gets the certificates that it lacks.
+
+use super::{
+    Term,
+    request::{
+        call::{Answered, Call, ok},
+        errors::Failure,
+    },
+};
+use access::{Forbidden, Kind};
+
+pub(super) fn answer(term: &Term, call: &Call) -> Answered {
+    if call.method != "POST" {
+        return Err(Failure::method("POST"));
+    }
+    if call.caller.kind != Kind::Service && !call.caller.is_unchecked() {
+        let why = "only load balancers that have joined the cluster get the keys of certificates";
+        return Err(call.refuse(Forbidden(why.into())));
+    }
+    let report = serde_json::from_value(call.json()?)
+        .map_err(|error| Failure::argument(format!("the body is not a load balancer's report: {error}")))?;
+    ok(&term.certificates.exchange(report, crate::clock::timestamp()))
+}

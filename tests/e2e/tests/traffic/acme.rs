@@ -1,0 +1,120 @@
+//! Two load balancers get a certificate from a real ACME server, keep it while that is away, and get the next one.
+
+use anyhow::{Context, Result};
+use e2e::{
+    cluster::{Cluster, auth::logins_below, services::plan},
+    external::pebble::Pebble,
+    ports::{Ports, own_port},
+    require,
+    roles::{
+        balancer::{Balancer, web},
+        marathon::Marathon,
+    },
+    wait::until,
+};
+use nix::sys::signal::Signal;
+use reqwest::{Method, StatusCode};
+use serde_json::json;
+use std::{fs, path::Path, time::Duration};
+use tokio::process::Command;
+
+const HOST: &str = "web.org";
+
+/// The renewal begins after two thirds of it.
+const VALIDITY: Duration = Duration::from_secs(24);
+
+/// Waits until both load balancers serve the app with the same valid certificate, other than this one.
+async fn new_serial(pebble: &Pebble, balancers: &[Balancer; 2], old: &str) -> Result<String> {
+    until("both load balancers have the certificate", || async {
+        tokio::time::sleep(Duration::from_millis(200)).await;
+        let first = pebble.get(HOST, balancers[0].https).await.ok()?;
+        let second = pebble.get(HOST, balancers[1].https).await.ok()?;
+        (first == second && first.0 == "1\n" && first.1 != old).then_some(first.1)
+    })
+    .await
+}
+
+/// Waits until this is so of what `proffer status` prints.
+async fn status_shows(cluster: &Cluster, what: &str, is_so: impl Fn(&str) -> bool) -> Result<()> {
+    until(what, || async {
+        tokio::time::sleep(Duration::from_millis(500)).await;
+        let mut command = Command::new(cluster.binary());
+        command.arg("status").envs(cluster.auth.environment()).env("PROFFER_MASTER", &cluster.address);
+        let output = command.envs([logins_below(cluster.directory.path())]).output().await.ok()?;
+        let printed = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+        (!printed.is_empty() && is_so(&printed)).then_some(())
+    })
+    .await
+}
+
+async fn challenge(balancer: &Balancer, host: &str) -> Result<(StatusCode, String)> {
+    let url = format!("http://127.0.0.1:{}/.well-known/acme-challenge/a-token", balancer.http);
+    let client = reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build()?;
+    let answer = client.get(url).header("host", host).send().await?;
+    Ok((answer.status(), answer.text().await?))
+}
+
+fn contains(path: &Path, text: &str) -> bool {
+    match fs::read_dir(path) {
+        Ok(entries) => entries.flatten().any(|entry| contains(&entry.path(), text)),
+        Err(_) => path.is_file() && String::from_utf8_lossy(&fs::read(path).unwrap_or_default()).contains(text),
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_label_gets_a_certificate_that_outlasts_failures_and_is_renewed() -> Result<()> {
+    require!(Program("pebble"), Program("haproxy"));
+    let ports = Ports::claim()?;
+    let cluster = plan(1, &ports).start().await?;
+    let (directory, binary) = (cluster.directory.path(), cluster.binary());
+    let http = own_port()?;
+    let mut pebble = Pebble::start(directory, http, VALIDITY).await?;
+    let flags = pebble.flags();
+    let flags: Vec<&str> = flags.iter().map(String::as_str).collect();
+    let mut marathon = Marathon::start("marathon", directory, binary, &cluster.address, &flags).await?;
+    let second = directory.join("second");
+    fs::create_dir(&second)?;
+    let mut balancers = [
+        Balancer::start_at(directory, binary, &marathon.api.address, http).await?,
+        Balancer::start(&second, binary, &marathon.api.address).await?,
+    ];
+
+    let mut app = web("web", "1", 1);
+    app["labels"] = json!({"HAPROXY_0_VHOST": "*.web.org", "HAPROXY_0_ACME": "true",
+                           "HAPROXY_0_BIND_ADDR": "127.0.0.1", "HAPROXY_0_REDIRECT_TO_HTTPS": "true"});
+    app["portDefinitions"] = json!([{"port": own_port()?}]);
+    let (status, refusal) = marathon.api.ask(Method::POST, "/v2/apps", Some(&app)).await?;
+    assert!(status.is_client_error() && refusal.to_string().contains("HAPROXY_0_ACME"), "{refusal}");
+    app["labels"]["HAPROXY_0_VHOST"] = HOST.into();
+    marathon.api.post("/v2/apps", &app).await?;
+    new_serial(&pebble, &balancers, "").await?;
+    pebble.kill().await?;
+
+    let answer = challenge(&balancers[0], HOST).await?;
+    assert!(answer.1.starts_with("a-token."), "{answer:?}");
+    assert_eq!(challenge(&balancers[1], HOST).await?, answer);
+    assert_eq!(challenge(&balancers[1], "other.org").await?.0, StatusCode::SERVICE_UNAVAILABLE);
+    let report = json!({"hosts": {HOST: null}});
+    assert_eq!(marathon.api.ask(Method::POST, "/v2/acme", Some(&report)).await?.0, StatusCode::FORBIDDEN);
+
+    // The next leader knows the certificate, or it would not speak of a renewal.
+    marathon.restart().await?;
+    balancers[1].restart(Signal::SIGKILL).await?;
+    let warning = "/web cannot renew the certificate for web.org";
+    status_shows(&cluster, "the failed renewal is a problem", |printed| printed.contains(warning)).await?;
+    let old = pebble.serial(HOST, balancers[0].https).await?;
+    assert_eq!(pebble.serial(HOST, balancers[1].https).await?, old);
+
+    pebble.start_again().await?;
+    marathon.api.post("/v2/apps/web/restart?force=true", &json!({})).await?;
+    new_serial(&pebble, &balancers, &old).await?;
+    status_shows(&cluster, "the problem is gone", |printed| !printed.contains(warning)).await?;
+
+    let pem = fs::read_to_string(second.join("haproxy/acme/web.org.pem"))?;
+    let key = pem.lines().skip_while(|line| !line.contains("PRIVATE KEY")).nth(2).context("a key")?;
+    assert!(contains(&directory.join("marathon"), "shell/acme/certificates/web.org"));
+    for place in ["marathon", "marathon.log", "haproxy-gen.log"] {
+        assert!(!contains(&directory.join(place), key), "{place} has the key");
+    }
+    Ok(())
+}

@@ -1,0 +1,154 @@
+//! Stable addresses with `proffer up`, on a machine of a private network.
+
+use anyhow::{Context, Result, ensure};
+use e2e::{
+    binary::{Profile, proffer},
+    external::{
+        docker_engine::Engine,
+        image::{BUSYBOX, busybox},
+    },
+    process::{
+        Process,
+        descendants::KillOnDrop,
+        machine::{Machine, Network},
+    },
+    require,
+    wait::until,
+};
+use nix::sys::signal::Signal;
+use serde_json::json;
+use std::{fs, path::Path};
+
+const UP: &str = "\"$PROFFER\" up --dir cluster --port 15050 --marathon-port 18080 --batch-port 0 --dns-port 18053";
+
+/// Runs shell lines on a machine.
+struct Shell<'a> {
+    machine: &'a Machine,
+    home: &'a Path,
+}
+
+impl Shell<'_> {
+    fn start(&self, line: &str) -> Result<Process> {
+        let home = self.home.display();
+        let environment = [
+            ("PROFFER", proffer(Profile::Dev)?.display().to_string()),
+            ("PROFFER_MASTER", "127.0.0.1:15050".to_owned()),
+            ("PROFFER_MARATHON", "127.0.0.1:18080".to_owned()),
+            ("PROFFER_DNS_FORWARD", "none".to_owned()),
+            ("PROFFER_DOCKER_SOCKET", format!("{home}/engine/docker.sock")),
+            ("DOCKER_HOST", format!("unix://{home}/engine/docker.sock")),
+            ("XDG_CONFIG_HOME", format!("{home}/config")),
+        ];
+        let environment = environment.map(|(name, value)| (name.to_owned(), value));
+        let name = format!("command{}", fs::read_dir(self.home)?.count());
+        self.machine.start(&name, self.home, Path::new("sh"), &["-c".to_owned(), line.to_owned()], &environment)
+    }
+
+    async fn run(&self, line: &str) -> Result<String> {
+        let mut process = self.start(line)?;
+        ensure!(process.ended().await?.success(), "{line}: {}", process.printed());
+        Ok(process.printed().trim().to_owned())
+    }
+
+    /// Repeats a line until it succeeds and prints something.
+    async fn eventually(&self, line: &str) -> Result<String> {
+        until(line, async || self.run(line).await.ok().filter(|output| !output.is_empty())).await
+    }
+
+    async fn up(&self, prefix: &str) -> Result<Process> {
+        let up = self.start(&format!("exec {prefix} {UP}"))?;
+        let is_up = until("the cluster is up", async || up.printed().contains("Ctrl-C").then_some(()));
+        is_up.await.with_context(|| up.printed())?;
+        Ok(up)
+    }
+
+    /// Deploys an app and a pod, each with port 80 of its own name.
+    async fn deploy(&self) -> Result<()> {
+        let serve = |name: &str, port: &str| format!("echo {name} > index.html; exec /bin/busybox httpd -f -p ${port}");
+        let app = json!({"id": "/app", "cmd": serve("app", "PORT0"), "cpus": 0.1, "mem": 32,
+                         "labels": {"VIP_0": "/app:80"}});
+        let container = json!({
+            "name": "web", "resources": {"cpus": 0.1, "mem": 32},
+            "exec": {"command": {"shell": serve("pod", "ENDPOINT_HTTP")}},
+            "endpoints": [{"name": "unused", "hostPort": 0}, {"name": "http", "hostPort": 0, "labels": {"VIP_0": "/pod:80"}}],
+            "healthCheck": {"tcp": {"endpoint": "http"}, "intervalSeconds": 1, "delaySeconds": 0},
+        });
+        let pod = json!({"id": "/pod", "containers": [container]});
+        fs::write(self.home.join("apps.yaml"), format!("{app}\n---\n{pod}\n"))?;
+        self.run("\"$PROFFER\" apply -f apps.yaml").await.map(drop)
+    }
+
+    /// Waits until a name leads to its app, and returns the address.
+    async fn reach(&self, name: &str) -> Result<String> {
+        let address = self.eventually(&format!("dig @127.0.0.1 -p 18053 +short {name}.vip.proffer")).await?;
+        assert_eq!(self.eventually(&format!("curl -fsm 5 --noproxy '*' {address}")).await?, name);
+        Ok(address)
+    }
+
+    async fn has_route(&self) -> Result<bool> {
+        Ok(self.run("ip route show table all").await?.contains(".18.0.0/16"))
+    }
+}
+
+#[tokio::test]
+async fn stable_addresses_serve_processes_and_containers_of_their_machine() -> Result<()> {
+    require!(Root, Mounts, NetworkNamespaces, Program("haproxy"), Program("dockerd"), Program("iptables"));
+    let (network, directory) = (Network::enter()?, tempfile::tempdir()?);
+    let home = directory.path();
+    let _cleanup = KillOnDrop(home.to_owned());
+    let (machine, other) = (network.add(1, home).await?, network.add(2, home).await?);
+    let engine = Engine::start_on(&machine, &home.join("engine"), false).await?;
+    busybox(&engine.client()?).await?;
+    let shell = Shell { machine: &machine, home };
+    let mut up = shell.up("").await?;
+    shell.eventually("\"$PROFFER\" status | grep vip-proxy").await?;
+    assert!(!shell.has_route().await?, "no app has a stable address yet");
+
+    shell.deploy().await?;
+    let address = shell.reach("app").await?;
+    assert_ne!(shell.reach("pod").await?, address);
+    assert!(shell.has_route().await?);
+    let refusal = shell.run("! \"$PROFFER\" app add /thief cmd=true labels.VIP_0=/pod:81").await?;
+    assert!(refusal.contains("pod.vip of /thief already belongs to /pod"), "{refusal}");
+
+    shell.run("docker network create later").await?;
+    for network in ["bridge", "later"] {
+        let fetch = format!("docker run --rm --network {network} {BUSYBOX} wget -qO- {address}");
+        assert_eq!(shell.eventually(&fetch).await?, "app", "{network}");
+    }
+
+    let neighbour = Shell { machine: &other, home };
+    neighbour.run(&format!("ip route add {address} via {}", machine.address)).await?;
+    let code = neighbour.run(&format!("curl -sm 60 --noproxy '*' {address}; echo $?")).await?;
+    assert!(["52", "55", "56"].contains(&code.as_str()), "the proxy closes the connection, but curl says {code}");
+
+    shell.run("\"$PROFFER\" app rm /app && \"$PROFFER\" pod rm /pod").await?;
+    until("the route is gone", async || (!shell.has_route().await.ok()?).then_some(())).await?;
+    shell.deploy().await?;
+    assert_eq!(shell.reach("app").await?, address);
+    up.signal(Signal::SIGINT)?;
+    ensure!(up.ended().await?.success(), "{}", up.printed());
+    assert!(!shell.has_route().await?, "proffer up leaves no route behind");
+    Ok(())
+}
+
+#[tokio::test]
+async fn stable_addresses_are_on_loopback_without_the_capability() -> Result<()> {
+    require!(Root, Mounts, NetworkNamespaces, Program("haproxy"));
+    let (network, directory) = (Network::enter()?, tempfile::tempdir()?);
+    let home = directory.path();
+    let _cleanup = KillOnDrop(home.to_owned());
+    let machine = network.add(1, home).await?;
+    let shell = Shell { machine: &machine, home };
+    let without = "setpriv --bounding-set -net_admin --inh-caps -net_admin";
+    let up = shell.up(without).await?;
+    assert!(up.printed().contains("not from bridge networks"), "{}", up.printed());
+    shell.deploy().await?;
+    let address = shell.reach("app").await?;
+    assert!(address.starts_with("127.18.") && !shell.has_route().await?, "{address}");
+
+    // A second proxy must not share the address unnoticed.
+    let flags = "--stable-addresses 127.18.0.0/16 --dir second --listen 127.0.0.1:0 --stop-haproxy";
+    let _second = shell.start(&format!("exec {without} \"$PROFFER\" haproxy-gen {flags}"))?;
+    shell.eventually(&format!("\"$PROFFER\" status | grep -F 'port 80 of {address}'")).await.map(drop)
+}
