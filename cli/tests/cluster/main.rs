@@ -6,6 +6,7 @@ mod map;
 mod names;
 mod placement;
 mod releases;
+mod secrets;
 mod services;
 mod slurm;
 

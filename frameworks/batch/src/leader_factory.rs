@@ -44,10 +44,19 @@ impl LeaderFactory for BatchLeaderFactory {
         let operator = Operator::of(masters);
         let role = Role::new(&options.role).map_err(|error| Error::Framework(proffer_framework::Error::Role(error)))?;
         let accounting = self.accounting.clone();
-        let term =
-            Arc::new(Term { common, accounting, agents: Agents::new(operator.clone()), operator, role, derive_key });
+        let secrets = crate::secrets::SecretStore::of(&instance.member);
+        let term = Arc::new(Term {
+            common,
+            accounting,
+            agents: Agents::new(operator.clone()),
+            operator,
+            role,
+            secrets,
+            derive_key,
+        });
         let shell = BatchShell::new(options.instance.framework_name.clone(), crate::mail::Mailer::start(&options.mail));
         crate::restore::check(&term);
+        crate::secrets::supply(&term);
         if let Some(accounting) = &self.accounting {
             accounting.write_during(&term);
         }

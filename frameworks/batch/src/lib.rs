@@ -17,6 +17,7 @@ mod metrics;
 mod options;
 mod problem_detector;
 mod restore;
+mod secrets;
 mod term;
 
 pub use api::{openapi, routes};

@@ -21,6 +21,7 @@ pub(crate) struct Term {
     /// The role of all jobs.
     pub(crate) role: Role,
     pub(crate) agents: Agents,
+    pub(crate) secrets: crate::secrets::SecretStore,
     /// None: it is turned off.
     pub(crate) accounting: Option<Arc<Accounting>>,
     /// Makes the keys that clients get for steps.

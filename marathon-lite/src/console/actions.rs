@@ -66,8 +66,21 @@ pub(super) fn of_deployment(context: &PageContext<'_>, deployment: &Deployment) 
     Some(action.hidden("deployment", &deployment.id).command(format!("proffer deployment rollback {}", deployment.id)))
 }
 
+/// The button for canaries that wait for promotion. It needs the same permissions as [`of_deployment`].
+pub(super) fn promotion(deployment: &Deployment) -> Option<Action> {
+    deployment.progress.all_open().find(|(id, _)| deployment.awaits_promotion(id))?;
+    let action = Action::post("Promote", "/ui/actions/promote", "Ends the canary step, so that the upgrade goes on.");
+    let command = format!("proffer deployment promote {}", deployment.id);
+    Some(action.hidden("deployment", &deployment.id).command(command).main())
+}
+
 /// Answers `POST /ui/actions/{name}` with the way to the page that shows the result.
 pub(super) async fn carry_out(term: &Term, call: &Call, name: &str, fields: &Fields) -> Result<Response, Failure> {
+    if name == "promote" {
+        let id = DeploymentId(fields.required("deployment", "a deployment's id")?);
+        call.ask(term, Command::Promote(id.clone()), None).await?;
+        return Ok(go_to(&page_path(SubjectKind::Deployment, &id.0)));
+    }
     if name == "rollback-deployment" {
         let id = DeploymentId(fields.required("deployment", "a deployment's id")?);
         let shown = match call.ask(term, Command::EndDeployment { id: id.clone(), revert: true }, None).await? {

@@ -29,7 +29,10 @@ pub(super) async fn page(context: &PageContext<'_>, whole: &View, id: &str) -> R
             let stuck = view.stuck(deployment, context.now);
             let entry = Entry::Running { deployment, is_stuck: stuck.is_some() };
             let rollback = whole.deployments.get(&id).and_then(|whole| actions::of_deployment(context, whole));
-            let page = heading(context, page, entry).actions(rollback).section(context.problems(stuck));
+            let promote = rollback.as_ref().and_then(|_| actions::promotion(deployment));
+            let page = heading(context, page, entry)
+                .actions(promote.into_iter().chain(rollback))
+                .section(context.problems(stuck));
             page.section(running_steps(context, deployment)).section(facts(entry))
         }
         (None, Some(ended)) => {
@@ -79,6 +82,7 @@ fn running_steps(context: &PageContext<'_>, deployment: &Deployment) -> Section 
         deployment.steps.iter().enumerate().flat_map(|(step, all)| all.actions.iter().map(move |one| (step, one)));
     let state = |step: usize, action: &Action| match step.cmp(&deployment.current_step) {
         Ordering::Greater => (Tone::Off, "later"),
+        Ordering::Equal if deployment.awaits_promotion(&action.id) => (Tone::Busy, "waits for promotion"),
         Ordering::Equal if deployment.progress.open(&action.id).is_some() => (Tone::Busy, "running"),
         _ => (Tone::Good, "done"),
     };

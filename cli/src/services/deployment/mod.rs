@@ -1,4 +1,4 @@
-//! `proffer deployment`: lists, follows and rolls back deployments.
+//! `proffer deployment`: lists, follows, promotes and rolls back deployments.
 
 mod crash_loops;
 mod progress;
@@ -35,6 +35,8 @@ enum Action {
     Show(Show),
     /// Wait until a deployment has ended.
     Wait(Wait),
+    /// Let a deployment go on whose canaries wait for promotion.
+    Promote(Named),
     /// Revert a deployment's changes.
     Rollback(Rollback),
     /// Stop a deployment where it is, without reverting it.
@@ -124,6 +126,11 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             // One that nobody knows is not waited for.
             marathon.get(format!("deployments/{id}")).await?;
             wait::wait(&marathon, &id, limits, &mut interrupts, &[], &format!("deployment {id} is done")).await
+        }
+        Action::Promote(Named { marathon, id }) => {
+            marathon.client()?.ask(Request::new(Method::POST, format!("deployments/{id}/promote"))).await?;
+            eprintln!("deployment {id} is promoted; `proffer deployment wait {id}` follows it");
+            Ok(ExitCode::SUCCESS)
         }
         Action::Rollback(Rollback { wait, id }) => {
             let request = Request::new(Method::DELETE, format!("deployments/{id}"));

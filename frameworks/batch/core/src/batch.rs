@@ -82,6 +82,8 @@ pub struct View {
     pub agent_partitions: Arc<AgentPartitions>,
     /// The jobs that have not ended.
     pub(crate) unended: OrdSet<JobId>,
+    /// Those of them that lack the values of their secrets.
+    pub(crate) without_secrets: OrdSet<JobId>,
     /// What each user has used.
     pub(crate) shares: Shares,
     pub(crate) sends_mail: bool,
@@ -186,7 +188,11 @@ impl OfferPacing {
                 *self = Self { commands: 0, ticked: now };
                 true
             }
-            Input::Tick | Input::AgentPartitions(_) | Input::RestoreCheck(_) | Input::Accounted(_) => false,
+            Input::Secrets { .. }
+            | Input::Tick
+            | Input::AgentPartitions(_)
+            | Input::RestoreCheck(_)
+            | Input::Accounted(_) => false,
         }
     }
 }
@@ -218,6 +224,7 @@ impl Machine for Batch {
             Input::RestoreCheck(check) => self.on_restore_check(check),
             Input::Accounted(keys) => self.on_accounted(&keys),
             Input::AgentPartitions(partitions) => self.set_agent_partitions(partitions),
+            Input::Secrets { job, values } => self.on_secrets(job, values),
             Input::Tick => self.on_tick(),
         }
         self.propagate_changes();

@@ -26,6 +26,11 @@ pub enum Input {
     Accounted(Vec<crate::accounting::RecordKey>),
     /// The partitions that the cluster's agents define, by the master's list.
     AgentPartitions(AgentPartitions),
+    /// The values of a job's secrets and configuration files, or why they cannot be fetched.
+    Secrets {
+        job: JobId,
+        values: Result<crate::SecretValues, String>,
+    },
     /// Time passes; several times a second.
     Tick,
 }

@@ -250,7 +250,8 @@ pub(crate) async fn submit(
     Query(Submitter { user, request_id }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
-    let spec = read_spec(body)?;
+    let mut spec = read_spec(body)?;
+    term.secrets.pin(&caller.0, &mut spec).await?;
     term.await_restore_check().await;
     super::policy::learn_partitions(&term, &spec).await;
     // Each user has ids of their own.

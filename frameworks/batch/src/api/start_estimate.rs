@@ -31,7 +31,8 @@ pub(super) async fn answer(
     Query(Submitter { user, .. }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<StartEstimate>, Failure> {
-    let spec = read_spec(body)?;
+    let mut spec = read_spec(body)?;
+    term.secrets.pin(&caller.0, &mut spec).await?;
     super::policy::learn_partitions(&term, &spec).await;
     let owner = caller.0.owner_of_submission(&term.view(), &user);
     let internal = |why: String| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, why);

@@ -282,10 +282,14 @@ pub(crate) fn upgrade_strategy(strategy: &UpgradeStrategy) -> Value {
 pub(super) fn canary_steps(steps: &[CanaryStep]) -> Value {
     let step = |step: &CanaryStep| {
         let pause = seconds(step.pause);
-        match step.size {
+        let mut out = match step.size {
             CanarySize::Instances(instances) => json!({"instances": instances, "pauseSeconds": pause}),
             CanarySize::Share(share) => json!({"share": number(share), "pauseSeconds": pause}),
+        };
+        if step.manual {
+            out["waitForPromotion"] = true.into();
         }
+        out
     };
     steps.iter().map(step).collect()
 }

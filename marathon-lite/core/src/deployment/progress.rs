@@ -135,6 +135,26 @@ impl Deployment {
         self.progress = Progress::of(self.progress.open.iter().map(|(id, open)| (id.clone(), resumed(open))));
     }
 
+    /// Whether the new instances of an app's canary step serve, and only a person can end the step.
+    #[must_use]
+    pub fn awaits_promotion(&self, id: &PathId) -> bool {
+        let is_manual = |canary: Canary| {
+            let wanted = RunSpec::find(&self.target, id);
+            wanted.is_some_and(|spec| {
+                spec.upgrade_strategy().canary_steps.get(canary.step).is_some_and(|step| step.manual)
+            })
+        };
+        self.progress.open(id).is_some_and(|open| open.canary.good_since.is_some() && is_manual(open.canary))
+    }
+
+    /// Ends an app's canary step. Its progress deadline begins again.
+    pub(crate) fn promote(&mut self, id: &PathId, now: Timestamp) {
+        if let Some(open) = self.progress.open.get_mut(id) {
+            open.canary = Canary { step: open.canary.step + 1, good_since: None };
+            open.progressed_at = now;
+        }
+    }
+
     /// An action has stopped waiting for run-once apps. The wait does not count for its progress deadline.
     pub fn restart_deadline(&mut self, id: &PathId, now: Timestamp) {
         if let Some(open) = self.progress.open.get_mut(id) {

@@ -48,6 +48,7 @@ impl View {
         let mut reasons: Vec<String> = cause.into_iter().collect();
         reasons
             .extend(self.awaited.get(id).map(|other| format!("waiting until the run-once app {other} has succeeded")));
+        reasons.extend(self.awaited_promotion(id));
         let is_held = all.is_empty() && self.awaits_release(&spec);
         reasons.extend(
             is_held.then(|| "it was restored from a backup, and waits for `proffer backup release`".to_owned()),
@@ -112,6 +113,11 @@ impl View {
 }
 
 impl View {
+    fn awaited_promotion(&self, id: &PathId) -> Option<String> {
+        let deployment = &self.deployment_of(id).filter(|one| one.awaits_promotion(id))?.id;
+        Some(format!("the canary is in service, and waits for `proffer deployment promote {deployment}`"))
+    }
+
     /// Of an app that runs to its end: how many runs succeeded, and how many failed for the last time.
     #[must_use]
     pub fn ended_runs(&self, spec: &RunSpec) -> Option<(u32, u32)> {

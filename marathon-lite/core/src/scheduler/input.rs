@@ -98,6 +98,8 @@ pub enum Command {
         /// Whether what it changed is changed back.
         revert: bool,
     },
+    /// Let the canaries of a deployment go on that wait for it.
+    Promote(DeploymentId),
     /// A load balancer says how much traffic it sends to apps.
     ReportTraffic { balancer: String, apps: std::collections::BTreeMap<PathId, super::Traffic> },
     /// Spread the apps and pods at or below a path evenly. Without a limit: stop doing that.

@@ -15,6 +15,7 @@ mod make_room;
 mod migrations;
 mod permissions;
 mod problems;
+mod promotions;
 mod requests;
 mod reservations;
 mod resident_pods;

@@ -133,6 +133,7 @@ fn deployments_that_change_apps_of_others_go_on() {
     let too_large = |id| with(app(id), json!({"cpus": 100}));
     let id = world.deploy(Edit::Apply(json!({"apps": [too_large("/shop/web"), too_large("/bank/web")]})));
     world.caller = joe;
+    assert_lacks(&mut world, Command::Promote(id.clone()), "deploy:/bank/web");
     for revert in [false, true] {
         assert_lacks(&mut world, Command::EndDeployment { id: id.clone(), revert }, "deploy:/bank/web");
     }

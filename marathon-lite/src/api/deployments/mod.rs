@@ -34,6 +34,11 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
         ("GET", [id]) => single(&call.view(term), &DeploymentId((*id).to_owned())),
         ("DELETE", [id]) => end(term, call, DeploymentId((*id).to_owned())).await,
         (_, [_]) => Err(Failure::method("GET, HEAD, DELETE")),
+        ("POST", [id, "promote"]) => {
+            call.ask(term, Command::Promote(DeploymentId((*id).to_owned())), None).await?;
+            Ok(StatusCode::NO_CONTENT.into_response())
+        }
+        (_, [_, "promote"]) => Err(Failure::method("POST")),
         _ => Err(Failure::no_such_address()),
     }
 }

@@ -34,6 +34,7 @@ pub(crate) fn describe(caller: &Caller, command: &Command) {
                 caller.set_audit_action("cancel deployment");
             }
         }
+        Command::Promote(id) => caller.set_audit_object(id),
         Command::Secret { name, .. } => caller.set_audit_object(&name.path),
         Command::ReportTraffic { balancer, .. } => caller.set_audit_object(balancer),
         Command::Rebalance { path, .. } => caller.set_audit_object(path),

@@ -1,6 +1,7 @@
 //! The cluster under test with its apps, and the state to which it has to return after each operation.
 
 use crate::{
+    changes::SETTINGS,
     jobs::Jobs,
     machine::Machine,
     record::Record,
@@ -77,7 +78,11 @@ impl Cluster {
         eventually(async || cluster.expect_all_servers().await).await?;
         cluster.certificate = cluster.new_certificate().await?;
         cluster.install_certificate(&cluster.certificate)?;
-        cluster.add_app("web", "instances=2 labels.HAPROXY_0_SSL_CERT=/etc/ssl/private/web.pem").await?;
+        for kind in ["secret", "config"] {
+            cluster.set(kind, "first").await?;
+        }
+        let fields = format!("instances=2 labels.HAPROXY_0_SSL_CERT=/etc/ssl/private/web.pem {SETTINGS}");
+        cluster.add_app("web", &fields).await?;
         // Its connection never ends by itself, so each stop takes the whole drain time.
         cluster.add_app("stream", "labels.PROFFER_DRAIN_SECONDS=1").await?;
         Ok(cluster)

@@ -4,6 +4,7 @@
 //! random order. `PROFFER_OPERATIONS_SEED` chooses the seed, and `PROFFER_OPERATIONS_MINUTES` adds rounds until that
 //! time is over. A failed run keeps its directory, with the logs of all machines.
 
+mod changes;
 mod cluster;
 mod faults;
 mod jobs;
@@ -29,6 +30,9 @@ use tokio::time::{Interval, MissedTickBehavior};
 enum Operation {
     Deploy,
     Scale,
+    Autoscale,
+    Rebalance,
+    ChangeConfiguration,
     AddOrRemoveApp,
     Drain,
     Maintenance,
@@ -42,9 +46,12 @@ enum Operation {
 }
 
 impl Operation {
-    const ALL: [Self; 12] = [
+    const ALL: [Self; 15] = [
         Self::Deploy,
         Self::Scale,
+        Self::Autoscale,
+        Self::Rebalance,
+        Self::ChangeConfiguration,
         Self::AddOrRemoveApp,
         Self::Drain,
         Self::Maintenance,
@@ -62,6 +69,9 @@ impl Operation {
         match self {
             Self::Deploy => cluster.deploy().await,
             Self::Scale => cluster.scale((cluster.instances + random.random_range(0..3)) % 4 + 1).await,
+            Self::Autoscale => cluster.autoscale().await,
+            Self::Rebalance => cluster.rebalance().await,
+            Self::ChangeConfiguration => cluster.change_configuration().await,
             Self::AddOrRemoveApp => cluster.add_or_remove_app().await,
             Self::Drain => cluster.empty_agents(false).await,
             Self::Maintenance => cluster.empty_agents(true).await,

@@ -23,8 +23,9 @@ use crate::{
     report::{arguments::plain_failure, format::notation::moment},
 };
 use batch_core::{
-    ANONYMOUS, CallerIdentity, JobId, Spec, StartEstimate, Starts, Submitted,
+    ANONYMOUS, CallerIdentity, JobId, SECRET_VARIABLES, Spec, StartEstimate, Starts, Submitted,
     slurm::{PARTITION, Variables, hostlist, is_credential},
+    spec::Source,
 };
 use batch_steps::process::inherited;
 use nix::unistd::{Uid, User};
@@ -50,6 +51,14 @@ impl Submission {
     /// The job of `proffer job submit`. `words` are a program or the path of `script`, and arguments.
     pub fn of_proffer(options: JobOptions, words: Vec<String>, script: Option<String>) -> Result<Self, Failure> {
         Self::new(Tool::Submit, options, words, script, &inherited::variables())
+    }
+
+    /// The same job with these variables and files from stored secrets and configuration files.
+    #[must_use]
+    pub fn with_secrets(mut self, variables: &[(String, Source)], files: &[(String, Source)]) -> Self {
+        self.spec.secret_environment.extend(variables.iter().cloned());
+        self.spec.secret_files.extend(files.iter().cloned());
+        self
     }
 
     /// The job of any tool, for a submitter with these variables.
@@ -90,6 +99,12 @@ impl Submission {
         add_command(&mut spec, words);
         let mut notes = warnings::of_job(&spec, &options, is_wrapped)?;
         notes.extend(mail_note);
+        spec.environment.remove(SECRET_VARIABLES);
+        for name in own.get(SECRET_VARIABLES).into_iter().flat_map(|names| names.split(',')) {
+            if spec.environment.get(name) == own.get(name) && spec.environment.remove(name).is_some() {
+                notes.push(format!("{name} is not passed to the job, because it comes from a secret"));
+            }
+        }
         let tokens = spec.environment.extract_if(.., |name, _| is_credential(name));
         notes.extend(
             tokens.map(|(name, _)| format!("{name} is not passed to the job, because credentials must not be stored")),

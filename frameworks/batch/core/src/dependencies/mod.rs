@@ -77,6 +77,7 @@ impl Batch {
     fn index(&mut self, id: JobId) {
         let is_indexed = self.dependencies.indexed.contains(&id);
         let Some(job) = self.job(id).filter(|job| job.is_over() == is_indexed).cloned() else { return };
+        self.track_secrets(&job);
         if is_indexed {
             self.dependencies.remove(&job);
             self.view.unended.remove(&id);
@@ -120,6 +121,7 @@ impl Job {
         let is_due = self.spec.begin_ms.is_none_or(|begin| begin <= now_ms) && self.spec.schedule.is_none();
         is_due
             && !self.spec.held
+            && !self.lacks_secrets()
             && !self.ready.is_empty()
             && self.free_array_slots() > 0
             && self.unmet_dependency().is_none()

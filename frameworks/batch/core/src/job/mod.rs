@@ -62,6 +62,8 @@ pub struct Job {
     pub(crate) chain_length: ChainLength,
     /// How many of its active elements share the resources of another one: all but one of each chain.
     pub(crate) chained: u32,
+    /// The values of its secrets, or why they are missing. None: it needs none, or they were not fetched yet.
+    pub(crate) secrets: Option<Result<crate::SecretValues, String>>,
     /// What its elements need.
     pub(crate) shape: Arc<Shape>,
     /// Its dependencies with their states, the worst first.
@@ -180,6 +182,7 @@ impl Job {
             only_waited: 0,
             chain_length: ChainLength::default(),
             chained: 0,
+            secrets: None,
             shape,
             dependencies: OrdSet::new(),
             predecessor: None,

@@ -35,6 +35,7 @@ impl Spec {
             return wrong("dependency", &message);
         }
         self.check_names()?;
+        self.check_secrets()?;
         if let Some(Err(invalid)) = self.mail.as_ref().map(Mail::check) {
             return wrong("mail", &invalid.to_string());
         }

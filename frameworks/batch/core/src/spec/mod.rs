@@ -10,6 +10,7 @@ mod names;
 mod pieces;
 mod schedule;
 mod script;
+mod secrets;
 mod strategy;
 
 pub use array::{Array, ELEMENTS_MAX, InvalidArray};
@@ -20,6 +21,7 @@ pub use mail::{InvalidMail, Mail, MailType};
 pub use schedule::{InvalidSchedule, Schedule};
 pub(crate) use script::PLACEHOLDER;
 pub use script::SCRIPT_BYTES_MAX;
+pub use secrets::Source;
 pub use strategy::JobStrategy;
 
 use crate::slurm::{Memory, Slurm};
@@ -51,6 +53,15 @@ pub struct Spec {
     pub starts: Option<Starts>,
     /// Environment variables by name. Default: none.
     pub environment: BTreeMap<String, String>,
+    /// Variables with the values of stored secrets or configuration files: by name, a source such as `secret:/shop/pw` or
+    /// `config:/shop/job.conf@3`. A source without a version gets the current one at submission. Default: none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, String>)]
+    pub secret_environment: BTreeMap<String, Source>,
+    /// Files with such values: by path, a source. A relative path is in the task's sandbox. Default: none.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    #[schema(value_type = BTreeMap<String, String>)]
+    pub secret_files: BTreeMap<String, Source>,
     /// The working directory on the agents. Default: the task's sandbox.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub directory: Option<String>,
@@ -191,6 +202,8 @@ impl Default for Spec {
             script: None,
             starts: None,
             environment: BTreeMap::new(),
+            secret_environment: BTreeMap::new(),
+            secret_files: BTreeMap::new(),
             directory: None,
             output: None,
             error: None,

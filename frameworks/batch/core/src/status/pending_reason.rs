@@ -45,6 +45,10 @@ impl View {
         if job.ready.is_empty() {
             return Some(retried(job, now));
         }
+        if job.lacks_secrets() {
+            let why = job.secrets_failure().unwrap_or("they are being fetched");
+            return Some(format!("it waits for its secrets and configuration files: {why}"));
+        }
         if !self.subscribed {
             return Some("no leading master can be reached".to_owned());
         }

@@ -68,6 +68,8 @@ impl Batch {
         let (job, first) = (self.view.jobs.get(&id.job)?, chain.map(|(first, _)| first));
         let grown = job.has_grown(id.index).then(|| Job { spec: job.spec_of(id.index), ..Job::clone(job) });
         let job = grown.as_ref().unwrap_or(job);
+        let with_secrets = job.with_secret_variables();
+        let job = with_secrets.as_ref().unwrap_or(job);
         let fresh = Element::new(self.now.wall.0);
         let before = self.element(id).unwrap_or(&fresh);
         let element = Element {

@@ -77,6 +77,7 @@ impl Attempt<'_> {
             None => Command { environment: environment::environment(self, rank), ..command_line::command(self, rank) },
         };
         command.user.clone_from(&spec.run_as);
+        command.uris.extend(self.job.secret_files());
         let grace = spec.kill_grace_seconds.map(Duration::from_secs);
         let mut task = TaskInfo {
             id: id.task(spec.array.is_some()),

@@ -20,6 +20,7 @@ mod preemption;
 mod problems;
 mod reservations;
 mod restores;
+mod secrets;
 mod slurm;
 mod start_estimates;
 mod strategies;

@@ -24,6 +24,8 @@ pub struct CanaryStep {
     pub size: CanarySize,
     /// `pauseSeconds`: how long they must stay healthy before the next step.
     pub pause: Duration,
+    /// `waitForPromotion`: the next step only begins when somebody promotes the deployment.
+    pub manual: bool,
 }
 
 /// How many of the instances are new.

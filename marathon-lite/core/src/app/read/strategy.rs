@@ -87,6 +87,10 @@ fn canary_step(item: &Item<'_>) -> Option<CanaryStep> {
     let instances = fields.read("instances", |item| item.whole(1..=i32::MAX as u64));
     let share = fields.read("share", |item| item.number(0.001..=1.0));
     let pause = fields.read("pauseSeconds", Item::seconds).unwrap_or_default();
+    let manual = fields.read("waitForPromotion", Item::flag).unwrap_or(false);
+    if manual && !pause.is_zero() {
+        item.refuse("must have either 'pauseSeconds' or 'waitForPromotion', not both");
+    }
     let size = match (fields.get("instances").is_some(), fields.get("share").is_some()) {
         (true, false) => CanarySize::Instances(u32::try_from(instances?).unwrap_or(u32::MAX)),
         (false, true) => CanarySize::Share(share?),
@@ -95,7 +99,7 @@ fn canary_step(item: &Item<'_>) -> Option<CanaryStep> {
             return None;
         }
     };
-    Some(CanaryStep { size, pause })
+    Some(CanaryStep { size, pause, manual })
 }
 
 /// What Marathon reserves for the executor of each instance; it says so of every pod. Here tasks do not pay for their

@@ -24,7 +24,7 @@ impl Canary {
                 return Self { good_since: None, ..canary };
             }
             let since = canary.good_since.unwrap_or(now);
-            if now.since(since) < step.pause {
+            if step.manual || now.since(since) < step.pause {
                 return Self { good_since: Some(since), ..canary };
             }
             canary = Self { step: canary.step + 1, good_since: None };
@@ -45,6 +45,7 @@ impl Canary {
         let (number, of) = (self.step + 1, steps.len());
         let size = count(step.size.of(instances).into(), "new instance");
         Some(match self.good_since {
+            Some(_) if step.manual => format!("canary step {number} of {of}: waiting for promotion with {size}"),
             Some(since) => {
                 let until = since.after(step.pause);
                 format!("canary step {number} of {of}: pausing with {size} until {until}")
@@ -66,7 +67,7 @@ mod tests {
 
     #[test]
     fn each_step_is_held_as_long_as_it_says() {
-        let step = |size, seconds| CanaryStep { size, pause: Duration::from_secs(seconds) };
+        let step = |size, seconds| CanaryStep { size, pause: Duration::from_secs(seconds), manual: false };
         let steps = [step(CanarySize::Instances(1), 60), step(CanarySize::Share(0.25), 30)];
         let canary = Canary::default().observed(&steps, 10, 0, at(0));
         assert_eq!((canary, canary.limit(&steps, 10)), (Canary::default(), Some(1)));
@@ -87,7 +88,7 @@ mod tests {
 
     #[test]
     fn steps_without_a_pause_are_passed_at_once() {
-        let step = |count| CanaryStep { size: CanarySize::Instances(count), pause: Duration::ZERO };
+        let step = |count| CanaryStep { size: CanarySize::Instances(count), pause: Duration::ZERO, manual: false };
         let steps = [step(1), step(2), step(4)];
         assert_eq!(Canary::default().observed(&steps, 10, 3, at(1)), Canary { step: 2, good_since: None });
     }

@@ -44,6 +44,9 @@ impl Deployment {
             // The drain stops them when their replacements serve.
             views.retain(|view| !view.leaving);
         }
+        let mut strategy = wanted.upgrade_strategy().clone();
+        // Nobody may be there to promote an automatic rollback.
+        strategy.canary_steps.iter_mut().for_each(|step| step.manual &= !self.is_rollback);
         Some(match open.kind {
             ActionKind::StartApplication => Decision::finished(),
             ActionKind::StopApplication => stop(&views),
@@ -54,7 +57,7 @@ impl Deployment {
                 views: &views,
             }),
             ActionKind::RestartApplication => replace(&Replace {
-                strategy: wanted.upgrade_strategy(),
+                strategy: &strategy,
                 instances: wanted.instances(),
                 instances_before: RunSpec::find(&self.original, id).map_or(0, |before| before.instances()),
                 resident: wanted.is_resident(),

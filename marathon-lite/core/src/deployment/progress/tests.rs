@@ -104,7 +104,7 @@ fn apps_without_a_deadline_wait_for_ever() {
 
 #[test]
 fn the_pause_of_a_careful_step_is_no_lack_of_progress() {
-    let step = CanaryStep { size: CanarySize::Instances(1), pause: Duration::from_secs(1000) };
+    let step = CanaryStep { size: CanarySize::Instances(1), pause: Duration::from_secs(1000), manual: false };
     let mut deployment = restart(UpgradeStrategy { canary_steps: vec![step], ..UpgradeStrategy::of_services() });
     let seconds = |seconds: u64| 1000 + seconds * 1000;
     assert_eq!(decide(&mut deployment, "/a", &mixed("RRRR", ""), seconds(0)).1.launch, 1);

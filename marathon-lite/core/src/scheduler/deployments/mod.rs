@@ -3,4 +3,5 @@
 pub(crate) mod dependencies;
 pub(crate) mod deploy;
 pub(crate) mod ended;
+mod promote;
 pub(crate) mod versions;

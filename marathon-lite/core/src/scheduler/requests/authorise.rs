@@ -55,6 +55,10 @@ impl Marathon {
             Command::TakenOut { task, .. } => may_end(task)?,
             Command::KillInstances { instances, .. } => instances.iter().try_for_each(may_end)?,
             Command::EndDeployment { id, .. } => self.may_cancel(caller, id)?,
+            Command::Promote(id) => {
+                let mut actions = self.view.deployments.get(id).into_iter().flat_map(|deployment| deployment.actions());
+                actions.try_for_each(|action| deploys(caller, &action.id))?;
+            }
             Command::Secret { name, .. } => deploys(caller, &name.path)?,
             Command::ReportTraffic { .. } if is_balancer(caller) => return Ok(()),
             Command::ReportTraffic { .. } => caller.require(&Permission::Operate)?,

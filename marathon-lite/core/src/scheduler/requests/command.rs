@@ -33,6 +33,7 @@ impl Marathon {
             }
             Command::TakenOut { task, balancer, balancers } => self.taken_out(&task, &balancer, balancers),
             Command::EndDeployment { id, revert } => self.end_deployment(caller, &id, revert),
+            Command::Promote(id) => self.promote(&id),
             Command::Secret { name, change, force } => self.change_secret(caller, &name, change, force),
             Command::ReportTraffic { balancer, apps } => Ok(self.on_traffic(&balancer, apps)),
             Command::Rebalance { path, max_per_hour } => self.rebalance(&path, max_per_hour),

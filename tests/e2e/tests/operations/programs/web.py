@@ -1,4 +1,4 @@
-"""A web site that answers with its task's id. /stream repeats the id for ever.
+"""A web site that answers with its task's id. /stream repeats the id for ever, and /settings shows two variables.
 
 It creates a file with that name in the given directory when it is told to stop.
 """
@@ -13,15 +13,17 @@ from pathlib import Path
 
 TASK = os.environ["MESOS_TASK_ID"]
 LINE = f"{TASK}\n".encode()
+SETTINGS = " ".join(os.environ.get(name, "") for name in ("SECRET", "CONFIG")).encode()
 
 
 class Handler(BaseHTTPRequestHandler):
     def do_GET(self):
+        body = SETTINGS if self.path == "/settings" else LINE
         self.send_response(200)
         if self.path != "/stream":
-            self.send_header("Content-Length", str(len(LINE)))
+            self.send_header("Content-Length", str(len(body)))
         self.end_headers()
-        self.wfile.write(LINE)
+        self.wfile.write(body)
         while self.path == "/stream":
             time.sleep(0.5)
             self.wfile.write(LINE)

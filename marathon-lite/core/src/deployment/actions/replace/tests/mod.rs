@@ -197,8 +197,8 @@ fn the_order_of_killing_follows_the_kill_selection() {
 fn careful_steps_hold_the_rest_back() {
     let pause = Duration::from_secs(60);
     let canary_steps = vec![
-        CanaryStep { size: CanarySize::Instances(1), pause },
-        CanaryStep { size: CanarySize::Share(0.5), pause: Duration::ZERO },
+        CanaryStep { size: CanarySize::Instances(1), pause, manual: false },
+        CanaryStep { size: CanarySize::Share(0.5), pause: Duration::ZERO, manual: false },
     ];
     let strategy = UpgradeStrategy { canary_steps, ..UpgradeStrategy::new(0.5, 0.0) };
     let at = |letters: &str, canary: Canary, seconds: u64| {
@@ -224,7 +224,7 @@ fn careful_steps_hold_the_rest_back() {
 
 #[test]
 fn careful_steps_hold_back_what_is_added_too() {
-    let step = CanaryStep { size: CanarySize::Instances(1), pause: Duration::from_secs(60) };
+    let step = CanaryStep { size: CanarySize::Instances(1), pause: Duration::from_secs(60), manual: false };
     let strategy = UpgradeStrategy { canary_steps: vec![step], ..UpgradeStrategy::new(1.0, 1.0) };
     let views = views("HH");
     assert_eq!(reported(&replace(&Replace { instances_before: 2, ..input(&strategy, 6, &views) })), "kill [] launch 1");

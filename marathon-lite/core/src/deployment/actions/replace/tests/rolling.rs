@@ -117,7 +117,11 @@ fn happening() -> impl Strategy<Value = Happening> {
 fn strategies() -> impl Strategy<Value = (UpgradeStrategy, bool)> {
     let share = prop_oneof![Just(0.0), Just(0.5), Just(1.0), 0.0..=1.0f64];
     let size = prop_oneof![(1..12u32).prop_map(CanarySize::Instances), (0.001..=1.0f64).prop_map(CanarySize::Share)];
-    let step = (size, 0..20u64).prop_map(|(size, seconds)| CanaryStep { size, pause: Duration::from_secs(seconds) });
+    let step = (size, 0..20u64).prop_map(|(size, seconds)| CanaryStep {
+        size,
+        pause: Duration::from_secs(seconds),
+        manual: false,
+    });
     let steps = prop_oneof![3 => Just(Vec::new()), 1 => proptest::collection::vec(step, 1..3)];
     (share.clone(), share, steps, any::<bool>()).prop_map(|(minimum, over, canary_steps, resident)| {
         let over = if resident { 0.0 } else { over };

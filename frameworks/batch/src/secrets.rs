@@ -1,0 +1,122 @@
+//! Fetches the secrets and configuration files of jobs from marathon-lite.
+
+use crate::{api::Failure, driver::Message, term::Term};
+use axum::http::{Method, StatusCode};
+use base64::{Engine, prelude::BASE64_STANDARD};
+use batch_core::{Caller, Input, Refused, SecretValues, Spec, spec::Source};
+use membership::Member;
+use proffer_client::{
+    api_address::ApiAddress,
+    discovery::{Instances, Wanted},
+    framework_api::Servers,
+};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+    time::Duration,
+};
+use tokio::time::{sleep, timeout};
+
+/// The longest wait for one value. It is shorter than a submitter's wait for the answer.
+const TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The pause after a pass over the waiting jobs, in which the core takes in the values.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// The same if a value could not be fetched.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The cluster's marathon-lite, as the masters list it.
+pub(crate) struct SecretStore(Servers);
+
+impl SecretStore {
+    pub(crate) fn of(member: &Member) -> Self {
+        let wanted = Wanted { role: "marathon", name: "marathon".to_owned(), ..Wanted::default() };
+        Self(Servers::of(Instances::new(wanted, member.discovery())))
+    }
+
+    /// Checks the sources of a submission with the caller's permissions, and gives each one its version.
+    pub(crate) async fn pin(&self, caller: &Caller, spec: &mut Spec) -> Result<(), Failure> {
+        if spec.sources().next().is_none() {
+            return Ok(());
+        }
+        spec.check_secrets().map_err(Refused::from)?;
+        caller.require_sources(spec)?;
+        let mut values = SecretValues::default();
+        for source in spec.secret_environment.values_mut().chain(spec.secret_files.values_mut()) {
+            let (version, value) = Box::pin(self.fetch(source)).await?;
+            source.version = Some(version);
+            values.0.insert(source.clone(), value);
+        }
+        Ok(values.check(spec).map_err(Refused::from)?)
+    }
+
+    async fn fetch(&self, source: &Source) -> Result<(u32, Arc<[u8]>), Failure> {
+        let failed = |why: &str| Failure::unavailable(format!("cannot get {source} from marathon-lite: {why}"));
+        let url = |server: &ApiAddress| {
+            let path = format!("/v2/{}-values{}", source.kind(), source.path());
+            let mut url = server.at(&path).unwrap_or_else(|_| server.url().clone());
+            url.set_query(source.version.map(|version| format!("version={version}")).as_deref());
+            url
+        };
+        let answer = timeout(TIMEOUT, self.0.ask(&Method::GET, url, None)).await;
+        let answer = answer.map_err(|_| failed("it does not answer"))?.map_err(|why| failed(&why.to_string()))?;
+        let body = answer.json();
+        let message = body["message"].as_str().unwrap_or("its answer has no value");
+        if answer.status.is_client_error() && ![401, 403, 429].contains(&answer.status.as_u16()) {
+            return Err(Failure::new(StatusCode::BAD_REQUEST, format!("{source}: {message}")));
+        }
+        let version = body["version"].as_u64().and_then(|version| u32::try_from(version).ok());
+        let value = body["base64"].as_str().and_then(|text| BASE64_STANDARD.decode(text).ok());
+        version.zip(value.map(Arc::from)).ok_or_else(|| failed(message))
+    }
+}
+
+/// Gives jobs their values in the background until the term ends.
+pub(crate) fn supply(term: &Arc<Term>) {
+    tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(keep_supplying(Arc::clone(term)))));
+}
+
+async fn keep_supplying(term: Arc<Term>) {
+    let (mut views, mut in_use) = (term.views(), InUse::default());
+    while views.wait_for(|view| view.without_secrets().next().is_some()).await.is_ok() {
+        let view = term.view();
+        let mut fetched: BTreeMap<Source, Result<Arc<[u8]>, String>> = BTreeMap::new();
+        let mut pause = PAUSE;
+        for job in view.without_secrets().cloned().collect::<Vec<_>>() {
+            let sources: Vec<Source> = job.spec.sources().cloned().collect();
+            for source in &sources {
+                if !fetched.contains_key(source) {
+                    let value = match term.secrets.fetch(source).await {
+                        Ok((_, value)) => Ok(in_use.share(source, value)),
+                        Err(failure) => Err(failure.message().to_owned()),
+                    };
+                    fetched.insert(source.clone(), value);
+                }
+            }
+            let values = sources.into_iter().map(|source| fetched[&source].clone().map(|value| (source, value)));
+            let values = values.collect::<Result<_, _>>().map(SecretValues);
+            if values.is_err() || job.secrets_failure().is_some() {
+                pause = RETRY_PAUSE;
+            }
+            let is_known = values.as_ref().is_err_and(|why| job.secrets_failure() == Some(why.as_str()));
+            if !is_known {
+                term.inbox().put(Message::Input(Input::Secrets { job: job.id, values })).await;
+            }
+        }
+        in_use.0.retain(|_, value| value.strong_count() > 0);
+        sleep(pause).await;
+    }
+}
+
+/// The values that jobs hold, so that many jobs need one copy.
+#[derive(Default)]
+struct InUse(BTreeMap<Source, Weak<[u8]>>);
+
+impl InUse {
+    fn share(&mut self, source: &Source, value: Arc<[u8]>) -> Arc<[u8]> {
+        let value = self.0.get(source).and_then(Weak::upgrade).filter(|known| *known == value).unwrap_or(value);
+        self.0.insert(source.clone(), Arc::downgrade(&value));
+        value
+    }
+}
