@@ -12,3 +12,4 @@ mod sdk;
 mod shell;
 mod variables;
 mod walk;
+mod web_application;
