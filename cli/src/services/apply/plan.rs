@@ -71,6 +71,9 @@ fn persistent_volumes(definition: &Value) -> impl Iterator<Item = (&str, u64)> {
 }
 
 fn instances(definition: &Value) -> String {
+    if definition["labels"]["PROFFER_EVERY_AGENT"] == "true" {
+        return "1 instance on every agent".to_owned();
+    }
     let count = definition["instances"].as_u64().or_else(|| definition["scaling"]["instances"].as_u64());
     match count.unwrap_or(1) {
         1 => "1 instance".to_owned(),
