@@ -13,7 +13,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 const TIMEOUT: Duration = Duration::from_secs(5);
 
-/// The core asks again every few seconds, and `why` says if measurements are missing.
+/// The core asks again every second, and `why` says if measurements are missing.
 pub(crate) fn list(masters: &[MasterAddress], inbox: &Inbox<Message>, framework: FrameworkId) {
     let (inbox, mut operator) = (inbox.clone(), Operator::of(masters.to_vec()));
     tokio::spawn(async move {

@@ -17,7 +17,8 @@ use std::{collections::BTreeMap, time::Duration};
 /// An app only grows if its load exceeds the target by this factor, so that a load near the target changes nothing.
 const TOLERANCE: f64 = 1.1;
 
-const CPU_EVERY: Duration = Duration::from_secs(2);
+/// Agents already take up to 10 s to measure a change, so little is added to that.
+const CPU_EVERY: Duration = Duration::from_secs(1);
 
 /// Older measurements count as missing.
 const VALID_FOR: Duration = Duration::from_secs(10);
@@ -63,6 +64,7 @@ struct Total {
 impl Marathon {
     pub(crate) fn on_cpu_usage(&mut self, milli: BTreeMap<TaskId, u64>) {
         (self.scaling.cpu.milli, self.scaling.cpu.received) = (milli, self.now.monotonic);
+        self.autoscale();
     }
 
     pub(crate) fn on_traffic(&mut self, balancer: &str, apps: BTreeMap<PathId, Traffic>) -> Answer {
