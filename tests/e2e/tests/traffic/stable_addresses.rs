@@ -86,7 +86,8 @@ impl Shell<'_> {
     }
 
     async fn has_route(&self) -> Result<bool> {
-        Ok(self.run("ip route show table all").await?.contains(".18.0.0/16"))
+        let routes = self.run("ip route show table all").await?;
+        Ok(routes.contains("198.18.0.0/16") || routes.contains("127.18.0.0/16"))
     }
 }
 
