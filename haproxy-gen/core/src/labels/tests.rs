@@ -245,7 +245,7 @@ fn pieces_of_configuration_are_refused_or_ignored() {
 fn the_list_of_labels_names_those_that_there_are() {
     let words = LIST.split(|letter: char| !letter.is_ascii_alphanumeric() && letter != '_');
     let labels: Vec<&str> = words.filter(|word| word.starts_with("HAPROXY_") && !word.ends_with("_HEAD")).collect();
-    assert_eq!(labels.len(), 29);
+    assert_eq!(labels.len(), 30);
     for label in labels {
         let unknown = read(&[(label, "x")]).faults.into_iter().find(|fault| fault.why == "there is no such label");
         assert_eq!(unknown, None, "{label}");

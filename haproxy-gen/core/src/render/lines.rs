@@ -16,8 +16,13 @@ fn words(server: &Server, options: &str) -> String {
     if !options.is_empty() {
         words.push(' ');
         words.push_str(options);
-        if let Some(port) = server.check_port.filter(|_| options.split(' ').any(|word| word == "check")) {
-            words.push_str(&format!(" port {port}"));
+        let has = |wanted: &str| options.split(' ').any(|word| word == wanted);
+        match server.check_port {
+            _ if !has("check") => {}
+            Some(port) => words.push_str(&format!(" port {port}")),
+            // The check of a server that is added at run time does not inherit the PROXY protocol.
+            None if has("send-proxy") || has("send-proxy-v2") => words.push_str(" check-send-proxy"),
+            None => {}
         }
     }
     words
