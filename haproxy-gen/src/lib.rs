@@ -208,7 +208,7 @@ async fn serve(
         reload_interval: options.reload_interval(),
         expiry_warning: options.certificate_warning(),
         stop_haproxy: options.stop_haproxy,
-        route: options.stable_addresses.map(|range| stable::Route::open(range, files.directory())),
+        route: options.stable_addresses.map(|range| stable::Route::open(range, &files)),
         files,
         program,
         haproxy,

@@ -1,5 +1,6 @@
 //! The route that makes the range of stable addresses local: `ip route add local RANGE dev lo`.
 
+use crate::haproxy::files::Files;
 use ipnet::Ipv4Net;
 use nix::{
     errno::Errno,
@@ -41,12 +42,16 @@ pub(crate) struct Route {
 }
 
 impl Route {
-    /// Removes the route of an earlier run with another range. Restores that of a run with the same range, because after a
-    /// reboot HAProxy needs it to start with its last configuration.
-    pub(crate) fn open(range: Ipv4Net, directory: &Path) -> Self {
-        let route = Self { range, directory: directory.to_owned() };
+    /// Removes the route of an earlier run with another range. Adds the route if HAProxy needs it to start with its last
+    /// configuration.
+    pub(crate) fn open(range: Ipv4Net, files: &Files) -> Self {
+        if noted(files.directory()) != Some(range) {
+            remove_route(files.directory());
+        }
+        let route = Self { range, directory: files.directory().to_owned() };
+        let config = files.read_config().ok().flatten().unwrap_or_default();
         // The next update tries again, and reports the error.
-        let _ = route.update(noted(directory) == Some(range));
+        let _ = route.update(config.contains(".vip_"));
         route
     }
 
