@@ -17,11 +17,14 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Measures the containers for ever. The engine is only asked while there are any.
 pub(super) async fn keep_measuring(usages: Usages, engine: Engine, mut rounds: Rounds) {
     loop {
-        let tasks = usages.due_tasks(rounds.next().await).into_iter();
+        let round = rounds.next().await;
+        let tasks = usages.due_tasks(round).into_iter();
         let containers: Vec<_> = tasks.filter(|task| !task.container.is_empty()).collect();
+        let has_tasks = !containers.is_empty();
         let measured = futures::stream::iter(containers)
             .for_each_concurrent(REQUESTS_MAX, |task| measure(&usages, &engine, task.key, task.container));
         measured.await;
+        usages.end_round(round, has_tasks);
     }
 }
 

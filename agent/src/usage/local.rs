@@ -29,7 +29,9 @@ fn measure(usages: &Usages, hierarchy: Option<&Hierarchy>, round: Round) {
     if usages.is_machine_due(round) {
         usages.note_machine(machine::sample(), Instant::now());
     }
+    let mut has_tasks = false;
     for task in usages.due_tasks(round).into_iter().filter(|task| task.container.is_empty() && task.pid != 0) {
+        has_tasks = true;
         let in_cgroup = hierarchy.and_then(|hierarchy| cgroups::sample(hierarchy, task.pid));
         if let Some(sample) = in_cgroup.or_else(|| trees.sample(task.pid)) {
             usages.note_task(task.key, sample, Instant::now());
@@ -44,4 +46,5 @@ fn measure(usages: &Usages, hierarchy: Option<&Hierarchy>, round: Round) {
     }
     usages.forget_ended();
     usages.publish();
+    usages.end_round(round, has_tasks);
 }

@@ -43,7 +43,7 @@ pub(crate) struct Usages {
     interval: Duration,
     meters: Arc<Mutex<Meters>>,
     changes: watch::Sender<u64>,
-    /// An object has its first values, which are reported early.
+    /// An object has its first values, or all tasks have new ones. They are reported at once.
     news: Arc<Notify>,
 }
 
@@ -161,6 +161,13 @@ impl Usages {
         meters.tasks.retain(|key, _| runs(key));
         meters.sandboxes.retain(|key, _| runs(key));
         meters.executors.retain(|key, _| data.executors.contains_key(key));
+    }
+
+    /// Has the values of a regular round reported at once, because autoscaling waits for them.
+    fn end_round(&self, round: Round, has_tasks: bool) {
+        if round == Round::All && has_tasks {
+            self.news.notify_one();
+        }
     }
 
     fn publish(&self) {

@@ -31,7 +31,7 @@ const REFUSALS_MAX: u32 = 2;
 /// The time between checks whether the agent has registered.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Reports for ever: at each interval, and earlier when a task has its first values.
+/// Reports for ever: whenever tasks have been measured, and otherwise at each interval.
 pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec<v1::AgentProblem>) {
     let (mut leader, mut refusals, mut pause) = (None, 0, Duration::ZERO);
     loop {
@@ -55,7 +55,9 @@ pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec
         }
         let rest = pause.max(PAUSE_MIN);
         sleep(rest).await;
-        let _ = timeout(interval.saturating_sub(rest), report_trigger(&usages, epoch)).await;
+        // A timer that fires just before the next measurement would report the old values again.
+        let longest = interval + usages.interval / 5;
+        let _ = timeout(longest.saturating_sub(rest), report_trigger(&usages, epoch)).await;
     }
 }
 
@@ -71,7 +73,7 @@ fn registration(usages: &Usages) -> Option<(AgentId, Epoch)> {
     Some((agent.id.clone()?, agent.epoch))
 }
 
-/// Waits until there are first values, or until the leader of this epoch is lost. A new leader knows no usage.
+/// Waits until there are new values, or until the leader of this epoch is lost. A new leader knows no usage.
 async fn report_trigger(usages: &Usages, epoch: Epoch) {
     while registration(usages).is_some_and(|(_, present)| present == epoch) {
         if timeout(POLL_INTERVAL, usages.news.notified()).await.is_ok() {
