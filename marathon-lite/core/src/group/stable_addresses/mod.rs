@@ -44,29 +44,31 @@ pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, range:
             continue;
         }
         // Earlier releases stored any label, and those apps can still be changed.
-        let tolerated = old.as_ref().map(|old| labels::read(old).1).unwrap_or_default();
+        let (asked, tolerated) = old.as_ref().map(labels::read).unwrap_or_default();
         for fault in faults.into_iter().filter(|fault| !tolerated.contains(fault)) {
             report.refuse(&fault.field, fault.why);
         }
-        wanted.push((new, requests, had));
+        wanted.push((new, requests, had, asked));
     }
     let mut owners = Owners::default();
-    if wanted.iter().any(|(_, requests, had)| requests.iter().any(|request| !had.contains_key(&request.name))) {
+    if wanted.iter().any(|(_, requests, had, _)| requests.iter().any(|request| !had.contains_key(&request.name))) {
         let changed: BTreeSet<&PathId> = wanted.iter().map(|(spec, ..)| spec.id()).collect();
         owners = Owners::of(after, &changed);
     }
     owners.addresses.extend(earlier.values());
-    for (spec, requests, had) in &wanted {
+    for (spec, requests, had, _) in &wanted {
         for (name, address) in requests.iter().filter_map(|request| had.get_key_value(&request.name)) {
             owners.names.entry(name.clone()).or_insert_with(|| (spec.id().clone(), *address));
         }
     }
-    for (spec, requests, had) in &wanted {
+    for (spec, requests, had, asked) in &wanted {
         let mut entries = Vec::new();
         for request @ Request { name, port, index, field } in requests {
             let own = had.get(name).copied();
             match own.map_or_else(|| owners.claim(spec.id(), request, earlier.get(name).copied(), range), Ok) {
                 Ok(address) => entries.push(format!("{name}:{port} {address} {index}")),
+                // Earlier releases stored several apps with one name. The others stay without an address.
+                Err(_) if owners.names.contains_key(name) && asked.iter().any(|one| one.name == *name) => {}
                 Err(why) => report.refuse(field, why),
             }
         }

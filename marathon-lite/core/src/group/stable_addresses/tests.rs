@@ -126,6 +126,16 @@ fn apps_of_earlier_releases_can_be_scaled_and_changed() {
     assert_eq!(label(&submit(&root, &[body("new", 1)]).unwrap(), "/a"), format!("a:80 {} 0", address("a")));
 }
 
+#[test]
+fn apps_that_were_stored_with_one_name_can_be_changed() {
+    let body = |id: &str, cmd: &str| json!({"id": id, "cmd": cmd, "portDefinitions": [{"port": id.len()}], "labels": {"VIP_0": "/db:80"}});
+    let root = with(&empty(), &[body("/a", "old"), body("/bb", "old")], Timestamp::from_millis(1));
+    let root = submit(&root, &[body("/a", "new")]).unwrap();
+    let root = submit(&root, &[body("/bb", "new")]).unwrap();
+    assert_eq!(label(&root, "/a"), format!("db:80 {} 0", address("db")));
+    assert_eq!(label(&root, "/bb"), "");
+}
+
 proptest! {
     #[test]
     fn names_never_contain_separators(value in "[a-zA-Z0-9/:., é-]{0,8}:[0-9]{0,6}") {
