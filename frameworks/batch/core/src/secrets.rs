@@ -8,7 +8,7 @@ use crate::{
 use access::{Forbidden, Permission};
 use proto_types::{
     scheduling::ACCEPT_BYTES_MAX,
-    task::{ARGUMENT_BYTES_MAX, Uri},
+    task::{ARGUMENT_BYTES_MAX, Command, Uri},
     weight::BATCH_MAX,
 };
 use std::{collections::BTreeMap, fmt, sync::Arc};
@@ -70,9 +70,15 @@ impl SecretValues {
 }
 
 impl Caller {
-    /// Checks that the caller may use the secrets and configuration files that a job names.
+    /// Checks that the caller may use the secrets and configuration files that a job names, and put them at their paths.
     pub fn require_sources(&self, spec: &Spec) -> Result<(), Refused> {
         let Self::Checked(identity) = self else { return Ok(()) };
+        // The master only checks this framework's permissions, not the submitter's.
+        if spec.docker.is_none() {
+            let uris = spec.secret_files.keys().map(|path| Uri::secret(path, &[])).collect();
+            let allowed = access::tasks::authorise_command(identity, &Command { uris, ..Command::default() });
+            allowed.map_err(|Forbidden(why)| Refused::Forbidden(format!("secret_files: {why}")))?;
+        }
         spec.sources().try_for_each(|source| {
             let allowed = identity.require(&Permission::Deploy(source.path().to_owned()));
             allowed.map_err(|Forbidden(why)| Refused::Forbidden(format!("you may not use {source}: {why}")))

@@ -56,6 +56,16 @@ fn values_that_no_task_can_take_are_refused() {
 }
 
 #[test]
+fn a_file_over_one_of_the_system_needs_the_permission_privileged() {
+    let spec: Spec = serde_json::from_str(&JOB.replace("pw.txt", "/etc/passwd")).unwrap();
+    let allowed = |permissions: &str| {
+        let identity = Identity { permissions: permissions.parse().unwrap(), ..Identity::new(Kind::User, "ann") };
+        Caller::Checked(Arc::new(identity)).require_sources(&spec).is_ok()
+    };
+    assert_eq!(["deploy:/shop", "deploy:/shop,privileged"].map(allowed), [false, true]);
+}
+
+#[test]
 fn a_source_needs_the_permission_to_deploy_to_its_path() {
     let spec: Spec = serde_json::from_str(JOB).unwrap();
     let allowed = |permissions: &str| {
