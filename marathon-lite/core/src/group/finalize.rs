@@ -10,6 +10,15 @@ use crate::{
     secrets, validate,
 };
 
+/// Checks a tree in which apps and pods have come back with their earlier versions.
+pub(crate) fn check_rollback(before: &Root, after: &Root) -> Result<(), Refusal> {
+    let report = Report::default();
+    validate::root(before, after, &report);
+    stable_addresses::check_rollback(before, after, &report);
+    host_names::check(before, after, &report);
+    report.finish()
+}
+
 /// Gives changed apps their service ports, users and versions, and checks the tree. If the server chooses an app's number
 /// of instances, that number stays.
 pub fn finalize(

@@ -19,6 +19,7 @@ mod versions;
 
 pub use changed::Changed;
 pub(crate) use dependency_order::Milestone;
+pub(crate) use finalize::check_rollback;
 pub use finalize::finalize;
 pub use node::Group;
 pub use render::{Embed, Extras};

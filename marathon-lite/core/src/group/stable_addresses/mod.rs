@@ -77,6 +77,24 @@ pub(super) fn assign(before: &Root, after: &mut Root, version: Timestamp, range:
     report.finish()
 }
 
+/// Refuses to bring back names and addresses that have been given to other apps or pods since.
+pub(super) fn check_rollback(before: &Root, after: &Root, report: &Report) {
+    let restored: Vec<RunSpec> = changes(before, after).into_iter().filter_map(|(_, new)| new).collect();
+    if restored.iter().all(|spec| stored_label(spec).is_none()) {
+        return;
+    }
+    let owners = Owners::of(after, &restored.iter().map(RunSpec::id).collect());
+    for spec in &restored {
+        for (name, address) in stored(spec) {
+            let has_address = || owners.names.values().find(|(_, used)| *used == address);
+            if let Some((owner, _)) = owners.names.get(name).or_else(has_address) {
+                let why = format!("the stable address {name}.vip of {} now belongs to {owner}", spec.id());
+                report.refuse("/labels", why);
+            }
+        }
+    }
+}
+
 /// The names and addresses that are in use.
 #[derive(Default)]
 struct Owners {

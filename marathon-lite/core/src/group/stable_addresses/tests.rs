@@ -144,3 +144,17 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_rollback_does_not_take_a_name_from_its_new_owner() {
+    let first = submit(&empty(), &[app("/a", "/db:5432")]).unwrap();
+    let renamed = submit(&first, &[app("/a", "/other:5432")]).unwrap();
+    let roll_back = |now: &Root| {
+        let mut back = now.clone();
+        back.put_app(Arc::clone(first.app(&PathId::parse("/a").unwrap()).unwrap()), now.version());
+        crate::group::check_rollback(now, &back).map_err(|refusal| refusal.to_string())
+    };
+    assert_eq!(roll_back(&renamed), Ok(()));
+    let taken = submit(&renamed, &[app("/b", "/db:5432")]).unwrap();
+    assert!(roll_back(&taken).unwrap_err().contains("db.vip of /a now belongs to /b"));
+}

@@ -4,14 +4,12 @@ use crate::{
     app::PathId,
     deployment::{ActionKind, Deployment, DeploymentId, Successor, plan, revert},
     events::{self, Record},
-    group::Root,
-    json::Report,
+    group::{Root, check_rollback},
     run_spec::RunSpec,
     scheduler::{
         Body, Marathon, Refused,
         stored::{Changes, Key},
     },
-    validate,
 };
 use access::Identity;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -108,9 +106,7 @@ impl Marathon {
     ) -> Result<DeploymentId, Refused> {
         let root = revert(&self.view.root, deployment, self.next_version());
         // Apps come back with their versions, so that those of their instances that are left are not replaced.
-        let report = Report::default();
-        validate::root(&self.view.root, &root, &report);
-        report.finish().map_err(Refused::Request)?;
+        check_rollback(&self.view.root, &root).map_err(Refused::Request)?;
         let rollback = self.deploy(caller, root, true, true)?;
         self.take_back_secret(&deployment.id);
         Ok(rollback)
