@@ -23,12 +23,19 @@ use crate::{
 };
 use durable_core::dry_run::Scenario;
 use proto_types::time::Monotonic;
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
 
 const CHECK_EVERY: Duration = Duration::from_secs(1);
 
 /// The master's answer lists all agents, so it is only asked this often unless somebody waits for it.
 const AGENTS_EVERY: Duration = Duration::from_secs(5);
+
+/// A slow master answers after later questions were sent. Answers to older ones than these are dropped.
+const OPEN_QUESTIONS_MAX: usize = 16;
 
 /// The state that a new leader finds out again.
 #[derive(Debug, Default)]
@@ -40,7 +47,8 @@ pub(crate) struct Scaling {
     moving: BTreeMap<PathId, rebalance::Moving>,
     checked: Monotonic,
     agents_due: Monotonic,
-    agents_asked: Timestamp,
+    /// When the questions were sent that the master has not answered yet.
+    agents_asked: VecDeque<Timestamp>,
 }
 
 impl Marathon {
@@ -73,16 +81,20 @@ impl Marathon {
         self.dirty.extend(self.scaling.moving.keys().cloned());
         let needs_agents = !self.scaling.every_agent.is_empty() || self.is_rebalancing_due();
         if needs_agents && now >= self.scaling.agents_due {
-            (self.scaling.agents_due, self.scaling.agents_asked) = (now + AGENTS_EVERY, self.wall());
+            let asked = self.wall();
+            self.scaling.agents_due = now + AGENTS_EVERY;
+            self.scaling.agents_asked.push_front(asked);
+            self.scaling.agents_asked.truncate(OPEN_QUESTIONS_MAX);
             let roles = self.roles().into_iter().collect();
-            self.outbox.push(Body::ListFreeResources { asked: self.wall(), roles });
+            self.outbox.push(Body::ListFreeResources { asked, roles });
         }
     }
 
     /// The master has listed the active agents.
     pub(crate) fn on_agents(&mut self, asked: Timestamp, scenario: &Scenario) {
         // The answers to other questions lack the limits of some roles.
-        if asked == self.scaling.agents_asked {
+        if let Some(index) = self.scaling.agents_asked.iter().position(|open| *open == asked) {
+            self.scaling.agents_asked.truncate(index);
             self.count_agents(scenario);
             self.begin_moves(scenario);
         }
