@@ -47,7 +47,7 @@ pub(crate) struct Scaling {
     moving: BTreeMap<PathId, rebalance::Moving>,
     checked: Monotonic,
     agents_due: Monotonic,
-    /// When the questions were sent that the master has not answered yet.
+    /// When the questions were sent whose answers still count, the newest first.
     agents_asked: VecDeque<Timestamp>,
 }
 
@@ -94,7 +94,7 @@ impl Marathon {
     pub(crate) fn on_agents(&mut self, asked: Timestamp, scenario: &Scenario) {
         // The answers to other questions lack the limits of some roles.
         if let Some(index) = self.scaling.agents_asked.iter().position(|open| *open == asked) {
-            self.scaling.agents_asked.truncate(index);
+            self.scaling.agents_asked.truncate(index + 1);
             self.count_agents(scenario);
             self.begin_moves(scenario);
         }

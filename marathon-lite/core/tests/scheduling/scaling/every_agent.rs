@@ -2,7 +2,7 @@
 
 use super::{SIZE, apply, change, hosts, instances, refusal, serve, web, why};
 use crate::{dry_runs, world::World};
-use marathon_lite_core::health::ProbeResult;
+use marathon_lite_core::{app::Timestamp, health::ProbeResult, scheduler::Input};
 use proto_types::agent::Drain;
 use serde_json::{Value, json};
 
@@ -120,4 +120,20 @@ fn an_update_with_a_fixed_port_ends_although_agents_and_leaders_change() {
     serve(&mut world, 90);
     assert_eq!((hosts(&world).as_str(), world.deployments()), ("a b d e", 0));
     assert_eq!(world.running(), ["two"; 4]);
+}
+
+#[test]
+fn agents_are_counted_although_the_master_answers_late() {
+    let mut world = world(json!({}));
+    world.cluster.hides_free_resources = true;
+    world.cluster.add_agent_with("d", SIZE, "kind:web");
+    serve(&mut world, 20);
+    assert_eq!(instances(&world), 3);
+    // One question was sent in these seconds, and another one after them.
+    for millis_ago in (6000..16_000).step_by(500) {
+        let asked = Timestamp::from_millis(world.now.wall.0 - millis_ago);
+        world.input(Input::FreeResources { asked, scenario: Box::new(world.cluster.vacancies()) });
+    }
+    serve(&mut world, 1);
+    assert_eq!(instances(&world), 4);
 }
