@@ -82,7 +82,16 @@ impl Engine {
     /// Sends its process this signal, and waits for its end.
     pub async fn end(&mut self, signal: Signal) -> Result<()> {
         self.process.signal(signal)?;
-        self.process.ended().await.map(drop)
+        self.process.ended().await?;
+        // Its containerd dies with it, but later. A new engine would wait for that one instead of starting its own.
+        let file = self.directory.join("exec/containerd/containerd.pid");
+        if let Ok(pid) = std::fs::read_to_string(&file) {
+            let command = format!("/proc/{}/cmdline", pid.trim());
+            let is_gone = || std::fs::read(&command).map_or(true, |words| words.is_empty());
+            until("containerd has ended", || async { is_gone().then_some(()) }).await?;
+            let _ = std::fs::remove_file(file);
+        }
+        Ok(())
     }
 
     /// Starts it after its end, and waits until it answers.

@@ -149,7 +149,8 @@ async fn claims_follow_what_the_engine_the_network_and_operators_do() -> Result<
     pool.docker
         .eventually("docker ps --format '{{.Names}} {{.Status}}' | sed -n 's/ .*agent away.*//p'", "far")
         .await?;
-    pool.docker.fails("docker logs far", 1, "away").await?;
+    // A request that is sent just before the front notices the cut fails with the connection's error.
+    pool.docker.eventually("(docker logs far 2>&1 || true) | sed -n 's/.* is away.*/away/p'", "away").await?;
     pool.network.reconnect(&pool.machines[1])?;
     pool.docker.eventually("docker exec far echo reached", "reached").await?;
     pool.claims_are(&["always", "far"]).await?;

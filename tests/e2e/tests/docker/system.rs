@@ -99,7 +99,11 @@ async fn shows_in_the_cluster(pool: &Pool) -> Result<()> {
     let page = page.replace("&#x2f;", "/");
     ensure!(page.contains(">two<") && !page.contains(">one<") && page.contains("/ui/tasks/"), "{page}");
     let (_, of_master) = ask(&pool.cluster.address, Method::GET, "/").await?;
-    ensure!(of_master.replace("&#x2f;", "/").contains(&format!("{}/ui/", pool.address)), "{of_master}");
+    let links = of_master.replace("&#x2f;", "/");
+    let link = links.split('"').find(|link| link.starts_with("./ui/via/docker-")).unwrap_or_default();
+    ensure!(!link.is_empty(), "{of_master}");
+    let (_, relayed) = ask(&pool.cluster.address, Method::GET, &link[1..]).await?;
+    ensure!(relayed.contains(">two<"), "{relayed}");
     let (_, metrics) = ask(&pool.address, Method::GET, "/metrics").await?;
     for line in ["proffer_docker_containers{state=\"running\"} 2\n", "proffer_docker_engines_ready 2\n"] {
         ensure!(metrics.contains(line), "{metrics}");
