@@ -44,7 +44,11 @@ class Client(proffer.Scheduler):
         self.messages.put(data)
 
     def begin(self, *tasks, group=False):
-        self.launch(self.offers.get(timeout=60), tasks, executor=self.executor, group=group, refuse=0)
+        # What an earlier test frees late comes in a small offer of its own.
+        offers = []
+        while sum(offer.resources.cpus for offer in offers) < 1:
+            offers.append(self.offers.get(timeout=60))
+        self.launch(offers, tasks, executor=self.executor, group=group, refuse=0)
 
     def tell(self, data):
         assert self.send_message(self.agent_id, "scripted", data).result(60)
