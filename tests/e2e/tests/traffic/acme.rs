@@ -26,7 +26,6 @@ const VALIDITY: Duration = Duration::from_secs(24);
 /// Waits until both load balancers serve the app with the same valid certificate, other than this one.
 async fn new_serial(pebble: &Pebble, balancers: &[Balancer; 2], old: &str) -> Result<String> {
     until("both load balancers have the certificate", || async {
-        tokio::time::sleep(Duration::from_millis(200)).await;
         let first = pebble.get(HOST, balancers[0].https).await.ok()?;
         let second = pebble.get(HOST, balancers[1].https).await.ok()?;
         (first == second && first.0 == "1\n" && first.1 != old).then_some(first.1)
@@ -37,7 +36,6 @@ async fn new_serial(pebble: &Pebble, balancers: &[Balancer; 2], old: &str) -> Re
 /// Waits until this is so of what `proffer status` prints.
 async fn status_shows(cluster: &Cluster, what: &str, is_so: impl Fn(&str) -> bool) -> Result<()> {
     until(what, || async {
-        tokio::time::sleep(Duration::from_millis(500)).await;
         let mut command = Command::new(cluster.binary());
         command.arg("status").envs(cluster.auth.environment()).env("PROFFER_MASTER", &cluster.address);
         let output = command.envs([logins_below(cluster.directory.path())]).output().await.ok()?;
