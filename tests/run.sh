@@ -209,6 +209,8 @@ programs=$(mktemp -d)
 chmod 755 "$programs"
 export PROFFER_TEST_BINARY=$programs/proffer PROFFER_TEST_SKIP_LIST=$programs/skipped
 trap finish EXIT
+# Tests read the files of ended tasks, which agents would remove at once on a nearly full disk.
+export PROFFER_AGENT_GC_DISK_HEADROOM=0
 [[ ${needed[*]} != *haproxy:* ]] || find_haproxies
 
 # What tests break on purpose is compiled in; one set of features for all, so that everything is built once.

@@ -53,6 +53,16 @@ impl DiskSpace {
         let least = if before { 2 * FREE_MIN } else { FREE_MIN };
         self.free < least.min(self.size / parts) || self.files > 0 && self.free_files < self.files / parts / 10
     }
+
+    /// Counts as `df` does: blocks that the file system reserves are neither used nor free.
+    fn used_fraction(self) -> f64 {
+        self.used as f64 / self.used.saturating_add(self.free).max(1) as f64
+    }
+}
+
+/// The part of this directory's disk that is in use, or 0 if that is unknown.
+pub(crate) fn used_fraction(directory: &std::path::Path) -> f64 {
+    measure(directory).map_or(0.0, DiskSpace::used_fraction)
 }
 
 /// Tells the driver and the readers of `status` how the disk is, until there is no driver.
@@ -109,6 +119,13 @@ fn measure(directory: &std::path::Path) -> Option<DiskSpace> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn reserved_blocks_do_not_count_as_used() {
+        let space = DiskSpace { size: 250 << 30, used: 20 << 30, free: 20 << 30, files: 0, free_files: 0 };
+        assert_eq!(space.used_fraction().to_string(), "0.5");
+        assert_eq!(DiskSpace { used: 0, free: 0, ..space }.used_fraction().to_string(), "0");
+    }
 
     #[test]
     fn a_disk_is_full_before_nothing_is_left() {

@@ -3,7 +3,9 @@
 mod ages;
 mod secrets;
 
-use crate::{completed_tasks::CompletedTasks, read_model::Model, sandbox::executor_files};
+use crate::{
+    completed_tasks::CompletedTasks, read_model::Model, resources::disk::used_fraction, sandbox::executor_files,
+};
 use agent_executor::{
     layout::Layout,
     sandbox::volumes::{MEMBERS, leads_to},
@@ -109,7 +111,7 @@ fn mark(layout: &Layout, retired: &[EndedSandbox], ages: &mut Ages) {
 
 fn collect(layout: &Layout, model: &Model, policy: Policy, completed_tasks: &CompletedTasks, ages: &mut Ages) {
     secrets::collect(layout, model);
-    let keep = policy.keep(used(layout.root()));
+    let keep = policy.keep(used_fraction(layout.root()));
     let scanned = ages.scan_if_due(layout);
     let (mut removed, gone) = ages.collect(layout, model, keep);
     if scanned {
@@ -257,13 +259,6 @@ fn directories(path: &Path) -> Vec<(std::path::PathBuf, String)> {
     read().unwrap_or_default()
 }
 
-/// The part of the disk in use.
-fn used(path: &Path) -> f64 {
-    let Ok(stat) = nix::sys::statvfs::statvfs(path) else { return 0.0 };
-    let (total, free) = (stat.blocks() as f64, stat.blocks_available() as f64);
-    if total > 0.0 { 1.0 - free / total } else { 0.0 }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -311,7 +306,7 @@ mod tests {
             [("old", 8 * DAY), ("new", DAY / 2), ("running", 8 * DAY)].map(|(task, age)| sandbox(&layout, task, age));
         // However full the disk is that the test runs on, an eighth of this is more than half a day.
         let policy = Policy { delay: 7 * DAY, headroom: 0.0, interval: DAY };
-        let keep = policy.keep(used(directory.path()));
+        let keep = policy.keep(used_fraction(directory.path()));
         collect(&layout, &model("running", TaskState::Running), policy);
         let there = paths.map(|path| path.exists());
         assert_eq!(there, [false, keep > DAY / 2, true]);
