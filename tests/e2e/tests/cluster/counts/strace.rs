@@ -54,9 +54,10 @@ pub(super) async fn attach(log: &Path, processes: &[Pid]) -> Result<Process> {
     Ok(strace)
 }
 
-/// Stops tracing. The log is complete afterwards.
+/// Stops tracing. The log is complete, because strace writes each line at once.
 pub(super) async fn detach(mut strace: Process) -> Result<()> {
-    strace.signal(Signal::SIGTERM)?;
+    // After SIGTERM, strace waits for each traced process to stop, and sometimes waits for ever.
+    strace.signal(Signal::SIGKILL)?;
     strace.ended().await.map(drop)
 }
 
