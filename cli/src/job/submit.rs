@@ -4,7 +4,6 @@ use super::wait;
 use crate::{output, usage};
 use anyhow::{Context, Result};
 use batch_commands::{BatchOption, Failure, JobOptions, Submission};
-use batch_core::spec::Source;
 use clap::Args;
 use std::{fs, path::Path, process::ExitCode};
 
@@ -19,13 +18,6 @@ pub(crate) struct Options {
     /// User whose fair share the job counts against. Default: you.
     #[arg(long)]
     user: Option<String>,
-    /// Set a variable to a stored secret or configuration file, such as PASSWORD=secret:/shop/db-password. Repeatable.
-    #[arg(long, value_name = "NAME=SOURCE", value_parser = named_source)]
-    secret_env: Vec<(String, Source)>,
-    /// Give each task a stored secret or configuration file as a file, such as job.conf=config:/shop/job.conf. A relative
-    /// path is in the sandbox. Repeatable.
-    #[arg(long, value_name = "PATH=SOURCE", value_parser = named_source)]
-    secret_file: Vec<(String, Source)>,
     #[command(flatten)]
     job: JobOptions,
     /// Script or program, followed by its arguments. A local script that begins with #! is sent with the job. Any other
@@ -36,10 +28,7 @@ pub(crate) struct Options {
 
 pub(super) async fn run(options: Options) -> Result<ExitCode> {
     let (script, wrong) = (script(options.command.first())?, |failure: Failure| usage(failure.to_string()));
-    let describe = |job| {
-        let job = Submission::of_proffer(job, options.command.clone(), script.clone()).map_err(wrong);
-        job.map(|job| job.with_secrets(&options.secret_env, &options.secret_file))
-    };
+    let describe = |job| Submission::of_proffer(job, options.command.clone(), script.clone()).map_err(wrong);
     let job = describe(options.job.clone())?;
     let client = options.batch.client()?;
     if job.options.has("test-only") {
@@ -57,11 +46,6 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
     };
     output::text(&id.to_string())?;
     if job.options.has("wait") { wait::until_over(&client, id).await } else { Ok(ExitCode::SUCCESS) }
-}
-
-fn named_source(text: &str) -> Result<(String, Source), &'static str> {
-    let (name, source) = text.rsplit_once('=').ok_or("write a name, '=' and a source, such as PW=secret:/shop/pw")?;
-    Ok((name.to_owned(), source.parse()?))
 }
 
 /// The text of a script, if a command is one of this machine's.

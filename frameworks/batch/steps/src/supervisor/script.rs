@@ -7,7 +7,7 @@ use super::{
     mirror::{Files, Mirror},
     process::{self, about, open_output},
     records::now_ms,
-    time_limit::TimeLimit,
+    time_limit::{TimeLimit, is_preempted},
 };
 use crate::{Error, forked::handover::Handover, process::child, protocol::messages::Task, script_download};
 use batch_core::slurm::{SCRIPT, SCRIPT_JOB, Script};
@@ -91,7 +91,9 @@ async fn finish(
 async fn wait(supervisor: &Supervisor, script: Pid, limit: TimeLimit, mut errors: File) -> Result<ExitStatus, Error> {
     supervisor.state().script = Some(script.as_raw());
     let ended = supervisor.ending.run_until_cancelled(child::wait(script)).await;
-    if matches!(&ended, Some(Ok(status)) if status.signal().is_some()) {
+    // A script that traps the signal may exit before this process has noticed its own.
+    let is_signalled = |status: &ExitStatus| status.signal().is_some() || is_preempted(supervisor.node_env.sandbox());
+    if matches!(&ended, Some(Ok(status)) if is_signalled(status)) {
         supervisor.is_ending().await;
     }
     if supervisor.ending.is_cancelled() {
