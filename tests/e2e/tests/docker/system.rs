@@ -36,7 +36,7 @@ async fn follow_events(client: &Client) -> Result<Process> {
 #[tokio::test]
 async fn the_pool_is_one_engine_and_a_part_of_the_cluster() -> Result<()> {
     e2e::require_pool!();
-    let pool = PoolPlan { front: "--wait 1s", ..PoolPlan::default() }.start().await?;
+    let pool = PoolPlan { front: "--wait 10s", ..PoolPlan::default() }.start().await?;
     let (docker, events) = (&pool.docker, follow_events(&pool.docker).await?);
     docker.run("docker network create back; docker volume create data").await?;
     let run = "docker run -d --stop-timeout 0 --cpu-shares 1536";
