@@ -10,7 +10,7 @@ use proffer_framework::operator::v1;
 #[derive(Debug, Args)]
 pub(crate) struct Grants {
     /// Permissions, separated by commas: view, operate, framework:ROLE, deploy:/PATH, jobs, jobs:all, docker,
-    /// run-as:USER, privileged; or the sets viewer, developer, operator and administrator.
+    /// run-as:USER, privileged, tls-keys; or the sets viewer, developer, operator and administrator.
     #[arg(long, value_name = "PERMISSIONS")]
     may: Vec<Permissions>,
     /// Allow frameworks in this role and the roles below it. The same as --may framework:ROLE.

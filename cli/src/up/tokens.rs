@@ -18,6 +18,7 @@ pub(super) struct Tokens {
     master: String,
     agent: String,
     framework: String,
+    balancer: String,
     observer: String,
 }
 
@@ -64,11 +65,13 @@ impl Tokens {
         let unix_user =
             own.map(|own| own.name).filter(|name| access::directory::check_name(name).is_ok()).unwrap_or_default();
         let nothing = v1::AccountChange::default;
+        let granting = |permissions: &str| v1::AccountChange { granted: permissions.to_owned(), ..nothing() };
         Ok(Self {
             master: if layout.masters.len() > 1 { create("master", nothing()).await? } else { String::new() },
             agent: create("agent", nothing()).await?,
             framework: create("service", v1::AccountChange { unix_user, ..nothing() }).await?,
-            observer: create("service", v1::AccountChange { granted: "view".to_owned(), ..nothing() }).await?,
+            balancer: create("service", granting("view,tls-keys")).await?,
+            observer: create("service", granting("view")).await?,
         })
     }
 
@@ -81,7 +84,8 @@ impl Tokens {
             Role::Marathon => ("PROFFER_MARATHON_JOIN", &self.framework),
             Role::Batch => ("PROFFER_BATCH_JOIN", &self.framework),
             Role::Docker => ("PROFFER_DOCKER_JOIN", &self.framework),
-            Role::HaproxyGen | Role::VipProxy => ("PROFFER_HAPROXY_JOIN", &self.observer),
+            Role::HaproxyGen => ("PROFFER_HAPROXY_JOIN", &self.balancer),
+            Role::VipProxy => ("PROFFER_HAPROXY_JOIN", &self.observer),
             Role::Dns => ("PROFFER_DNS_JOIN", &self.observer),
         };
         Some((name, token.clone()))

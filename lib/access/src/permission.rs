@@ -31,6 +31,8 @@ pub enum Permission {
     RunAs(String),
     /// Give tasks access to their machine: privileged containers, mounts, devices, capabilities and local files.
     Privileged,
+    /// As a load balancer, fetch the certificates of apps with their keys.
+    TlsKeys,
 }
 
 /// Why a text is no permission.
@@ -38,7 +40,7 @@ pub enum Permission {
 pub enum InvalidPermission {
     #[error(
         "{0:?} is not a permission; use view, operate, framework:ROLE, deploy:/PATH, jobs, jobs:all, docker, \
-         run-as:USER, privileged, or one of the sets viewer, developer, operator and administrator"
+         run-as:USER, privileged, tls-keys, or one of the sets viewer, developer, operator and administrator"
     )]
     Unknown(String),
     #[error("{permission:?} is not a permission: {why}")]
@@ -65,7 +67,7 @@ impl Permission {
             (Self::Framework(own), Self::Framework(role)) => own == ALL || is_within(role, own),
             (Self::Deploy(own), Self::Deploy(path)) => own == "/" || is_within(path, own),
             (Self::RunAs(own), Self::RunAs(user)) => own == ALL || own == user,
-            (Self::AllJobs, Self::Jobs) | (Self::Operate, Self::View) => true,
+            (Self::AllJobs, Self::Jobs) | (Self::Operate, Self::View) | (Self::Privileged, Self::TlsKeys) => true,
             _ => self == other,
         }
     }
@@ -97,6 +99,7 @@ impl FromStr for Permission {
             ("jobs", all) if all == ALL || all.eq_ignore_ascii_case("all") => Ok(Self::AllJobs),
             ("docker", "") => Ok(Self::Docker),
             ("privileged", "") => Ok(Self::Privileged),
+            ("tls-keys", "") => Ok(Self::TlsKeys),
             ("framework", role) => framework(role),
             ("deploy", path) => deploy(path),
             ("run-as", user) => run_as(user),
@@ -147,6 +150,7 @@ impl fmt::Display for Permission {
             Self::Docker => f.write_str("docker"),
             Self::RunAs(user) => write!(f, "run-as:{user}"),
             Self::Privileged => f.write_str("privileged"),
+            Self::TlsKeys => f.write_str("tls-keys"),
         }
     }
 }
@@ -182,6 +186,7 @@ mod tests {
         assert!(!includes("framework:a", "framework:ab") && !includes("framework:a", "framework:*"));
         assert!(includes("run-as:*", "run-as:root") && !includes("run-as:joe", "run-as:joe:0"));
         assert!(includes("jobs:all", "jobs") && !includes("jobs", "jobs:all") && !includes("view", "operate"));
+        assert!(includes("privileged", "tls-keys") && !includes("operate", "tls-keys"));
     }
 
     #[test]

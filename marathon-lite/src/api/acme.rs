@@ -7,7 +7,7 @@ use super::{
         errors::Failure,
     },
 };
-use access::{Forbidden, Kind};
+use access::{Forbidden, Kind, Permission};
 
 pub(super) fn answer(term: &Term, call: &Call) -> Answered {
     if call.method != "POST" {
@@ -17,6 +17,7 @@ pub(super) fn answer(term: &Term, call: &Call) -> Answered {
         let why = "only load balancers that have joined the cluster get the keys of certificates";
         return Err(call.refuse(Forbidden(why.into())));
     }
+    call.caller.require(&Permission::TlsKeys).map_err(|why| call.refuse(why))?;
     let report = serde_json::from_value(call.json()?)
         .map_err(|error| Failure::argument(format!("the body is not a load balancer's report: {error}")))?;
     ok(&term.certificates.exchange(report, crate::clock::timestamp()))

@@ -2,18 +2,24 @@
 
 use crate::{output, security::expiry};
 use proffer_framework::operator::v1;
-use std::{borrow::Cow, io};
+use std::{borrow::Cow, collections::BTreeSet, io};
 
 /// Prints the commands on standard output, and their explanation on standard error. `known` are the cluster's servers.
-pub(crate) fn print(created: &v1::CreatedToken, known: &[v1::Announcement]) -> io::Result<()> {
-    let record = created.record.clone().unwrap_or_default();
-    let machines = match record.uses_left {
-        Some(uses) => proto_types::wording::count(u64::from(uses), "machine"),
-        None => "any number of machines".to_owned(),
-    };
-    let (advice, commands) = commands(created, known);
-    eprintln!("# Token {} admits {machines} (expires: {}). {advice}", record.id, expiry(record.expires_ms));
-    output::text(&commands.join("\n"))
+/// Each role gets one command, with the first token that it may use.
+pub(crate) fn print(tokens: &[v1::CreatedToken], known: &[v1::Announcement]) -> io::Result<()> {
+    let mut roles = BTreeSet::new();
+    for created in tokens {
+        let record = created.record.clone().unwrap_or_default();
+        let machines = match record.uses_left {
+            Some(uses) => proto_types::wording::count(u64::from(uses), "machine"),
+            None => "any number of machines".to_owned(),
+        };
+        let (advice, mut commands) = commands(created, known);
+        commands.retain(|command| roles.insert(command.split(' ').nth(1).map(str::to_owned)));
+        eprintln!("# Token {} admits {machines} (expires: {}). {advice}", record.id, expiry(record.expires_ms));
+        output::text(&commands.join("\n"))?;
+    }
+    Ok(())
 }
 
 /// A sentence that says where to run the commands, and one command for each role that may use the token.
@@ -51,8 +57,11 @@ fn commands(created: &v1::CreatedToken, known: &[v1::Announcement]) -> (&'static
         ("master", _, _) => ("Run this on each further master:", master(&quoted(zookeeper))),
         ("service", true, "") => ("Run each command on one machine:", frameworks()),
         ("service", true, _) => ("Run each command on one machine, and on more for standbys:", frameworks()),
+        ("service", false, _) if record.permissions.contains("tls-keys") => {
+            ("Run this on each load balancer:", vec![server("haproxy-gen", "haproxy", 9092)])
+        }
         ("service", false, _) => (
-            "Run these on machines that route traffic or serve names:",
+            "It only reads, which is enough for DNS, stable addresses and load balancers without ACME:",
             vec![server("haproxy-gen", "haproxy", 9092), join("dns") + " --dir /var/lib/proffer/dns"],
         ),
         _ => ("Run this on each agent:", vec![join("agent")]),

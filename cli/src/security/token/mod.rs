@@ -76,8 +76,8 @@ pub(crate) struct Create {
     master: MasterOption,
     #[command(
         flatten,
-        next_help_heading = "For services (by default they may run work for any user; for haproxy-gen and dns, use \
-             --may view)"
+        next_help_heading = "For services (by default they may run work for any user; for haproxy-gen use \
+             --may view,tls-keys, and for dns --may view)"
     )]
     grants: Grants,
 }
@@ -109,7 +109,7 @@ async fn create(options: &Create) -> Result<()> {
         let status = crate::inspect::status::fetch::status(&mut options.master.operator()).await?;
         known.extend(status.servers.into_iter().filter_map(|server| server.announcement));
     }
-    Ok(tokens.iter().try_for_each(|created| join_commands::print(created, &known))?)
+    Ok(join_commands::print(&tokens, &known)?)
 }
 
 async fn create_all(options: &Create, account: &v1::AccountChange) -> Result<Vec<v1::CreatedToken>> {
@@ -117,7 +117,8 @@ async fn create_all(options: &Create, account: &v1::AccountChange) -> Result<Vec
         return Err(usage("--quiet, permissions and limits apply to a single token; name its kind instead of `all`"));
     }
     let mut tokens = Vec::new();
-    for (kind, granted) in [(Kind::Master, ""), (Kind::Agent, ""), (Kind::Service, ""), (Kind::Service, "view")] {
+    let services = ["", "view,tls-keys", "view"].map(|granted| (Kind::Service, granted));
+    for (kind, granted) in [(Kind::Master, ""), (Kind::Agent, "")].into_iter().chain(services) {
         let account = v1::AccountChange { granted: granted.to_owned(), ..Default::default() };
         tokens.push(create_one(options, kind, account).await?);
     }

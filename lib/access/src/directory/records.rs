@@ -52,14 +52,15 @@ pub struct Account {
     pub limits: Limits,
 }
 
-/// An account as it is stored. Version 0.2 cannot read a record with `docker` among its permissions, but it ignores
-/// unknown fields.
+/// An account as it is stored. Version 0.2 cannot read a record with `docker` or `tls-keys` among its permissions,
+/// but it ignores unknown fields.
 #[derive(Default, Serialize, Deserialize)]
 #[serde(default)]
 struct StoredAccount {
     permissions: Permissions,
     /// None: the record is older than this permission. The account then has it if it was a developer or more.
     docker: Option<bool>,
+    tls_keys: bool,
     unix_user: Option<String>,
     limits: Limits,
 }
@@ -67,13 +68,15 @@ struct StoredAccount {
 impl From<Account> for StoredAccount {
     fn from(Account { permissions, unix_user, limits }: Account) -> Self {
         let docker = Some(permissions.include(&Permission::Docker));
-        let permissions = permissions.iter().filter(|one| **one != Permission::Docker).cloned().collect();
-        Self { permissions, docker, unix_user, limits }
+        let tls_keys = permissions.include(&Permission::TlsKeys);
+        let earlier = permissions.iter().filter(|one| !matches!(one, Permission::Docker | Permission::TlsKeys));
+        Self { permissions: earlier.cloned().collect(), docker, tls_keys, unix_user, limits }
     }
 }
 
 impl From<StoredAccount> for Account {
-    fn from(StoredAccount { permissions, docker, unix_user, limits }: StoredAccount) -> Self {
+    fn from(StoredAccount { permissions, docker, tls_keys, unix_user, limits }: StoredAccount) -> Self {
+        let permissions = permissions.with(&tls_keys.then_some(Permission::TlsKeys).into_iter().collect());
         let with_docker = permissions.with(&[Permission::Docker].into_iter().collect());
         let is_developer = || Permissions::named("developer").is_some_and(|set| with_docker.lack(&set).is_none());
         let permissions = if docker.unwrap_or_else(is_developer) { with_docker } else { permissions };

@@ -337,3 +337,11 @@ fn docker_is_stored_so_that_earlier_releases_can_read_the_account() {
         assert_eq!(serde_json::from_value::<Account>(stored).unwrap(), account);
     }
 }
+
+#[test]
+fn tls_keys_is_stored_so_that_earlier_releases_can_read_the_account() {
+    let account = Account { permissions: "view,tls-keys".parse().unwrap(), ..Account::default() };
+    let stored = serde_json::to_value(&account).unwrap();
+    assert_eq!(stored["permissions"], serde_json::json!(["view"]));
+    assert_eq!(serde_json::from_value::<Account>(stored).unwrap(), account);
+}

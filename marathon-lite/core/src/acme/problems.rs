@@ -37,7 +37,7 @@ impl Renewals {
             }
             None if now.since(host.seen) >= GRACE_PERIOD => {
                 let cause = "No load balancer answers the ACME server's challenges for that name. haproxy-gen must serve \
-                             it on its HTTP port, and must have joined the cluster if that is secured.";
+                             it on its HTTP port, and needs the permission tls-keys in a secured cluster.";
                 (host.seen.after(GRACE_PERIOD), cause.to_owned(), "proffer haproxy-gen".to_owned())
             }
             None => return None,

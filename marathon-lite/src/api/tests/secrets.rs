@@ -46,6 +46,16 @@ async fn only_frameworks_get_the_value_of_a_secret() {
 }
 
 #[tokio::test]
+async fn only_services_with_tls_keys_get_certificates() {
+    for (kind, permissions, status) in
+        [(Kind::Service, "view,tls-keys", 200), (Kind::Service, "view", 403), (Kind::User, "administrator", 403)]
+    {
+        let got = world(kind, permissions).send(Method::POST, "/v2/acme", &[], r#"{"hosts": {}}"#).await;
+        assert_eq!(got.status.as_u16(), status, "{permissions}: {}", got.text);
+    }
+}
+
+#[tokio::test]
 async fn a_secret_is_encrypted_before_the_core_gets_it_and_no_refusal_quotes_it() {
     let world = world(Kind::User, "deploy:/shop");
     for body in [r#"{"value": ["s3cr3t"]}"#, r#"{"base64": "s3cr3t!"}"#, r#""s3cr3t""#, "s3cr3t"] {

@@ -54,7 +54,9 @@ pub enum Role {
     Agent,
     /// marathon-lite or the batch framework.
     Framework,
-    /// haproxy-gen or the name server.
+    /// haproxy-gen as a load balancer.
+    Balancer,
+    /// The name server or a proxy for stable addresses.
     Observer,
 }
 
@@ -78,7 +80,7 @@ impl Auth {
         })
         .await?;
         let mut joining = BTreeMap::new();
-        for role in [Role::Master, Role::Agent, Role::Framework, Role::Observer] {
+        for role in [Role::Master, Role::Agent, Role::Framework, Role::Balancer, Role::Observer] {
             let created = client.create_token(role.request()).await.context("create a token")?;
             joining.insert(role, created.into_inner().token.parse()?);
         }
@@ -172,6 +174,7 @@ impl Role {
             Self::Master => ("master", None),
             Self::Agent => ("agent", None),
             Self::Framework => ("service", None),
+            Self::Balancer => ("service", Some("view,tls-keys")),
             Self::Observer => ("service", Some("view")),
         };
         let account = granted.map(|granted| AccountChange { granted: granted.to_owned(), ..AccountChange::default() });

@@ -66,7 +66,7 @@ impl Balancer {
         let flags = flags.into_iter().flat_map(|(flag, value)| [flag.to_owned(), value]);
         let mut arguments: Vec<String> = ["haproxy-gen".to_owned()].into_iter().chain(flags).collect();
         let auth = Auth::at(marathon);
-        arguments.extend(auth.flags(Role::Observer));
+        arguments.extend(auth.flags(Role::Balancer));
         arguments.extend(auth.tokens().map(|tokens| format!("--master={}", tokens.master)));
         let process = Process::start("haproxy-gen", directory, binary, &arguments)?;
         let (directory, binary) = (directory.to_owned(), binary.to_owned());
