@@ -64,7 +64,8 @@ impl Metrics {
         registry.register("old_workers", help, metrics.old_workers.clone());
         let help = "Certificate files whose current content cannot be used";
         registry.register("certificates_broken", help, metrics.broken_certificates.clone());
-        let help = "Unix time at which the first site certificate expires, or 0 if there is none";
+        let help =
+            "Unix time at which the first site certificate expires, or 0 if there is none. Those by ACME are left out";
         registry.register_with_unit("certificate_expiry_timestamp", help, Unit::Seconds, metrics.expiry.clone());
         for outcome in ["done", "failed"] {
             let _ = (
@@ -99,7 +100,9 @@ impl Metrics {
         self.down.set(narrow(status.outages.iter().filter(|outage| outage.working == 0).count()));
         self.old_workers.set(narrow(status.old_workers.len()));
         self.broken_certificates.set(narrow(status.certificates.iter().filter(|file| file.fault.is_some()).count()));
-        let validities = status.certificates.iter().filter_map(|file| file.served.as_ref()?.validity);
+        // A certificate by ACME may live for only a few days. It is a problem once its renewal is overdue.
+        let validities =
+            status.certificates.iter().filter(|file| !file.by_acme).filter_map(|file| file.served.as_ref()?.validity);
         self.expiry.set(validities.map(|validity| (validity.expires_ms / 1000).cast_signed()).min().unwrap_or(0));
     }
 }
