@@ -106,6 +106,14 @@ pub(super) const BATCH: &[(&str, &str)] = &[
     ("no-requeue", "Don't run the job again if its agent is lost"),
     ("disk=AMOUNT", "Disk space per task: 512 (MiB) or 4G"),
     ("env=NAME=VALUE", "Environment variable"),
+    (
+        "secret-env=NAME=SOURCE",
+        "Set a variable to a stored secret or configuration file: PASSWORD=secret:/shop/db-password. Repeatable",
+    ),
+    (
+        "secret-file=PATH=SOURCE",
+        "Give each task a stored secret or configuration file: job.conf=config:/shop/job.conf. A relative path is in the sandbox. Repeatable",
+    ),
     ("docker=IMAGE", "Run in a Docker container of this image"),
     ("run-as|uid=USER", "User on the agents. Default: the submitter in sbatch, the agent's user in `job submit`"),
     (

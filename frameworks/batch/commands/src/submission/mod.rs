@@ -25,7 +25,6 @@ use crate::{
 use batch_core::{
     ANONYMOUS, CallerIdentity, JobId, SECRET_VARIABLES, Spec, StartEstimate, Starts, Submitted,
     slurm::{PARTITION, Variables, hostlist, is_credential},
-    spec::Source,
 };
 use batch_steps::process::inherited;
 use nix::unistd::{Uid, User};
@@ -51,14 +50,6 @@ impl Submission {
     /// The job of `proffer job submit`. `words` are a program or the path of `script`, and arguments.
     pub fn of_proffer(options: JobOptions, words: Vec<String>, script: Option<String>) -> Result<Self, Failure> {
         Self::new(Tool::Submit, options, words, script, &inherited::variables())
-    }
-
-    /// The same job with these variables and files from stored secrets and configuration files.
-    #[must_use]
-    pub fn with_secrets(mut self, variables: &[(String, Source)], files: &[(String, Source)]) -> Self {
-        self.spec.secret_environment.extend(variables.iter().cloned());
-        self.spec.secret_files.extend(files.iter().cloned());
-        self
     }
 
     /// The job of any tool, for a submitter with these variables.

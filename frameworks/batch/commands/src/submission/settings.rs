@@ -12,9 +12,10 @@ use crate::{
 use batch_core::{
     Spec,
     slurm::Slurm,
-    spec::{JobStrategy, RetryGrowth, Schedule},
+    spec::{JobStrategy, RetryGrowth, Schedule, Source},
 };
 use batch_steps::process::inherited;
+use std::collections::BTreeMap;
 
 /// Seconds between SIGTERM and SIGKILL in Slurm.
 const KILL_WAIT_SECONDS: u64 = 30;
@@ -50,6 +51,8 @@ pub(super) fn general(options: &JobOptions) -> Result<Spec, Failure> {
         begin_ms: options.get("begin")?.map(|Begin(at)| at),
         held: options.has("hold"),
         schedule: schedule(options)?,
+        secret_environment: sources(options, "secret-env")?,
+        secret_files: sources(options, "secret-file")?,
         ..defaults
     })
 }
@@ -103,6 +106,17 @@ pub(crate) fn time_limit(options: &JobOptions) -> Result<Option<u64>, Failure> {
     let TimeLimit(limit) = given.parse()?;
     let unit = if given.origin == Origin::Slurm && given.value.contains(':') { 60 } else { 1 };
     Ok((!limit.is_zero()).then(|| limit.as_secs().max(1).next_multiple_of(unit)))
+}
+
+/// No error quotes the option's text, which may be a secret that was given by mistake.
+fn sources(options: &JobOptions, option: &str) -> Result<BTreeMap<String, Source>, Failure> {
+    let read = |text: &str| {
+        let (name, source) =
+            text.rsplit_once('=').ok_or("write a name, '=' and a source, such as PW=secret:/shop/pw")?;
+        Ok::<_, &str>((name.to_owned(), source.parse()?))
+    };
+    let sources: Result<_, _> = options.all(option).map(|given| read(&given.value)).collect();
+    sources.map_err(|why| Failure::Usage(format!("Invalid --{option} specification: {why}")))
 }
 
 fn growth(

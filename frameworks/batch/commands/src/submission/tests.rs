@@ -20,6 +20,16 @@ fn the_command_line_overrides_variables_which_override_the_script() {
 }
 
 #[test]
+fn secrets_come_from_the_command_line_and_from_the_script() {
+    let head = "#SBATCH --secret-env A=secret:/a --secret-env B=secret:/b\n#PROFFER --secret-file c.conf=config:/c@2";
+    let spec = sbatch("--secret-env B=secret:/other", head, &[]).unwrap().spec;
+    let sources: Vec<String> = spec.sources().map(ToString::to_string).collect();
+    assert_eq!(sources, ["secret:/a", "secret:/other", "config:/c@2"]);
+    let why = sbatch("--secret-env A=hunter2", "", &[]).unwrap_err().to_string();
+    assert!(why.contains("must begin with secret:") && !why.contains("hunter2"), "{why}");
+}
+
+#[test]
 fn amounts_mean_what_they_mean_to_slurm() {
     let cases = [
         ("--ntasks-per-node=4", (4, Some(1), 1.0, 0.0, 0)),
