@@ -84,7 +84,9 @@ impl State {
         let key = self.keys.get(task)?;
         let claims = self.claims.get_mut(key)?;
         let has_other = claims.iter().any(|claim| claim.task != *task && claim.state != TaskState::Killing);
-        let Some(container) = self.containers.get(key).filter(|container| container.state.runs() && !has_other) else {
+        // An engine that hangs would carry out the stop much later, when the container has a new claim.
+        let may_stop = !has_other && !matches!(self.engine, Some(Err(_)));
+        let Some(container) = self.containers.get(key).filter(|container| container.state.runs() && may_stop) else {
             self.killed(task, "the claim was given back");
             return None;
         };

@@ -82,3 +82,13 @@ fn a_container_with_the_key_of_another_one_changes_nothing() {
     state.removed("a", "a-copy");
     assert_eq!((state.told(), state.reports.len()), (vec!["a1 Running".to_owned()], 0));
 }
+
+#[test]
+fn a_claim_ends_without_a_stop_while_the_engine_is_down() {
+    let mut state = State::default();
+    state.engine_up(Engine::default(), vec![seen("a", Running, None)]);
+    state.claim("a1");
+    state.engine_down("it hangs".to_owned());
+    assert!(state.kill(&task("a1"), KillPolicy { drain: None, grace: None }).is_none());
+    assert_eq!(state.told(), ["a1 Running", "a1 Killed"]);
+}
