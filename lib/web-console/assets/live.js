@@ -177,7 +177,9 @@ document.addEventListener("input", ({ target }) => {
 document.addEventListener("submit", event => {
   if (!event.target.matches("[role=search]")) return;
   event.preventDefault();
-  location.assign(`${event.target.getAttribute("action") ?? ""}?${new URLSearchParams(new FormData(event.target))}`);
+  const target = new URL(event.target.getAttribute("action") ?? "", location.href);
+  target.search = new URLSearchParams(new FormData(event.target));
+  if (target.origin === location.origin) location.assign(target);
 });
 
 document.addEventListener("keydown", event => {
