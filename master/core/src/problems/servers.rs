@@ -28,6 +28,10 @@ const CLOCK_DIFFERENCE_MAX_MS: u64 = 2000;
 const SERVERS_MAX: usize = 1024;
 const SERVERS_OF_SENDER_MAX: usize = 32;
 
+/// Every agent may have a proxy for stable addresses. They leave room for the frameworks, which clients find in this list.
+const VIP_PROXY: &str = "vip-proxy";
+const SERVERS_WITH_PROXIES_MAX: usize = 900;
+
 pub type StoredServers = BTreeMap<ServerKey, ServerState>;
 
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -40,7 +44,10 @@ pub struct ServerReport {
 
 /// A server is not noted, because too many are.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-#[error("the master lists at most {SERVERS_MAX} servers, and at most {SERVERS_OF_SENDER_MAX} per sender")]
+#[error(
+    "the master lists at most {SERVERS_MAX} servers, at most {SERVERS_OF_SENDER_MAX} per sender, and no further proxy \
+     from {SERVERS_WITH_PROXIES_MAX} servers on"
+)]
 pub struct TooManyServers;
 
 #[derive(Debug, Default)]
@@ -169,7 +176,8 @@ impl Servers {
     fn make_room(&mut self, key: &ServerKey) -> Result<(), TooManyServers> {
         let is_sibling = |other: &ServerKey| other.principal == key.principal && other.machine == key.machine;
         let has_too_many = self.known.keys().filter(|other| is_sibling(other)).count() >= SERVERS_OF_SENDER_MAX;
-        if has_too_many || self.known.len() >= SERVERS_MAX {
+        let most = if key.role == VIP_PROXY { SERVERS_WITH_PROXIES_MAX } else { SERVERS_MAX };
+        if has_too_many || self.known.len() >= most {
             let candidates = self.known.iter().filter(|(other, _)| !has_too_many || is_sibling(other));
             let silent = candidates.filter_map(|(other, server)| Some((server.state.silent_since?, other)));
             let oldest = silent.min().ok_or(TooManyServers)?.1.clone();

@@ -200,3 +200,15 @@ fn one_sender_cannot_fill_the_list_and_dead_servers_make_room() {
     monitored.run(11, &[&all[0]]);
     assert_eq!((monitored.hear(&new), monitored.problems().len()), (Ok(()), 30));
 }
+
+#[test]
+fn proxies_on_many_agents_leave_room_for_frameworks() {
+    let mut cluster = Monitored::new();
+    let mut proxy = cluster.start("vip-proxy", "127.0.0.1:9093", "");
+    let noted = (0..2000).take_while(|number| {
+        proxy.key.machine = format!("agent{number}");
+        cluster.hear(&proxy).is_ok()
+    });
+    assert_eq!(noted.count(), 899);
+    cluster.start("marathon", "10.0.0.1:8080", "new");
+}
