@@ -211,7 +211,7 @@ impl Options {
     /// The source of apps. marathon-lite must not take a proxy for stable addresses for a load balancer.
     pub(crate) fn locate_source(&self, masters: Option<proffer_client::discovery::Discovery>) -> crate::source::Source {
         let source = self.source.locate(masters, crate::source::MARATHON);
-        if self.stable_addresses.is_some() { source.for_dns() } else { source }
+        if self.stable_addresses.is_some() { source.for_vip_proxy() } else { source }
     }
 
     fn stats_port(&self) -> u16 {

@@ -31,6 +31,7 @@ const KINDS: &[&str] = &[
     "deployment_rolled_back",
     "deployment_failed",
     "deployment_replaced",
+    "app_scaled",
     "job_submitted",
     "job_started",
     "job_retried",

@@ -93,10 +93,15 @@ impl SourceOptions {
 }
 
 impl Source {
-    /// The same for a DNS server or a proxy for stable addresses, which marathon-lite must not take for a load balancer.
+    /// The same for a DNS server, which marathon-lite must not take for a load balancer.
     #[must_use]
     pub fn for_dns(self) -> Self {
         Self { user_agent: proffer_client::framework_api::DNS_USER_AGENT, with_pods: true, ..self }
+    }
+
+    /// The same for a proxy for stable addresses.
+    pub(crate) fn for_vip_proxy(self) -> Self {
+        Self { user_agent: proffer_client::framework_api::VIP_PROXY_USER_AGENT, with_pods: true, ..self }
     }
 
     fn instances(&self) -> Instances {

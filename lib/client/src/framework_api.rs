@@ -28,6 +28,7 @@ const READ_TIMEOUT: Duration = Duration::from_secs(30);
 pub const USER_AGENT: &str = "proffer";
 pub const BALANCER_USER_AGENT: &str = "haproxy-gen";
 pub const DNS_USER_AGENT: &str = "proffer-dns";
+pub const VIP_PROXY_USER_AGENT: &str = "proffer-vip-proxy";
 
 #[derive(Debug, Clone)]
 pub struct Servers {

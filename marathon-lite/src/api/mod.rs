@@ -177,8 +177,8 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
             return Ok(api.proxy.pass_on(&api.leadership, &address, is_redirected, parts, body).await?);
         }
     };
-    if crate::balancers::may_be_balancer(&call) {
-        term.balancers.note_read(crate::clock::timestamp());
+    if let Some(reader) = crate::balancers::reader(&call) {
+        term.balancers.note_read(reader, crate::clock::timestamp());
     }
     if crate::balancers::asks_for_routes(&call) && term.view().restore.holds_balancers() {
         return Err(Failure::unavailable("the apps were restored from a backup, and their instances do not serve yet"));

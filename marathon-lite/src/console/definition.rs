@@ -26,7 +26,7 @@ pub(super) fn section(spec: &RunSpec) -> Section {
             vec![
                 ("Command", codes(command)),
                 ("Image", codes(docker.map(|docker| &docker.image))),
-                ("Limits", codes((!app.resource_limits.is_empty()).then(|| app.resource_limits.to_string()))),
+                ("Limits", codes((!app.limits().is_empty()).then(|| app.limits().to_string()))),
                 ("User", codes(app.user.as_ref())),
                 ("Variables", codes(app.env.keys())),
             ]

@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     api::Failure,
-    balancers::Balancers,
+    balancers::{Balancers, Reader},
     events::{
         Events,
         callbacks::{Callbacks, Refusal},
@@ -59,8 +59,10 @@ impl Term {
 
     pub(crate) fn problems(&self, now: Timestamp) -> Vec<Problem> {
         let view = self.view();
-        let unrouted = view.unrouted(self.balancers.absent_from(), now);
-        view.problems(now).into_iter().chain(unrouted).chain(self.certificates.problems(&view, now)).collect()
+        let unrouted = view.unrouted(self.balancers.absent_from(Reader::Balancer), now);
+        let unproxied = view.without_vip_proxy(self.balancers.absent_from(Reader::VipProxy), now);
+        let of_traffic = unrouted.into_iter().chain(unproxied).chain(self.certificates.problems(&view, now));
+        view.problems(now).into_iter().chain(of_traffic).collect()
     }
 
     /// The events of this term.

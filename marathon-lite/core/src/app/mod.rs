@@ -50,6 +50,7 @@ pub(crate) use policy::placement_strategy;
 pub use policy::residency::{Residency, TaskLostBehavior};
 pub(crate) use policy::resource_limits;
 pub use policy::run_once::RunOnce;
+pub(crate) use policy::scaling::refuse_for_pod;
 pub use policy::scaling::{Autoscale, Metric};
 pub use policy::unreachable::UnreachableStrategy;
 pub use policy::upgrade::{CanarySize, CanaryStep, UpgradeStrategy};

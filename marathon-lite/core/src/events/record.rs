@@ -1,4 +1,4 @@
-//! Entries about deployments for the cluster's history.
+//! Entries about deployments and autoscaling for the cluster's history.
 
 use crate::{
     app::{PathId, Timestamp},
@@ -15,7 +15,7 @@ pub struct Record {
     pub at: Timestamp,
     /// A fixed word, such as `deployment_started`.
     pub kind: &'static str,
-    pub deployment: DeploymentId,
+    pub deployment: Option<DeploymentId>,
     /// The apps and pods of its outline.
     pub apps: BTreeSet<PathId>,
     /// One line for people.
@@ -34,7 +34,7 @@ impl Record {
             id: format!("deployment/{id}/started"),
             at,
             kind: "deployment_started",
-            deployment: id.clone(),
+            deployment: Some(id.clone()),
             apps: outline.actions.iter().map(|action| action.id.clone()).collect(),
             summary: format!("{} started: {}", name(id, outline), outline.summary()),
             is_failure: false,
@@ -61,6 +61,20 @@ impl Record {
         };
         let id_of_end = format!("deployment/{id}/ended");
         Some(Self { id: id_of_end, kind, summary, is_failure, principal: None, ..Self::started(id, ended.at, outline) })
+    }
+
+    /// Autoscaling changed an app's number of instances. `loads` describes each metric.
+    pub(crate) fn scaled(app: &PathId, at: Timestamp, from: u32, to: u32, loads: &[String]) -> Self {
+        Self {
+            id: format!("autoscale{app}/{}/{to}", at.millis()),
+            at,
+            kind: "app_scaled",
+            deployment: None,
+            apps: [app.clone()].into(),
+            summary: format!("{app} was scaled from {from} to {to} ({})", loads.join("; ")),
+            is_failure: false,
+            principal: None,
+        }
     }
 }
 

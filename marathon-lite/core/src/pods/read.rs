@@ -194,6 +194,7 @@ fn constraint(item: &Item<'_>) -> Option<Constraint> {
 }
 
 fn refuse_unsupported(fields: &Fields<'_>) {
+    crate::app::refuse_for_pod(fields);
     if fields.read("legacySharedCgroups", Item::flag) == Some(true) {
         let path = fields.path_of("legacySharedCgroups");
         fields.report().refuse(&path, "containers of a pod always have limits of their own; leave it out");

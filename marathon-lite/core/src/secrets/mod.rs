@@ -12,4 +12,4 @@ pub use catalog::{Catalog, Content, Entry, Version};
 pub(crate) use name::Source;
 pub use name::{InvalidName, Kind, Name};
 pub use pin::{Use, uses};
-pub(crate) use pin::{check, move_users, pin};
+pub(crate) use pin::{check, move_users, pin, user_of_variable};

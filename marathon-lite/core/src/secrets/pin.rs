@@ -2,7 +2,7 @@
 
 use super::{Catalog, Name, Source};
 use crate::{
-    app::{AppDefinition, PathId, Timestamp},
+    app::{AppDefinition, EnvironmentValue, PathId, Timestamp},
     group::Root,
     json::{Refusal, Report},
     pods::PodDefinition,
@@ -31,6 +31,25 @@ impl Use {
 /// All uses of stored secrets and configuration files.
 pub fn uses(root: &Root) -> impl Iterator<Item = Use> {
     specs(root).flat_map(|spec| Use::all_of(&spec))
+}
+
+/// An app or pod that uses a name as a variable.
+pub(crate) fn user_of_variable(root: &Root, name: &Name) -> Option<PathId> {
+    let uses_it = |spec: &RunSpec| {
+        let is_it = |value: &EnvironmentValue| {
+            let EnvironmentValue::Secret(key) = value else { return false };
+            spec.secrets().get(key).and_then(|text| Source::valid(text)).is_some_and(|source| source.name == *name)
+        };
+        match spec {
+            RunSpec::App(app) => app.env.values().any(is_it),
+            RunSpec::Pod(pod) => pod
+                .environment
+                .values()
+                .chain(pod.containers.iter().flat_map(|one| one.environment.values()))
+                .any(is_it),
+        }
+    };
+    specs(root).find(uses_it).map(|spec| spec.id().clone())
 }
 
 /// Gives the sources of changed apps and pods the current version, unless they name one. [`check`] refuses the rest.

@@ -24,7 +24,7 @@ pub fn app(app: &AppDefinition, previous: Option<&str>, at: &str, capabilities: 
     crate::acme::check(app, at, capabilities, report);
     super::scaling::check(app, at, report);
     resources(app, at, capabilities, report);
-    resource_limits::check(app.resource_limits, &app.resources, at, report);
+    resource_limits::check_app(app, at, report);
     patterns(&app.constraints, &format!("{at}/constraints"), report);
     let own = app.role.as_deref().unwrap_or(&capabilities.role);
     accepted_roles(&app.accepted_resource_roles, own, &format!("{at}/acceptedResourceRoles"), report);

@@ -137,3 +137,18 @@ fn a_drain_that_is_no_time_is_refused_where_it_stands() {
         assert_eq!(detail.errors, [why]);
     }
 }
+
+#[test]
+fn an_instance_with_a_stable_address_gets_its_whole_drain_time() {
+    let mut app = app("one", 1);
+    app["labels"]["VIP_0"] = "/web:80".into();
+    let mut world = world(app);
+    world.update("/web", json!({"instances": 0}));
+    world.pass(5);
+    let task = draining(&world).remove(0);
+    assert_eq!(taken_out(&mut world, &task), Ok(Answer::Done));
+    world.pass(50);
+    assert_eq!(draining(&world), [task]);
+    world.pass(15);
+    assert_eq!(draining(&world), []);
+}

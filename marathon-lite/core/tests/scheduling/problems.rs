@@ -206,3 +206,16 @@ fn only_running_apps_with_haproxy_labels_miss_a_load_balancer() {
     assert_eq!((&*problem.title, problem.subjects.len()), ("No load balancer serves /shop", 1));
     assert_eq!(unrouted(&world, Timestamp::from_millis(world.now.wall.0 - 5000)), None, "the leader is new");
 }
+
+#[test]
+fn only_apps_with_a_stable_address_miss_a_proxy() {
+    let mut world = world();
+    let problem =
+        |world: &World| world.view().without_vip_proxy(Timestamp::default(), Timestamp::from_millis(world.now.wall.0));
+    world.create(app("one", 1));
+    world.pass(40);
+    assert_eq!(problem(&world), None);
+    world.create(json!({"id": "/db", "cmd": "x", "cpus": 1, "mem": 10, "labels": {"VIP_0": "/db:5432"}}));
+    world.pass(40);
+    assert_eq!(problem(&world).unwrap().title, "No proxy serves the stable address of /db");
+}

@@ -187,3 +187,11 @@ fn the_path_decides_who_may_set_and_use_a_secret() {
     assert!(refusal(set(&mut world, "three")).contains("deploy:/bank/web"));
     assert_eq!((current(&world), values(&world)), (2, vec!["two".to_owned(); 2]));
 }
+
+#[test]
+fn a_value_that_a_variable_cannot_hold_is_refused_before_anything_stops() {
+    let mut world = shop(Config::default());
+    let why = refusal(set(&mut world, "t\0w\0o\0"));
+    assert!(why.contains("/shop/web uses the secret /shop/pw as a variable"), "{why}");
+    assert_eq!((current(&world), values(&world)), (1, vec!["one".to_owned()]));
+}

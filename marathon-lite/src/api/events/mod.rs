@@ -26,11 +26,7 @@ use marathon_lite_core::events::{
     Filter, Frame, HEARTBEAT, Lost, TOO_SLOW, event_stream_attached, event_stream_detached, events_lost,
 };
 use proffer_server::shutdown::CancellationToken;
-use std::{
-    convert::Infallible,
-    sync::{Arc, Weak},
-    time::Duration,
-};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 use tokio::time::{Instant, Interval, MissedTickBehavior};
 
 /// Between signs of life. Clients count a stream as broken that is silent for five minutes, proxies for one.
@@ -63,10 +59,12 @@ pub(crate) fn answer(term: &Arc<Term>, call: &Call, version: Version) -> Answere
         _attached: attached,
     };
     // A load balancer with an open stream makes no further request while nothing changes.
-    let balanced = if crate::balancers::may_be_balancer(call) { Arc::downgrade(term) } else { Weak::new() };
+    let (reader, balanced) = (crate::balancers::reader(call), Arc::downgrade(term));
     let pieces = stream(subscriber).inspect(move |_| {
-        if let Some(term) = balanced.upgrade() {
-            term.balancers.note_read(clock::timestamp());
+        if let Some(reader) = reader
+            && let Some(term) = balanced.upgrade()
+        {
+            term.balancers.note_read(reader, clock::timestamp());
         }
     });
     let mut response = Response::new(Body::from_stream(pieces));

@@ -116,7 +116,7 @@ impl Draft {
             return Err(Failure::new(StatusCode::CONFLICT, format!("{id} exists already. Choose another id")));
         }
         let in_the_way = view.deployment_of(&id).map(|deployment| &deployment.id);
-        let version = existing.map(|app| app.version_info.last_config_change_at);
+        let version = existing.map(|app| (app.version_info.last_config_change_at, &app.autoscale));
         let fingerprint = proffer_client::secrets::hash(format!("{definition} {version:?} {in_the_way:?}"));
         let stored = existing.map_or(Value::Null, |app| app.render().into());
         hidden::restore(&mut definition, &stored).map_err(|error| invalid(error.to_string()))?;

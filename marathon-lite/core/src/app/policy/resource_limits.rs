@@ -1,7 +1,7 @@
 //! `resourceLimits` of apps and of the containers of pods: how much they may use above their request.
 
 use crate::{
-    app::AppResources,
+    app::{AppDefinition, AppResources},
     json::{Fields, Item, Report, amount},
 };
 use proto_types::limits::{InvalidLimits, Limit, ResourceLimits};
@@ -10,10 +10,36 @@ use serde_json::{Map, Value};
 const FIELD: &str = "resourceLimits";
 const UNLIMITED: &str = "unlimited";
 
+/// The field of an app in JSON, for clients that reject the field. It stays among the app's labels.
+const LABEL: &str = "PROFFER_RESOURCE_LIMITS";
+
+impl AppDefinition {
+    /// The limits in its field, or else in its label.
+    #[must_use]
+    pub fn limits(&self) -> ResourceLimits {
+        let labelled = || of_label(self, "", &Report::default()).unwrap_or_default();
+        if self.resource_limits.is_empty() { labelled() } else { self.resource_limits }
+    }
+}
+
+fn of_label(app: &AppDefinition, at: &str, report: &Report) -> Option<ResourceLimits> {
+    let (text, path) = (app.labels.get(LABEL)?, format!("{at}/labels/{LABEL}"));
+    let Some(value) = serde_json::from_str::<Value>(text).ok().filter(Value::is_object) else {
+        report
+            .refuse(&path, format!(r#"must be an object such as {{"cpus": 2, "mem": "unlimited"}}, but is '{text}'"#));
+        return None;
+    };
+    limits(&Item { value: &value, path, report })
+}
+
 /// Reads the field. An empty object removes the limits.
 pub(crate) fn read(fields: &Fields<'_>) -> Option<ResourceLimits> {
-    let limits = fields.read(FIELD, Item::object)?;
-    Some(ResourceLimits::new(limits.read("cpus", limit), limits.read("mem", limit)))
+    fields.read(FIELD, limits)
+}
+
+fn limits(item: &Item<'_>) -> Option<ResourceLimits> {
+    let fields = item.object()?;
+    Some(ResourceLimits::new(fields.read("cpus", limit), fields.read("mem", limit)))
 }
 
 fn limit(item: &Item<'_>) -> Option<Limit> {
@@ -32,6 +58,11 @@ pub(crate) fn render(limits: ResourceLimits, out: &mut Map<String, Value>) {
         let entries = [("cpus", limits.cpus), ("mem", limits.mem)].into_iter().filter_map(entry);
         out.insert(FIELD.to_owned(), Value::Object(entries.collect()));
     }
+}
+
+pub(crate) fn check_app(app: &AppDefinition, at: &str, report: &Report) {
+    of_label(app, at, report);
+    check(app.limits(), &app.resources, at, report);
 }
 
 /// `at` is where the app or the container stands in the body.
@@ -61,6 +92,23 @@ mod tests {
             let body = json!({"id": "/p", "containers": [container(limits.clone())]});
             let pod = Value::from(pods::define(&body, None, &capabilities).unwrap().render());
             assert_eq!(pod["containers"][0]["resourceLimits"], limits);
+        }
+    }
+
+    #[test]
+    fn a_label_sets_the_limits_without_the_field() {
+        let define = |label: &str| {
+            let body = json!({"id": "/a", "cmd": "x", "mem": 64, "labels": {super::LABEL: label}});
+            app::define(&body, &Capabilities::default())
+        };
+        let app = define(r#"{"cpus": 2, "mem": "unlimited"}"#).unwrap();
+        assert_eq!(app.limits().to_string(), "cpus:2;mem:unlimited");
+        assert!(!app.render().contains_key("resourceLimits"));
+        for (label, why) in
+            [("2", "must be an object"), (r#"{"mem": 32}"#, "at least 64"), (r#"{"cpus": []}"#, "/cpus")]
+        {
+            let refusal = define(label).unwrap_err().to_string();
+            assert!(refusal.contains(why), "{refusal}");
         }
     }
 

@@ -71,6 +71,22 @@ impl AppDefinition {
     pub(crate) fn scaled_like(&self, other: &Self) -> Self {
         Self { instances: other.instances, autoscale: other.autoscale.clone(), ..self.clone() }
     }
+
+    /// The reason to refuse this number of instances, if the server chooses it.
+    pub(crate) fn why_not_scaled_to(&self, instances: u32) -> Option<String> {
+        let id = &self.id;
+        if instances == self.instances {
+            None
+        } else if self.every_agent {
+            Some(format!("{id} runs on every agent; change its constraints, or set everyAgent to false"))
+        } else if self.autoscale.is_some() && instances > 0 && self.instances > 0 {
+            let remedy =
+                format!("change minInstances and maxInstances in autoscale, or set autoscale to \"{DISABLED}\"");
+            Some(format!("{id} scales automatically; {remedy}"))
+        } else {
+            None
+        }
+    }
 }
 
 pub(crate) fn add_labels(app: &AppDefinition, labels: &mut Labels) {
@@ -120,12 +136,18 @@ fn autoscale(item: &Item<'_>) -> Option<Option<Autoscale>> {
 /// Refuses an update that only scales an app whose number of instances the server chooses. A document that describes the
 /// app again may contain a number: see [`crate::group::finalize`].
 pub(in crate::app) fn refuse_scaling_by_hand(update: &AppUpdate, app: &AppDefinition, at: &str, report: &json::Report) {
-    let Some(sent) = update.instances.filter(|sent| *sent != app.instances) else { return };
-    let (id, path) = (&app.id, format!("{at}/instances"));
-    if app.every_agent && update.every_agent.is_none() {
-        report.refuse(&path, format!("{id} runs on every agent; change its constraints, or set everyAgent to false"));
-    } else if app.autoscale.is_some() && update.autoscale.is_none() && sent > 0 && app.instances > 0 {
-        let remedy = format!("change minInstances and maxInstances in autoscale, or set autoscale to \"{DISABLED}\"");
-        report.refuse(&path, format!("{id} scales automatically; {remedy}"));
+    let changes_rule = if app.every_agent { update.every_agent.is_some() } else { update.autoscale.is_some() };
+    if let Some(why) = update.instances.filter(|_| !changes_rule).and_then(|sent| app.why_not_scaled_to(sent)) {
+        report.refuse(&format!("{at}/instances"), why);
+    }
+}
+
+/// Pods would keep these labels and ignore these fields without any effect.
+pub(crate) fn refuse_for_pod(fields: &Fields<'_>) {
+    let labels = fields.get("labels");
+    for (field, label) in [("autoscale", AUTOSCALE_LABEL), ("everyAgent", EVERY_AGENT_LABEL)] {
+        if fields.get(field).is_some() || labels.as_ref().is_some_and(|labels| labels.value.get(label).is_some()) {
+            fields.report().refuse(&fields.path_of(field), format!("only apps can have {field} or the label {label}"));
+        }
     }
 }

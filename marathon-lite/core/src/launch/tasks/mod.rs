@@ -81,7 +81,7 @@ fn with_tasks(
             let resources = take(&app.resources, &instance.host_ports).ok_or(LaunchError::ResourcesTaken)?;
             instance.health = vec![Default::default(); app.health_checks.len()];
             let mut task = app::task(app, &instance, ports, resources, context)?;
-            task.set_limits(app.resource_limits);
+            task.set_limits(app.limits());
             Ok(NewInstance { instance, tasks: vec![Arc::new(task)], group: false })
         }
         RunSpec::Pod(pod) => {

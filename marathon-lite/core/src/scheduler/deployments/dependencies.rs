@@ -5,11 +5,9 @@
 use crate::{
     app::PathId,
     deployment::{Action, ActionKind, Deployment},
-    group::{Milestone, Root},
-    json::Report,
+    group::{Milestone, Root, check_rollback},
     run_spec::RunSpec,
     scheduler::{Marathon, View},
-    validate,
 };
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -64,9 +62,7 @@ impl Marathon {
     /// the way of that.
     pub(crate) fn fail(&mut self, deployment: &Deployment, reason: &str, set_back: &BTreeSet<PathId>) -> bool {
         let root = deployment.set_back(&self.view.root, set_back, self.next_version());
-        let report = Report::default();
-        validate::root(&self.view.root, &root, &report);
-        if report.finish().is_err() {
+        if check_rollback(&self.view.root, &root).is_err() {
             return false;
         }
         self.cancel(&deployment.id, reason, None);

@@ -6,6 +6,7 @@ use crate::{
     capabilities::Capabilities,
     deployment::{DeploymentId, plan, revert},
     events,
+    group::STABLE_ADDRESSES_LABEL,
     instances::Instance,
     run_spec::RunSpec,
     scheduler::{Answer, Body, Command, Edit, Marathon, Refused, RequestId},
@@ -124,6 +125,10 @@ impl Marathon {
         let instance = self.instances.of_task(task).cloned().ok_or_else(missing)?;
         if !instance.is_going() {
             return Err(Refused::Conflict(format!("Task '{task}' is not being killed")));
+        }
+        // Load balancers know nothing of the connections through a stable address.
+        if self.spec_of(&instance).is_some_and(|spec| spec.labels().contains_key(STABLE_ADDRESSES_LABEL)) {
+            return Ok(Answer::Done);
         }
         let kills = self.instances.taken_out(&instance.id, balancer, balancers, self.wall());
         self.kill(kills);

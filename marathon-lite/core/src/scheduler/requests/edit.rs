@@ -4,6 +4,7 @@ use crate::{
     app::{self, AppDefinition, Change, PathId, Timestamp},
     capabilities::Capabilities,
     group::{self, GroupChange, Root},
+    json::Refusal,
     pods,
     scheduler::{Edit, Refused, View},
 };
@@ -79,6 +80,9 @@ impl Editor<'_> {
         let mut root = self.view.root.clone();
         for (id, instances) in counts {
             if let Some(app) = self.view.root.app(&id) {
+                if let Some(why) = app.why_not_scaled_to(instances) {
+                    return Err(Refused::Request(Refusal::invalid("/instances", why)));
+                }
                 let app = AppDefinition { instances, ..AppDefinition::clone(app) };
                 root.put_app(Arc::new(app), self.version);
             } else if let Some(pod) = self.view.root.pod(&id) {

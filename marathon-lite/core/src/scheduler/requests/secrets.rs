@@ -54,6 +54,13 @@ impl Marathon {
         if let Some((same, _)) = current.filter(|(_, old)| open(old).is_some_and(|old| Some(old) == open(&content))) {
             return self.roll_out(caller, name, entry, same, force);
         }
+        // An app with a volume would stop its instance, and then be unable to start the next one.
+        if open(&content).is_some_and(|value| value.contains(&0) || str::from_utf8(&value).is_err())
+            && let Some(user) = secrets::user_of_variable(&self.view.root, name)
+        {
+            let why = format!("{user} uses {} as a variable, so it must be UTF-8 without zero bytes", name.in_words());
+            return Err(Refused::Argument(why));
+        }
         let (number, replaced) = (entry.last + 1, current.map(|(number, _)| number));
         let principal = caller.map(|caller| caller.principal.to_string());
         entry.last = number;

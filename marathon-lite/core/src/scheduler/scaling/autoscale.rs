@@ -5,6 +5,7 @@
 
 use crate::{
     app::{AppDefinition, Autoscale, Metric, PathId, Timestamp},
+    events::Record,
     scheduler::{Answer, Body, Marathon},
 };
 use proto_types::{
@@ -134,6 +135,7 @@ impl Marathon {
         };
         if next != current {
             load.last_change = Some((self.wall(), current, next));
+            self.record(Record::scaled(&app.id, self.wall(), current, next, &lines));
             self.set_instances(app, next);
             self.dirty.insert(app.id.clone());
         }

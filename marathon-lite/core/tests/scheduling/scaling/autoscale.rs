@@ -55,6 +55,15 @@ fn it_grows_at_once_and_shrinks_after_the_delay_within_its_bounds() {
     load(&mut world, 0.0, 8);
     assert_eq!(world.running().len(), 2);
     assert_eq!(world.view().app_versions[&path("/web")].len(), 1, "it adds no versions");
+    let scaled = world.records.iter().filter(|record| record.kind == "app_scaled").map(|record| &*record.summary);
+    assert_eq!(
+        scaled.collect::<Vec<_>>(),
+        [
+            "/web was scaled from 2 to 10 (requests per second: 95 in total, which needs 10 instances at 10 each)",
+            "/web was scaled from 10 to 12 (requests per second: 500 in total, which needs 50 instances at 10 each)",
+            "/web was scaled from 12 to 2 (requests per second: 0 in total, which needs 0 instances at 10 each)",
+        ]
+    );
 }
 
 #[test]
@@ -143,6 +152,9 @@ fn the_number_survives_the_same_file_new_bounds_a_rollback_and_a_new_leader() {
 fn by_hand_it_can_only_be_suspended_and_resumed() {
     let mut world = world(&app());
     assert!(refusal(&mut world, change(json!({"instances": 5}))).contains("/web scales automatically"));
+    let instances_to_kill = vec![world.instances()[0].id.clone()];
+    let kill = Command::KillInstances { instances: instances_to_kill, scale: true, wipe: false, force: false };
+    assert!(matches!(world.command(kill), Err(Refused::Request(why)) if why.to_string().contains("automatically")));
     world.update("/web", json!({"instances": 0}));
     load(&mut world, 100.0, 5);
     assert!(world.running().is_empty() && why(&world)[0].contains("suspended"));

@@ -92,6 +92,16 @@ fn contradictions_are_refused_by_name() {
 }
 
 #[test]
+fn a_pod_cannot_ask_for_them() {
+    let container = json!({"name": "c", "resources": {"cpus": 1, "mem": 32}, "exec": {"command": {"shell": "x"}}});
+    for (field, value) in [("everyAgent", json!(true)), ("labels", json!({"PROFFER_AUTOSCALE": "{}"}))] {
+        let pod = json!({"id": "/pod", "containers": [container], field: value});
+        let refusal = marathon_lite_core::pods::define(&pod, None, &Default::default()).unwrap_err();
+        assert!(refusal.to_string().contains("only apps can have"), "{refusal}");
+    }
+}
+
+#[test]
 fn fields_are_shown_as_labels_that_mean_the_same() {
     let autoscale = json!({"maxInstances": 4, "requestsPerSecond": 0.5, "scaleDownDelaySeconds": 7});
     for (fields, label) in
