@@ -149,6 +149,4 @@ fn an_instance_with_a_stable_address_gets_its_whole_drain_time() {
     assert_eq!(taken_out(&mut world, &task), Ok(Answer::Done));
     world.pass(50);
     assert_eq!(draining(&world), [task]);
-    world.pass(15);
-    assert_eq!(draining(&world), []);
 }

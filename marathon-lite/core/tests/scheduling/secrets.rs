@@ -107,9 +107,15 @@ fn an_earlier_version_of_an_app_has_its_earlier_value() {
 #[test]
 fn rolling_back_a_stuck_deployment_restores_the_value_and_keeps_the_old_instances() {
     for is_by_deployment in [false, true] {
-        let mut world = shop(Config::default());
-        // No variable can hold this, so no new instance starts.
-        let Ok(Answer::Deployed { deployment, .. }) = set(&mut world, "\0") else { panic!("it is stored") };
+        let mut world = World::with(Config::default(), &AGENTS);
+        set(&mut world, "one").unwrap();
+        // No variable can hold this, so no instance starts with it.
+        set(&mut world, "\0").unwrap();
+        change(&mut world, SecretChange::RollBack(None)).unwrap();
+        world.create(app("/shop/web", "secret:/shop/pw"));
+        world.pass(3);
+        let stuck = change(&mut world, SecretChange::RollBack(Some(2)));
+        let Ok(Answer::Deployed { deployment, .. }) = stuck else { panic!("{stuck:?}") };
         assert!(matches!(set(&mut world, "three"), Err(Refused::Locked(_))));
         world.crash();
         world.pass(1);

@@ -146,7 +146,9 @@ pub(in crate::app) fn refuse_scaling_by_hand(update: &AppUpdate, app: &AppDefini
 pub(crate) fn refuse_for_pod(fields: &Fields<'_>) {
     let labels = fields.get("labels");
     for (field, label) in [("autoscale", AUTOSCALE_LABEL), ("everyAgent", EVERY_AGENT_LABEL)] {
-        if fields.get(field).is_some() || labels.as_ref().is_some_and(|labels| labels.value.get(label).is_some()) {
+        if fields.entries().any(|(key, _)| key == field)
+            || labels.as_ref().is_some_and(|labels| labels.value.get(label).is_some())
+        {
             fields.report().refuse(&fields.path_of(field), format!("only apps can have {field} or the label {label}"));
         }
     }
