@@ -1,6 +1,6 @@
 //! Wrong tokens, certificates and clocks are explained to whoever can set them right.
 
-use crate::{Small, kill};
+use crate::certificates::{Small, kill};
 use anyhow::Result;
 use e2e::cluster::manual::ManualCluster;
 

@@ -1,6 +1,6 @@
 //! Standby masters get the authority and the audit log, and both survive the leader and the registry.
 
-use crate::{join_agent, json, kill, running_task, start_lasting};
+use crate::certificates::{join_agent, json, kill, running_task, start_lasting};
 use anyhow::Result;
 use e2e::{
     cluster::manual::{ManualCluster, address, says},

@@ -27,7 +27,7 @@ async fn machines_need_no_token_and_their_files_are_read_again() -> Result<()> {
     }
     let master = site.found(&issue(&site, "ca", "m1", "master", 2)?).await?;
     let _own = site.agent("own", &issue(&site, "ca", "a1", "agent", 20)?)?;
-    let _joined = crate::join_agent(&site, "joined").await?;
+    let _joined = crate::certificates::join_agent(&site, "joined").await?;
     site.connected(2).await?;
     assert!(site.run("token list --machines").await?.contains("agent:a1"));
     assert!(!master.printed().contains("cannot renew the certificate"), "{}", master.printed());

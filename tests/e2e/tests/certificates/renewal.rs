@@ -1,6 +1,8 @@
 //! Certificates are renewed, recovered and revoked, and their authority is replaced.
 
-use crate::{MACHINES, Small, agent_machine, join_agent, json, kill, machine, running_task, start_lasting};
+use crate::certificates::{
+    MACHINES, Small, agent_machine, join_agent, json, kill, machine, running_task, start_lasting,
+};
 use anyhow::{Context, Result};
 use e2e::cluster::manual::{ManualCluster, address, says};
 

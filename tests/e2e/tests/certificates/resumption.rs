@@ -1,6 +1,6 @@
 //! Machines resume their TLS sessions at the next leader, but not beyond a revocation or a new authority.
 
-use crate::{Small, agent_machine, join_agent, kill};
+use crate::certificates::{Small, agent_machine, join_agent, kill};
 use anyhow::{Context, Result};
 use e2e::{
     cluster::manual::{ManualCluster, address},

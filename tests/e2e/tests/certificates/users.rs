@@ -1,6 +1,6 @@
 //! Users, their permissions and limits, and what the audit log says of them.
 
-use crate::{Small, json};
+use crate::certificates::{Small, json};
 use anyhow::{Context, Result};
 use e2e::{
     cluster::manual::{ManualCluster, address, says},
@@ -25,7 +25,7 @@ async fn a_user_does_what_they_may_and_is_recorded() -> Result<()> {
         site.refusal(&joe, "run --role research --docker none --volume /:/host -- true").await?.contains("privileged")
     );
 
-    let (_run, task) = crate::start_lasting(&site).await?;
+    let (_run, task) = crate::certificates::start_lasting(&site).await?;
     let task = task[0].as_str().unwrap().to_owned();
     assert!(!site.run_as(&joe, "tasks --all --json").await?.output.contains(&task));
     assert_eq!(site.run_as(&joe, "agents --json").await?.output, "[]");

@@ -1,6 +1,6 @@
 //! An executor that a framework brings: the sample that counts primes.
 
-use crate::primes::{FOR_EVER, Primes};
+use crate::cluster::primes::{FOR_EVER, Primes};
 use anyhow::{Context, Result};
 use e2e::{binary::sample, cluster::Plan};
 use nix::sys::signal::{Signal, kill};

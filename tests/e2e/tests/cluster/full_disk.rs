@@ -1,6 +1,6 @@
 //! Agents whose disk is full.
 
-use crate::primes::{FOR_EVER, Primes};
+use crate::cluster::primes::{FOR_EVER, Primes};
 use anyhow::Result;
 use e2e::{
     clients::scheduler::{Scheduler, launch, scalar, shell},

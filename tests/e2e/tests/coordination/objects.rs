@@ -1,6 +1,6 @@
 //! The object store in a real ZooKeeper.
 
-use crate::{SESSION, candidate};
+use crate::coordination::{SESSION, candidate};
 use anyhow::{Context, Result};
 use coordination::{
     Address, LeaderLease, ObjectChange, Objects, ZooKeeper,
@@ -53,8 +53,8 @@ async fn objects_outlive_their_leader_and_one_that_was_cut_off_changes_none() ->
 async fn a_registry_is_not_taken_for_objects() -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let address = ensemble.address("/cluster");
-    let mut term = crate::begin(&crate::store(&address)?, "a:1").await?;
-    term.log.append(vec![crate::change(1)]).await?;
+    let mut term = crate::coordination::begin(&crate::coordination::store(&address)?, "a:1").await?;
+    term.log.append(vec![crate::coordination::change(1)]).await?;
     term.log.close().await;
     let refused = timeout(WAIT_TIMEOUT, Objects::begin(&store(&address)?, candidate("b:1"))).await?;
     let Err(coordination::Error::Damaged { source, .. }) = refused else { anyhow::bail!("{refused:?}") };

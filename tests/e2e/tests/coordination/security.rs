@@ -1,6 +1,6 @@
 //! TLS and SASL, with an ensemble that `proffer generate zookeeper` has configured.
 
-use crate::{begin, candidate, change, store};
+use crate::coordination::{begin, candidate, change, store};
 use anyhow::{Context, Result, bail, ensure};
 use coordination::{Detector, Error, Store, zookeeper::examine_servers};
 use e2e::{

@@ -1,6 +1,6 @@
 //! Servers that hang, are full, or allow less than a leader needs.
 
-use crate::{begin, candidate, change, store};
+use crate::coordination::{begin, candidate, change, store};
 use anyhow::{Context, Result, bail};
 use coordination::{Detector, Error, LeaderState, Node, Store, ZooKeeper};
 use e2e::{
@@ -54,7 +54,12 @@ async fn a_path_that_was_prepared_below_a_read_only_node_is_used() -> Result<()>
     let node = Node::new(ensemble.address("/prepared/id/framework").parse()?);
     node.write(vec![7]).await?;
     assert_eq!(node.read().await?, Some(vec![7]));
-    match timeout(WAIT_TIMEOUT, crate::store(&ensemble.address("/prepared/other"))?.begin(candidate("a:1"))).await? {
+    match timeout(
+        WAIT_TIMEOUT,
+        crate::coordination::store(&ensemble.address("/prepared/other"))?.begin(candidate("a:1")),
+    )
+    .await?
+    {
         Err(error @ Error::Refused { .. }) => assert!(error.to_string().contains("/prepared/other"), "{error}"),
         Err(error) => bail!("{error}"),
         Ok(_) => bail!("it leads below a read-only node"),

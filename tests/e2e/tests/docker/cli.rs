@@ -1,6 +1,6 @@
 //! The docker CLI.
 
-use crate::steps::step;
+use crate::docker::steps::step;
 use anyhow::Result;
 use e2e::{
     cluster::Security,

@@ -1,6 +1,6 @@
 //! One project with a build, a volume, a health check and a published port, under both generations of Compose.
 
-use crate::steps::step;
+use crate::docker::steps::step;
 use anyhow::Result;
 use e2e::{
     cluster::Security,

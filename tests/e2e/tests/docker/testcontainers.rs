@@ -1,6 +1,6 @@
 //! Testcontainers for Python, from PyPI.
 
-use crate::steps::{file, step};
+use crate::docker::steps::{file, step};
 use anyhow::Result;
 use e2e::{docker::PoolPlan, external::python::interpreter, require_pool};
 use std::path::Path;

@@ -1,6 +1,6 @@
 //! Agents die, stop and come back.
 
-use crate::plans::{plan, start};
+use crate::faults::plans::{plan, start};
 use anyhow::{Context, Result};
 use e2e::{
     cluster::{Plan, running::Running},

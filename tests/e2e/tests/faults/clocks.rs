@@ -1,6 +1,6 @@
 //! The wall clocks of agents and masters jump, forwards and backwards; nothing is removed or expires for it.
 
-use crate::plans::{World, plan, start};
+use crate::faults::plans::{World, plan, start};
 use anyhow::{Context, Result};
 use e2e::{cluster::running::Running, history, wait::until};
 use proffer_proto::v1::{AgentState, FrameworkInfo, SubscribeRequest, TaskState};

@@ -1,6 +1,6 @@
 //! What agents keep on disk is damaged, removed or used twice.
 
-use crate::plans::{World, plan, start};
+use crate::faults::plans::{World, plan, start};
 use anyhow::{Context, Result};
 use e2e::{
     process::{Process, descendants},

@@ -1,6 +1,6 @@
 //! The Docker engine is stopped and hung under running containers.
 
-use crate::plans::{World, plan, start};
+use crate::faults::plans::{World, plan, start};
 use anyhow::{Context, Result};
 use bollard::query_parameters::ListContainersOptions;
 use e2e::{

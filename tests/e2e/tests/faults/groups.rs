@@ -1,6 +1,6 @@
 //! A supervisor kills the whole control group of an agent, as systemd does by default when it stops or restarts a service.
 
-use crate::plans::start;
+use crate::faults::plans::start;
 use anyhow::{Context, Result, ensure};
 use e2e::{
     binary::{Profile, proffer},

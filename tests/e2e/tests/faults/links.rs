@@ -1,6 +1,6 @@
 //! Links break in one direction or both, and heal.
 
-use crate::plans::{plan, start};
+use crate::faults::plans::{plan, start};
 use anyhow::Result;
 use e2e::{
     clients::scheduler::{Scheduler, launch},

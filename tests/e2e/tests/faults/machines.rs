@@ -1,6 +1,6 @@
 //! The machine under an agent starts anew.
 
-use crate::plans::{World, plan, start};
+use crate::faults::plans::{World, plan, start};
 use anyhow::Result;
 use e2e::process::{Process, descendants};
 use proffer_proto::v1::{Reason, TaskState};

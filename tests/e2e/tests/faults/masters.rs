@@ -1,6 +1,6 @@
 //! The only master dies or stalls.
 
-use crate::plans::{plan, start};
+use crate::faults::plans::{plan, start};
 use anyhow::Result;
 use e2e::{
     cluster::{Plan, running::Running},

@@ -1,6 +1,6 @@
 //! Agents that break a rule on purpose: the checker of histories finds out.
 
-use crate::plans::{World, plan, start};
+use crate::faults::plans::{World, plan, start};
 use anyhow::{Result, ensure};
 use e2e::{
     cluster::running::Running,

@@ -1,6 +1,6 @@
 //! Schedulers die, and others take over.
 
-use crate::plans::start;
+use crate::faults::plans::start;
 use anyhow::{Context, Result};
 use e2e::{
     clients::scheduler::{Scheduler, launch, shell},

@@ -1,6 +1,6 @@
 //! Agents are started again as something else: from another binary, or with other flags.
 
-use crate::plans::{World, plan, start};
+use crate::faults::plans::{World, plan, start};
 use anyhow::{Context, Result};
 use e2e::{clients::scheduler::Scheduler, cluster::running::Running, history};
 use proffer_proto::v1::{FrameworkInfo, SubscribeRequest, SuppressRequest, TaskState};

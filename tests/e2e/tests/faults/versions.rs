@@ -2,7 +2,7 @@
 
 mod rolling;
 
-use crate::{
+use crate::faults::{
     plans::{World, plan, start},
     upgrades::replace,
 };

@@ -1,6 +1,6 @@
 //! Every `proffer` command in the manual names existing commands and flags.
 
-use crate::{
+use crate::manual::{
     markdown::{Page, Part},
     program::{isolated, output},
     shell::Line,

@@ -1,6 +1,6 @@
 //! The output of `proffer generate`.
 
-use crate::{
+use crate::manual::{
     markdown::check_generated,
     program::{isolated, output},
 };

@@ -1,6 +1,6 @@
 //! Every relative link in the manual leads to an existing file and heading.
 
-use crate::markdown::{Page, root};
+use crate::manual::markdown::{Page, root};
 use anyhow::{Context, Result, ensure};
 use regex::Regex;
 use std::{collections::BTreeSet, path::Path};

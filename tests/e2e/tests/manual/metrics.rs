@@ -1,6 +1,6 @@
 //! The reference of metrics, made from the `/metrics` of a real cluster.
 
-use crate::markdown::check_generated;
+use crate::manual::markdown::check_generated;
 use anyhow::{Context, Result};
 use e2e::{
     clients::scheduler::Scheduler,

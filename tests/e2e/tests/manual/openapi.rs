@@ -1,6 +1,6 @@
 //! The reference of the HTTP APIs is made from their OpenAPI descriptions.
 
-use crate::markdown::check_generated;
+use crate::manual::markdown::check_generated;
 use anyhow::Result;
 use serde_json::Value;
 

@@ -1,6 +1,6 @@
 //! Every path of this repository that a Markdown file names exists.
 
-use crate::markdown::{Page, files, read, root};
+use crate::manual::markdown::{Page, files, read, root};
 use anyhow::{Result, ensure};
 use regex::Regex;
 use std::path::Path;

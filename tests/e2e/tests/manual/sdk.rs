@@ -1,6 +1,6 @@
 //! The manual's example of a framework needs few crates. `tests/packaging/crates.sh` compiles it on its own.
 
-use crate::markdown::{Page, Part, root};
+use crate::manual::markdown::{Page, Part, root};
 use anyhow::{Context, Result, ensure};
 use std::{collections::BTreeSet, fs, path::Path, process::Command};
 

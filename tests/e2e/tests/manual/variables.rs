@@ -1,6 +1,6 @@
 //! The reference and the source name the same variables.
 
-use crate::markdown::{files, read};
+use crate::manual::markdown::{files, read};
 use anyhow::Result;
 use regex::Regex;
 use std::{collections::BTreeSet, path::Path};

@@ -1,6 +1,6 @@
 //! Follows `docs/web-application.md` in a private network, with PostgreSQL, HAProxy and Pebble.
 
-use crate::{
+use crate::manual::{
     markdown::{Page, Part},
     shell::Line,
 };

@@ -1,7 +1,7 @@
 //! HAProxy made from the text form of `/v2/tasks`, line by line, as cron jobs did before there were load balancers that
 //! follow events.
 
-use crate::listening::{agents, web};
+use crate::marathon::listening::{agents, web};
 use anyhow::{Context, Result, ensure};
 use e2e::{cluster::free_port, process::Process, roles::marathon::Marathon, wait::until};
 use serde_json::json;

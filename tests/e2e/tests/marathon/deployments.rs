@@ -1,6 +1,6 @@
 //! Deployments: in order, without a gap, and back where they came from.
 
-use crate::rolling::{self, Rolling};
+use crate::marathon::rolling::{self, Rolling};
 use anyhow::{Context, Result};
 use e2e::{
     clients::events::Events, cluster::services::Services, roles::marathon::Api, wait::until, workloads::web::RecordKind,

@@ -1,6 +1,6 @@
 //! Several instances of marathon-lite, of which one leads.
 
-use crate::rolling::{self, Rolling};
+use crate::marathon::rolling::{self, Rolling};
 use anyhow::{Context, Result, ensure};
 use e2e::{
     clients::{

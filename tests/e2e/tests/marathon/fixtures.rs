@@ -2,7 +2,7 @@
 //!
 //! The agents have no Docker engine and no way out, so that nothing is downloaded: what needs either fails, and says so.
 
-use crate::published::{Kind, examples, kind};
+use crate::marathon::published::{Kind, examples, kind};
 use anyhow::{Context, Result};
 use e2e::{
     cluster::{Cluster, Plan},

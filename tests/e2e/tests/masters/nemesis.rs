@@ -1,6 +1,6 @@
 //! One fault after the other while work is done.
 
-use crate::work::{begin_map, begun, came_right};
+use crate::masters::work::{begin_map, begun, came_right};
 use anyhow::{Context, Result};
 use e2e::{
     cluster::{elected::Elected, running::Running},

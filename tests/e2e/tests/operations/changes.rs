@@ -1,6 +1,6 @@
 //! Changes that the cluster carries out by itself once they are requested. None of them may lose a request.
 
-use crate::{cluster::Cluster, shell::eventually};
+use crate::operations::{cluster::Cluster, shell::eventually};
 use anyhow::{Result, ensure};
 use proffer_client::datetime::now;
 use serde_json::json;

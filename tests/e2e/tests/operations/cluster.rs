@@ -1,6 +1,6 @@
 //! The cluster under test with its apps, and the state to which it has to return after each operation.
 
-use crate::{
+use crate::operations::{
     changes::SETTINGS,
     jobs::Jobs,
     machine::Machine,
@@ -61,7 +61,7 @@ impl Cluster {
             fs::create_dir_all(path)?;
             fs::set_permissions(path, PermissionsExt::from_mode(mode))?;
         }
-        crate::machine::create_network(&user).await?;
+        crate::operations::machine::create_network(&user).await?;
         let machines = setup::follow_the_manual(&user).await?;
         let balancer = machines.iter().find(|machine| machine.runs("haproxy-gen")).context("no load balancer")?;
         let mut cluster = Self {

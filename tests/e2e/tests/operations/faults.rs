@@ -1,6 +1,6 @@
 //! Unplanned events. Requests may fail only if the machine carries traffic, and the cluster has to keep working.
 
-use crate::{cluster::Cluster, shell::eventually};
+use crate::operations::{cluster::Cluster, shell::eventually};
 use anyhow::{Result, ensure};
 use nix::sys::signal::Signal;
 use proffer_client::datetime::now;

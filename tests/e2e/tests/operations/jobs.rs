@@ -1,6 +1,6 @@
 //! Job arrays whose elements write their own evidence.
 
-use crate::{
+use crate::operations::{
     record::{Record, Run},
     shell::{Shell, eventually},
 };

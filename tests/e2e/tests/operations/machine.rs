@@ -1,7 +1,7 @@
 //! Machines with their own network, processes, host name and data directories. A bridge in the test's own network
 //! namespace connects them.
 
-use crate::shell::Shell;
+use crate::operations::shell::Shell;
 use anyhow::{Context, Result};
 use e2e::{process::Process, wait::until};
 use nix::{

@@ -1,6 +1,6 @@
 //! Operations that an operator plans. None of them may lose a request.
 
-use crate::{cluster::Cluster, machine::Machine, shell::eventually};
+use crate::operations::{cluster::Cluster, machine::Machine, shell::eventually};
 use anyhow::{Context, Result, ensure};
 use proffer_client::datetime::now;
 use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};

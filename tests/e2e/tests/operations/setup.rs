@@ -1,6 +1,6 @@
 //! Sets up the cluster with the commands of `docs/cluster.md`.
 
-use crate::{
+use crate::operations::{
     machine::Machine,
     shell::{Shell, eventually},
 };

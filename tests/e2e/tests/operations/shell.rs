@@ -48,7 +48,7 @@ impl Shell {
 
 /// Checks twice a second until the check succeeds. After [`WAIT_TIMEOUT`], it returns the last error.
 pub(crate) async fn eventually<T>(mut check: impl AsyncFnMut() -> Result<T>) -> Result<T> {
-    let (start, mut pace) = (std::time::Instant::now(), crate::pace(500));
+    let (start, mut pace) = (std::time::Instant::now(), crate::operations::pace(500));
     loop {
         pace.tick().await;
         match check().await {

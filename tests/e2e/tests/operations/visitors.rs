@@ -1,6 +1,6 @@
 //! Users who send requests, hold a long connection and watch `proffer status` during the whole run.
 
-use crate::{pace, record::Record, shell::Shell};
+use crate::operations::{pace, record::Record, shell::Shell};
 use anyhow::{Context, Result, ensure};
 use futures::StreamExt;
 use proffer_client::datetime::now;

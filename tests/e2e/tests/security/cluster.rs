@@ -1,6 +1,6 @@
 //! A secured cluster on loopback, with each role once.
 
-use crate::client::Client;
+use crate::security::client::Client;
 use anyhow::{Context, Result};
 use e2e::{
     cluster::manual::{ManualCluster, address},

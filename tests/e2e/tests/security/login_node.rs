@@ -1,6 +1,6 @@
 //! Unix users on a login node, and jobs that submit jobs.
 
-use crate::{
+use crate::security::{
     cluster::{Cluster, Role},
     support::{delivered, mailbox, output, words},
 };

@@ -1,6 +1,6 @@
 //! The pages and streams of every role behind a real nginx, with the configuration from the manual.
 
-use crate::{
+use crate::security::{
     cluster::{Cluster, Role},
     support::{output, task_user, words},
 };

@@ -1,6 +1,6 @@
 //! What a refusal recommends, and what the audit log says about it.
 
-use crate::{
+use crate::security::{
     client::Client,
     cluster::{Cluster, Role},
     support::task_user,

@@ -1,6 +1,6 @@
 //! Keeps the manual's commands inside the test's own cluster.
 
-use crate::shell::Line;
+use crate::manual::shell::Line;
 use anyhow::{Context, Result, ensure};
 use e2e::ports::own_port;
 use regex::Regex;

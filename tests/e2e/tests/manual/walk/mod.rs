@@ -17,7 +17,7 @@
 mod addresses;
 mod session;
 
-use crate::{
+use crate::manual::{
     markdown::{Page, Part},
     shell::Line,
 };

@@ -1,7 +1,7 @@
 //! A reader's shell, next to a running `proffer up`.
 
 use super::addresses::Addresses;
-use crate::shell::Line;
+use crate::manual::shell::Line;
 use anyhow::{Context, Result, ensure};
 use e2e::{
     binary::{Profile, proffer},

@@ -1,6 +1,6 @@
 //! Unmodified clients of other makers log in, and check the server with what `proffer ca show` prints.
 
-use crate::{
+use crate::security::{
     cluster::{Cluster, Role},
     support::{output, task_user, words},
 };

@@ -1,6 +1,6 @@
 //! Machines that are network namespaces. Each vanishes with its last process.
 
-use crate::support::{entries_below, output, words};
+use crate::security::support::{entries_below, output, words};
 use anyhow::{Context, Result};
 use e2e::{cluster::manual::ManualCluster, process::Process, wait::until};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 mod machine;
 mod report;
 
-use crate::{
+use crate::security::{
     cluster::Role,
     support::{delivered, files_below, mailbox, output},
 };

@@ -3,7 +3,7 @@
 mod places;
 mod search;
 
-use crate::{
+use crate::security::{
     client::Client,
     cluster::{Cluster, Role},
     support::{delivered, files_below, mailbox, output, task_user, words},

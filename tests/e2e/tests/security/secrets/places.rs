@@ -1,7 +1,7 @@
 //! Reads the places where a secret must not be.
 
 use super::search::{LANDMARK, Piece, read};
-use crate::{
+use crate::security::{
     client::Client,
     cluster::{Cluster, Role},
     support::files_below,

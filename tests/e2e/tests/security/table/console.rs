@@ -4,7 +4,7 @@ use super::{
     Case,
     objects::{OWNER, Objects, Task},
 };
-use crate::cluster::Role;
+use crate::security::cluster::Role;
 
 /// The address of a route of the console, and the form that is posted to it. None: it is another route.
 pub(super) fn request(objects: &Objects, case: &Case) -> Option<(String, String)> {

@@ -6,7 +6,7 @@ mod objects;
 mod pages;
 mod verdict;
 
-use crate::{
+use crate::security::{
     client::{Client, call},
     cluster::{Cluster, Role},
     support::{delivered, mailbox, task_user},

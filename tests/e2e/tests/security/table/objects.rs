@@ -1,7 +1,7 @@
 //! The things of another user that the requests are about. They are made anew after a request has changed them.
 
 use super::{Case, calls};
-use crate::{
+use crate::security::{
     client::{Client, call},
     cluster::{Cluster, Role},
     support::{output, task_user, words},

@@ -4,7 +4,7 @@ use super::{
     Case,
     objects::{Group, OWNER, Objects, app, pod},
 };
-use crate::cluster::Role;
+use crate::security::cluster::Role;
 use proffer_server::gate::Route;
 use serde_json::{Value, json};
 

@@ -1,7 +1,6 @@
 //! What is written is read as it was.
 
-mod samples;
-
+use crate::samples;
 use proffer_proto::{
     convert::{
         link::FromMaster,

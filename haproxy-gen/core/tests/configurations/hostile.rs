@@ -1,12 +1,10 @@
 //! Whatever an app says of itself, a configuration has no line and no word of its making.
 
-mod harness;
-
+use crate::support::{complaint, known, of_answer, options, render, verdicts};
 use haproxy_gen_core::{
     model::{Options, build},
     render::{Map, Rendered, blame},
 };
-use harness::{complaint, known, of_answer, options, render, verdicts};
 use proptest::{prelude::*, test_runner::RngSeed};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -221,7 +219,7 @@ fn haproxy_takes_whatever_is_rendered_for_odd_but_allowed_values() {
 #[test]
 fn what_only_haproxy_can_judge_takes_out_its_app_alone() {
     let labels = |value: &str| vec![("HAPROXY_0_BIND_OPTIONS".to_owned(), value.to_owned())];
-    let certificate = format!("ssl crt {}/test.pem", harness::CERTIFICATES);
+    let certificate = format!("ssl crt {}/test.pem", crate::support::CERTIFICATES);
     for options_text in ["ssl", &format!("{certificate} ciphers NO-SUCH-CIPHER"), &format!("{certificate} curves none")]
     {
         let answer = json!({"apps": [evil(&labels(options_text), "/"), good()]}).to_string();

@@ -1,4 +1,4 @@
-//! Services on real clusters, one binary of tests so that it is linked once.
+//! Services on real clusters.
 
 mod bridge;
 mod constraints;

@@ -1,4 +1,4 @@
-//! Real clusters, one binary of tests so that it is linked once.
+//! Real clusters.
 
 mod bad_input;
 mod batch_api;

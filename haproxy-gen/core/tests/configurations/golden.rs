@@ -1,9 +1,7 @@
 //! Golden configurations: each app list of `tests/apps` with what becomes of it, which HAProxy itself must accept.
 
-mod harness;
-
+use crate::support::{complaint, of_answer};
 use haproxy_gen_core::render::Map;
-use harness::{complaint, of_answer};
 use std::{fmt::Write as _, path::Path};
 
 fn golden(name: &str) {

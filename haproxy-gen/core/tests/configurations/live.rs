@@ -1,15 +1,13 @@
 //! Plans carried out by a real HAProxy: it does what is planned, and what it says afterwards is what was wanted.
 
-mod harness;
-
+use crate::support::{
+    haproxies,
+    haproxy::{Haproxy, free_port},
+};
 use haproxy_gen_core::{
     apply::Plan,
     model::{Built, Options, build},
     render::Map,
-};
-use harness::{
-    haproxies,
-    haproxy::{Haproxy, free_port},
 };
 use serde_json::{Value, json};
 use std::path::Path;
@@ -33,7 +31,7 @@ fn apps(ports: [u16; 3], tasks: &[(u16, &str)], vhost: &str) -> Built {
             "HAPROXY_0_BIND_ADDR": "127.0.0.1", "HAPROXY_0_BALANCE": "leastconn"})),
         app("/hashed", ports[2], json!({"HAPROXY_0_BIND_ADDR": "127.0.0.1", "HAPROXY_0_BALANCE": "source"})),
     ]});
-    let known = harness::known(list.to_string().as_bytes());
+    let known = crate::support::known(list.to_string().as_bytes());
     build(known.apps(), &Options::default())
 }
 

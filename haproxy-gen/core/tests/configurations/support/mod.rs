@@ -1,11 +1,11 @@
 //! What tests of rendered configurations have in common.
 #![allow(dead_code, reason = "each test uses what it needs")]
 
-#[path = "../../../../tests/e2e/src/external/haproxies.rs"]
+#[path = "../../../../../tests/e2e/src/external/haproxies.rs"]
 #[expect(unreachable_pub, reason = "tests of other crates use it too")]
 mod haproxies;
 pub(crate) mod haproxy;
-#[path = "../../../../tests/e2e/src/ports.rs"]
+#[path = "../../../../../tests/e2e/src/ports.rs"]
 #[expect(unreachable_pub, clippy::disallowed_types, reason = "tests of other crates use it too")]
 mod ports;
 pub(crate) mod wait;

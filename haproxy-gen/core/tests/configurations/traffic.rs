@@ -2,14 +2,12 @@
 //! servers come and go.
 #![expect(clippy::disallowed_types, clippy::disallowed_methods, reason = "it is a client and a server of its own")]
 
-mod harness;
-
-use haproxy_gen_core::model::{Built, Options, build};
-use harness::{
+use crate::support::{
     haproxies,
     haproxy::{Haproxy, free_port},
     wait::{TIMEOUT, until},
 };
+use haproxy_gen_core::model::{Built, Options, build};
 use serde_json::{Value, json};
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -97,7 +95,7 @@ fn app(id: &str, port: u16, servers: &[u16], labels: &Value) -> Value {
 }
 
 fn built(apps: &[Value]) -> Built {
-    let known = harness::known(json!({"apps": apps}).to_string().as_bytes());
+    let known = crate::support::known(json!({"apps": apps}).to_string().as_bytes());
     let built = build(known.apps(), &Options::default());
     assert_eq!(built.reports, []);
     built
@@ -339,7 +337,7 @@ fn instances_get_the_protocol_that_the_labels_name() {
         }
         let _servers = Haproxy::start_as_server(&program, &sections);
         let (http, wanted) = (free_port(), built(&apps));
-        assert_eq!(harness::complaint(&harness::render(&wanted)), None);
+        assert_eq!(crate::support::complaint(&crate::support::render(&wanted)), None);
         // Commands accept fewer options than the file, so the servers come at run time.
         apps.iter_mut().for_each(|app| app["tasks"] = json!([]));
         let mut haproxy = Haproxy::start(&program, &built(&apps), http);

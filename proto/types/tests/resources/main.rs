@@ -1,0 +1,5 @@
+//! Resources: their arithmetic, their ranges and their text format.
+
+mod algebra;
+mod ranges;
+mod text;

@@ -1,0 +1,9 @@
+//! Services of real clusters as others find and reach them.
+
+mod acme;
+mod deployments;
+mod names;
+mod protocols;
+mod scaling;
+mod secrets;
+mod stable_addresses;

@@ -1,0 +1,5 @@
+//! The simulator repeats its runs, finds planted faults and follows scripts.
+
+mod determinism;
+mod sabotage;
+mod scripts;
