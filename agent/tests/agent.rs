@@ -5,6 +5,7 @@ mod world;
 use agent::{Options, journal::Journal};
 use agent_core::Fact;
 use agent_executor::{framed, host::procfs::Stat};
+use harness::wait::until_true;
 use nix::{
     mount::{MntFlags, MsFlags, mount, umount2},
     sched::{CloneFlags, unshare},
@@ -22,9 +23,9 @@ use world::{
     within,
 };
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_task_goes_to_its_executor_and_its_updates_come_back() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -68,9 +69,9 @@ async fn a_task_goes_to_its_executor_and_its_updates_come_back() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn tasks_outlive_the_agent() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -103,9 +104,9 @@ async fn tasks_outlive_the_agent() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_new_leader_learns_how_tasks_ended_whose_sandboxes_are_kept() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -140,9 +141,9 @@ async fn a_new_leader_learns_how_tasks_ended_whose_sandboxes_are_kept() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_dead_executor_is_replaced_and_its_tasks_are_adopted() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -165,9 +166,9 @@ async fn a_dead_executor_is_replaced_and_its_tasks_are_adopted() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn an_executor_learns_what_is_wrong_with_its_message() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -186,9 +187,9 @@ async fn an_executor_learns_what_is_wrong_with_its_message() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn the_leader_is_found_through_a_standby_and_found_again() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let mut leader = Master::start().await;
     let standby = Master::standby(&leader.address).await;
     let running = agent::start(options(directory.path(), &[&standby.address])).await.unwrap();
@@ -204,9 +205,9 @@ async fn the_leader_is_found_through_a_standby_and_found_again() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn files_go_over_a_stream_of_their_own() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (link, _) = master.admit(1).await;
@@ -247,9 +248,9 @@ async fn files_go_over_a_stream_of_their_own() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn everything_ends_with_an_agent_that_is_told_so() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let mut options = options(directory.path(), &[&master.address]);
@@ -274,9 +275,9 @@ async fn everything_ends_with_an_agent_that_is_told_so() {
     assert!(kill(pid, None).is_err(), "the executor is gone");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn an_agent_that_is_gone_ends_its_tasks_and_itself_until_it_is_to_join_anew() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let options = options(directory.path(), &[&master.address]);
@@ -332,12 +333,12 @@ async fn an_agent_that_is_gone_ends_its_tasks_and_itself_until_it_is_to_join_ane
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn what_cannot_be_used_is_named() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let running = agent::start(options(directory.path(), &["127.0.0.1:1"])).await.unwrap();
     let failure = async |change: &dyn Fn(&mut agent::Options)| {
-        let other = tempfile::tempdir().unwrap();
+        let other = harness::directory("files").unwrap();
         let mut options = options(other.path(), &["127.0.0.1:1"]);
         change(&mut options);
         let error = agent::start(options).await.err().expect("this cannot start");
@@ -355,10 +356,10 @@ async fn what_cannot_be_used_is_named() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_custom_executor_has_the_memory_of_itself_and_its_tasks() {
-    requirements::require!(Cgroups);
-    let directory = tempfile::tempdir().unwrap();
+    harness::require!(Cgroups);
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let options = Options { isolation: agent::Isolation::Cgroups, ..options(directory.path(), &[&master.address]) };
@@ -375,10 +376,10 @@ async fn a_custom_executor_has_the_memory_of_itself_and_its_tasks() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn the_limits_of_a_custom_executor_follow_its_tasks() {
-    requirements::require!(Cgroups);
-    let directory = tempfile::tempdir().unwrap();
+    harness::require!(Cgroups);
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -387,7 +388,7 @@ async fn the_limits_of_a_custom_executor_follow_its_tasks() {
     let read =
         |name: &str| fs::read_to_string(directory.path().join("executors/f/mine").join(name)).unwrap_or_default();
     link.send(1, launch_sized(line, "cpus:0.1;mem:16", &["a"])).await;
-    until("the kill is noted", || read("stderr").contains("oom-kill")).await;
+    until_true("the kill is noted", || read("stderr").contains("oom-kill")).await;
     let groups = read("stdout");
     let path = groups.lines().filter(|line| line.contains("/proffer/executor-")).find_map(|line| line.split_once(":/"));
     let cgroup = proffer_os::memory::tree().join(path.unwrap().1);
@@ -398,7 +399,7 @@ async fn the_limits_of_a_custom_executor_follow_its_tasks() {
     };
     assert!(has_limit(32));
     link.send(1, launch_sized(line, "cpus:0.1;mem:16", &["b"])).await;
-    until("the limit rises", || has_limit(48)).await;
+    until_true("the limit rises", || has_limit(48)).await;
     link.send(
         1,
         Message::Kill(AgentKill {
@@ -408,25 +409,16 @@ async fn the_limits_of_a_custom_executor_follow_its_tasks() {
         }),
     )
     .await;
-    until("the limit falls", || has_limit(32)).await;
+    until_true("the limit falls", || has_limit(32)).await;
     let pid = pids(&directory.path().join("run"))[0];
     kill(Pid::from_raw(pid), Signal::SIGKILL).unwrap();
-    until("the cgroup is removed", || !cgroup.exists()).await;
+    until_true("the cgroup is removed", || !cgroup.exists()).await;
     running.stop().await;
 }
 
-async fn until(what: &str, is_true: impl Fn() -> bool) {
-    within(what, async {
-        while !is_true() {
-            tokio::time::sleep(std::time::Duration::from_millis(20)).await;
-        }
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_custom_executor_runs_in_its_sandbox_and_its_end_is_reported() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -443,9 +435,9 @@ async fn a_custom_executor_runs_in_its_sandbox_and_its_end_is_reported() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_task_shows_the_output_of_the_custom_executor_that_had_it() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -476,9 +468,9 @@ async fn a_task_shows_the_output_of_the_custom_executor_that_had_it() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn an_executor_that_cannot_be_started_fails_its_tasks() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
     let (mut link, _) = master.admit(1).await;
@@ -491,10 +483,10 @@ async fn an_executor_that_cannot_be_started_fails_its_tasks() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn the_built_in_executor_is_served_in_plain_frames_too() {
     use proffer_proto::v1::{ExecutorCall, ExecutorEvent, ExecutorSubscribe, executor_call::Call};
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let _cleanup = KillExecutorsOnDrop::of(directory.path());
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -518,9 +510,9 @@ async fn the_built_in_executor_is_served_in_plain_frames_too() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_deep_work_directory_gets_a_short_socket() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let deep = directory.path().join("x".repeat(100));
     let _cleanup = KillExecutorsOnDrop::of(&deep);
     let mut master = Master::start().await;
@@ -535,10 +527,10 @@ async fn a_deep_work_directory_gets_a_short_socket() {
     assert!(!fs::exists(&environment["PROFFER_AGENT_SOCKET"]).unwrap(), "nothing is left outside of its directory");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn executors_of_other_users_reach_an_agent_that_was_started_again() {
     use std::os::unix::fs::PermissionsExt;
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     for path in [directory.path().join("agent"), directory.path().join("x".repeat(100))] {
         let mut before = None;
         for _ in 0..2 {
@@ -558,9 +550,9 @@ async fn executors_of_other_users_reach_an_agent_that_was_started_again() {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn what_a_custom_executor_leaves_behind_ends_with_it() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (left, away) = (directory.path().join("left"), directory.path().join("away"));
     let mut master = Master::start().await;
     let running = agent::start(options(directory.path(), &[&master.address])).await.unwrap();
@@ -578,9 +570,9 @@ async fn what_a_custom_executor_leaves_behind_ends_with_it() {
     running.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_custom_executor_that_is_killed_while_it_is_fetched_does_not_start() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let started = directory.path().join("started");
     let (silent, address) = proffer_server::listen::tcp(([127, 0, 0, 1], 0).into(), false).await.unwrap();
     let mut master = Master::start().await;
@@ -618,10 +610,10 @@ impl Drop for Disk<'_> {
     }
 }
 
-#[test]
+#[harness::test]
 fn an_agent_whose_disk_was_full_when_its_machine_started_makes_room_and_begins() {
-    requirements::require!(Mounts);
-    let directory = tempfile::tempdir().unwrap();
+    harness::require!(Mounts);
+    let directory = harness::directory("files").unwrap();
     let disk = Disk::mount(directory.path());
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     runtime.block_on(async {
@@ -642,13 +634,7 @@ fn an_agent_whose_disk_was_full_when_its_machine_started_makes_room_and_begins()
         assert_eq!(filled.unwrap_err().kind(), std::io::ErrorKind::StorageFull);
 
         let running = agent::start(options).await.unwrap();
-        within("a new file of the journal", async {
-            let mut look = tokio::time::interval(std::time::Duration::from_millis(10));
-            while !journal.join("0000000000000002.log").exists() {
-                look.tick().await;
-            }
-        })
-        .await;
+        until_true("the journal has a new file", || journal.join("0000000000000002.log").exists()).await;
         assert!(!sandbox.exists(), "it made the room");
         running.stop().await;
     });
@@ -662,9 +648,9 @@ fn joining(directory: &Path, silent: &tokio::net::TcpListener) -> Options {
     options
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn an_agent_that_waits_for_its_first_certificate_can_be_stopped() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (silent, stop) = (tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap(), CancellationToken::new());
     let agent = tokio::spawn(agent::run(joining(directory.path(), &silent), stop.clone()));
     let _connection = within("its request", silent.accept()).await.unwrap();
@@ -672,9 +658,9 @@ async fn an_agent_that_waits_for_its_first_certificate_can_be_stopped() {
     within("its end", agent).await.unwrap().unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn an_agent_with_executors_starts_before_it_has_a_certificate() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     fs::create_dir_all(directory.path().join("run/f/built-in")).unwrap();
     let silent = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     within("its start", agent::start(joining(directory.path(), &silent))).await.unwrap().stop().await;

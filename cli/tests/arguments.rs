@@ -41,7 +41,7 @@ fn what_is_wrong_is_named_in_one_line() {
     for range in ["31000", "9-8", "0-9", "1-70000", "31000-31000"] {
         misused(&["up", "--agents", "2", "--task-ports", range], "--task-ports");
     }
-    let port = e2e::ports::own_port().unwrap().to_string();
+    let port = harness::ports::own_port().unwrap().to_string();
     misused(&["up", "--port", &port, "--marathon-port", "0", "--dir", "/proc/nowhere"], "--dir");
     misused(&["role", "set", "r"], "--weight");
     misused(&["role", "set", "r", "--limit", "cpus:x"], "--limit");

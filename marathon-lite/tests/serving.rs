@@ -5,8 +5,8 @@ mod documents;
 
 use clap::Parser;
 use documents::{documents, pointers};
-use e2e::wait::until;
 use futures::StreamExt;
+use harness::wait::until;
 use marathon_lite::Options;
 use proffer_server::shutdown::CancellationToken;
 use serde_json::{Value, json};

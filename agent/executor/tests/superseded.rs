@@ -27,9 +27,9 @@ impl ExecutorService for Agent {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_superseded_executor_ends() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let socket = directory.path().join("agent.sock");
     let listener = proffer_server::listen::unix(&socket).unwrap();
     let router = tonic::service::Routes::new(ExecutorServiceServer::new(Agent)).prepare().into_axum_router();

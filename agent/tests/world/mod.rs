@@ -2,6 +2,7 @@
 
 use agent::{Options, Running};
 use clap::Parser;
+use harness::wait::until;
 use proffer_proto::{
     convert::status,
     v1::{
@@ -197,34 +198,20 @@ impl Executor {
     /// Waits until the agent has started the executor anew, that is with another token than `before`.
     pub(crate) async fn environment(directory: &Path, before: Option<&str>) -> BTreeMap<String, String> {
         let file = directory.join("run/f/built-in/environment");
-        within("the start of the executor", async {
-            let mut look = tokio::time::interval(Duration::from_millis(10));
-            loop {
-                look.tick().await;
-                let text = std::fs::read_to_string(&file).unwrap_or_default();
-                let lines = text.lines().filter_map(|line| line.split_once('='));
-                let found: BTreeMap<_, _> = lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
-                if found.get("PROFFER_EXECUTOR_TOKEN").is_some_and(|token| Some(&**token) != before) {
-                    return found;
-                }
-            }
-        })
-        .await
+        let started = until("the executor has started", async || {
+            let text = std::fs::read_to_string(&file).ok()?;
+            let lines = text.lines().filter_map(|line| line.split_once('='));
+            let found: BTreeMap<_, _> = lines.map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
+            (Some(found.get("PROFFER_EXECUTOR_TOKEN")?.as_str()) != before).then_some(found)
+        });
+        started.await.unwrap()
     }
 
     /// Connects as the executor with this environment.
     pub(crate) async fn attach(environment: &BTreeMap<String, String>, has: &[&str]) -> Self {
         let socket = PathBuf::from(&environment["PROFFER_AGENT_SOCKET"]);
-        let channel = within("the socket", async {
-            let mut look = tokio::time::interval(Duration::from_millis(10));
-            loop {
-                look.tick().await;
-                if let Ok(channel) = proffer_client::channel::unix(socket.clone()).await {
-                    return channel;
-                }
-            }
-        })
-        .await;
+        let connect = async || proffer_client::channel::unix(socket.clone()).await.ok();
+        let channel = until("the socket listens", connect).await.unwrap();
         let (calls, receiver) = mpsc::channel(64);
         let subscribe = proffer_proto::v1::ExecutorSubscribe {
             framework_id: environment["PROFFER_FRAMEWORK_ID"].clone(),

@@ -148,7 +148,8 @@ mod tests {
     use super::*;
     use std::process::Command;
 
-    #[tokio::test]
+    /// It needs a process of its own, because it would collect the children of other tests.
+    #[harness::test]
     async fn the_end_by_a_real_time_signal_is_noticed() {
         let mut processes = Processes::new().unwrap();
         #[expect(clippy::zombie_processes, reason = "`Processes` waits for it")]

@@ -21,7 +21,7 @@ fn script(directory: &Path, text: &str) -> String {
     path.display().to_string()
 }
 
-#[test]
+#[harness::test]
 fn jobs_are_submitted_followed_and_ended() {
     let cluster = Cluster::up(2);
     let first = submit(&cluster, &["-c", "0.1", "--array", "1-3", "--", "sh", "-c", "echo $PROFFER_ARRAY_TASK_ID"]);
@@ -69,10 +69,10 @@ fn jobs_are_submitted_followed_and_ended() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn scripts_say_what_they_need() {
     let cluster = Cluster::up(1);
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let output = directory.path().join("out/%x-%j");
     let text = format!(
         "#!/bin/sh\n#SBATCH --job-name=greet --cpus-per-task=0.1 --mem=16M\n#SBATCH -p long -o {}\n#PROFFER --time 60s\n\n\
@@ -112,10 +112,10 @@ print(f"rank {rank.value}: {total.value}", flush=True)
 mpi.MPI_Finalize()
 "#;
 
-#[test]
+#[harness::test]
 fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
     let cluster = Cluster::up(2);
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     // All agents are this machine, whose own processes MPICH would start without asking anybody. Open MPI refuses to run
     // as root unless it is told twice.
     let families = [
@@ -142,10 +142,10 @@ fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn logs_prints_the_file_that_a_job_writes_to_or_fails() {
     let cluster = Cluster::up(1);
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (place, line) = (directory.path().display().to_string(), "echo out $PROFFER_PROCID; echo error >&2");
     let run = |options: &[&str]| submit(&cluster, &[options, &["-W", "-c", "0.1", "--", "sh", "-c", line]].concat());
     let logs = |arguments: &[&str]| cluster.proffer(&[&["job", "logs"], arguments].concat());
@@ -164,10 +164,10 @@ fn logs_prints_the_file_that_a_job_writes_to_or_fails() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn a_script_starts_steps_on_all_its_agents() {
     let cluster = Cluster::up(2);
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let line = "#!/bin/sh\nproffer=$PROFFER_PROGRAM\n\
                 \"$proffer\" job step echo 'step $PROFFER_PROCID of $PROFFER_NTASKS on $PROFFER_HOSTNAME' | sort\n";
     let id = submit(&cluster, &["-c", "0.1", "-n", "4", "-N", "2", &script(directory.path(), line)]);
@@ -202,10 +202,10 @@ impl Drop for Agent {
     }
 }
 
-#[test]
+#[harness::test]
 fn tasks_on_several_agents_have_gpus_of_their_own() {
     let cluster = Cluster::up(1);
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let agents = [("127.0.0.2", "GPU-a,GPU-b"), ("127.0.0.3", "GPU-c,GPU-d")];
     let _agents = agents.map(|(name, gpus)| Agent::start(&cluster, directory.path(), name, gpus));
     wait_until("all agents are there", || cluster.json(&["agents", "--json"]).as_array().unwrap().len() == 3);
@@ -228,10 +228,10 @@ fn tasks_on_several_agents_have_gpus_of_their_own() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn the_death_of_the_framework_loses_no_job_and_runs_none_twice() {
     let cluster = Cluster::up(2);
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let book = directory.path().join("book");
     let line = format!("echo $PROFFER_ARRAY_TASK_ID >>{}; sleep 0.2", book.display());
     let id = submit(&cluster, &["-c", "0.1", "--array", "1-60%10", "--", "sh", "-c", &line]);

@@ -176,7 +176,7 @@ fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
     }
 }
 
-#[test]
+#[harness::test]
 fn addresses_of_other_servers_are_noticed() {
     let cluster = Cluster::up(1);
     let (master, marathon) = (cluster.address.as_str(), cluster.marathon.as_str());
@@ -192,7 +192,7 @@ fn addresses_of_other_servers_are_noticed() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn a_command_runs_and_its_exit_code_is_the_commands() {
     let cluster = Cluster::up(2);
     cluster.proffer(&["run", "--", "echo", "hello"]).success().stdout("hello\n").stderr("");
@@ -226,7 +226,7 @@ fn a_command_runs_and_its_exit_code_is_the_commands() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn a_running_task_is_found_and_killed() {
     let cluster = Cluster::up(1);
     let mut running = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
@@ -245,7 +245,7 @@ fn a_running_task_is_found_and_killed() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn a_request_to_end_kills_what_was_run() {
     let cluster = Cluster::up(1);
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
@@ -259,7 +259,7 @@ fn a_request_to_end_kills_what_was_run() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn what_nobody_reads_ends() {
     let cluster = Cluster::up(1);
     let mut running = cluster.start(&["run", "--", "yes"]);
@@ -271,7 +271,7 @@ fn what_nobody_reads_ends() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn all_output_arrives_also_what_was_put_aside_meanwhile() {
     let cluster = Cluster::up(1);
     // More than one file of output may hold; then the task goes on after its output was moved.
@@ -290,7 +290,7 @@ fn all_output_arrives_also_what_was_put_aside_meanwhile() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn tasks_that_are_over_are_known_after_another_master_leads() {
     let cluster = Cluster::up(1);
     cluster.proffer(&["run", "--name", "broken", "--shell", "--", "echo last words; exit 7"]).code(7);
@@ -317,7 +317,7 @@ fn tasks_that_are_over_are_known_after_another_master_leads() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn a_watched_list_comes_back_with_the_master() {
     let cluster = Cluster::up(1);
     let mut watching = cluster.start(&["agents", "--watch", "--json"]);
@@ -332,10 +332,10 @@ fn a_watched_list_comes_back_with_the_master() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn a_cluster_whose_welcome_nobody_reads_leaves_nothing() {
     let port = own_port().unwrap();
-    let temporary = tempfile::tempdir().unwrap();
+    let temporary = harness::directory("files").unwrap();
     let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
         .args(["up", "--port", &port.to_string()])
         .args(FREE_PORTS)
@@ -349,7 +349,7 @@ fn a_cluster_whose_welcome_nobody_reads_leaves_nothing() {
     assert!(std::fs::read_dir(temporary.path()).unwrap().next().is_none(), "something is left");
 }
 
-#[test]
+#[harness::test]
 fn map_gathers_outputs_in_order_and_lists_failures() {
     let cluster = Cluster::up(2);
     let inputs: Vec<String> = (0..50).map(|number| number.to_string()).collect();
@@ -375,7 +375,7 @@ fn map_gathers_outputs_in_order_and_lists_failures() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn what_cannot_run_is_explained_and_a_second_cluster_refused() {
     let cluster = Cluster::up(1);
     let mut waiting = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
@@ -400,10 +400,10 @@ fn what_cannot_run_is_explained_and_a_second_cluster_refused() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn a_cluster_that_is_interrupted_early_leaves_nothing() {
     let port = own_port().unwrap();
-    let temporary = tempfile::tempdir().unwrap();
+    let temporary = harness::directory("files").unwrap();
     let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
         .args(["up", "--port", &port.to_string()])
         .args(FREE_PORTS)
@@ -432,7 +432,7 @@ fn failure(assert: &assert_cmd::assert::Assert) -> String {
     String::from_utf8_lossy(&assert.get_output().stderr).into_owned()
 }
 
-#[test]
+#[harness::test]
 fn agents_are_taken_out_of_use_and_given_back() {
     let cluster = Cluster::up(2);
     let agents = |key: &str| -> Vec<String> {

@@ -2,7 +2,7 @@
 
 use crate::Cluster;
 
-#[test]
+#[harness::test]
 fn short_inputs_survive_a_long_one_and_a_large_output() {
     let cluster = Cluster::up(1);
     // The inputs behind the long one are dropped on the agent. That must not use up their only attempt.

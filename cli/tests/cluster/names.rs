@@ -30,7 +30,7 @@ fn running(cluster: &Cluster, name: &str) -> (String, String) {
     (text("id"), text("framework_id"))
 }
 
-#[test]
+#[harness::test]
 fn every_command_takes_every_form_of_a_tasks_name() {
     let cluster = Cluster::up(1);
     let apply = |text: &str| {
@@ -94,10 +94,10 @@ fn every_command_takes_every_form_of_a_tasks_name() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn every_command_takes_every_form_of_an_agents_name() {
     let cluster = Cluster::up(1);
-    let home = tempfile::tempdir().unwrap();
+    let home = harness::directory("files").unwrap();
     let (directory, resources) = (home.path().to_str().unwrap(), "cpus:1;mem:64");
     let mut agent = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"));
     agent.args(["agent", "--master", &cluster.address, "--listen", "127.0.0.1:0", "--dir", directory]);
@@ -156,7 +156,7 @@ impl Drop for Stopped {
     }
 }
 
-#[test]
+#[harness::test]
 fn logs_follow_all_instances_through_a_deployment() {
     let cluster = Cluster::up(1);
     let fields = ["cmd=echo $WORD; exec sleep 600", "env.WORD=old", "cpus=0.1", "mem=16", "instances=2"];

@@ -25,7 +25,7 @@ fn job(cluster: &Cluster, options: &[&str]) -> BTreeSet<String> {
     BTreeSet::from([job["runs"][0]["tasks"][0]["host"].as_str().unwrap().to_owned()])
 }
 
-#[test]
+#[harness::test]
 fn small_apps_leave_an_agent_to_a_job_and_strategies_choose_agents() {
     let cluster = Cluster::up(2);
     let used = add(&cluster, "/first", &[]);

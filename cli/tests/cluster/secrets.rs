@@ -8,9 +8,9 @@ fn printed(cluster: &Cluster, arguments: &[&str]) -> String {
     String::from_utf8_lossy(&cluster.proffer(arguments).success().get_output().stdout).trim().to_owned()
 }
 
-#[test]
+#[harness::test]
 fn a_job_keeps_its_version_of_a_secret_and_a_canary_waits_for_promotion() {
-    let (cluster, directory) = (Cluster::up(1), tempfile::tempdir().unwrap());
+    let (cluster, directory) = (Cluster::up(1), harness::directory("files").unwrap());
     let write = |name: &str, text: &str| {
         fs::write(directory.path().join(name), text).unwrap();
         directory.path().join(name).display().to_string()

@@ -21,10 +21,10 @@ fn documents(version: &str, instances: u32) -> String {
     )
 }
 
-#[test]
+#[harness::test]
 fn services_are_as_files_say() {
     let cluster = Cluster::up(2);
-    let files = tempfile::tempdir().unwrap();
+    let files = harness::directory("files").unwrap();
     let file = files.path().join("shop.yaml");
     let apply = |text: &str, more: &[&str]| {
         std::fs::write(&file, text).unwrap();
@@ -55,7 +55,7 @@ fn services_are_as_files_say() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn a_deployment_that_fails_says_why_and_is_taken_back() {
     let cluster = Cluster::up(1);
     let said =
@@ -78,7 +78,7 @@ fn a_deployment_that_fails_says_why_and_is_taken_back() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
     let cluster = Cluster::up(1);
     let checks = r#"healthChecks=[{"protocol": "TCP", "intervalSeconds": 1}]"#;
@@ -92,7 +92,7 @@ fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
     let cluster = Cluster::up(1);
     let mut adding = cluster.start(&["app", "add", "/big", "cmd=sleep 1000", "cpus=1000", "mem=16"]);
@@ -115,7 +115,7 @@ fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
     cluster.down();
 }
 
-#[test]
+#[harness::test]
 fn services_are_reached_and_found_by_their_names() {
     let cluster = Cluster::up(1);
     let cmd = "cmd=echo hello > index.html; exec /bin/busybox httpd -f -p 127.0.0.1:$PORT0";

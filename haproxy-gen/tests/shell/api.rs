@@ -8,8 +8,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bytes::Bytes;
-use e2e::wait::until;
 use futures::StreamExt;
+use harness::wait::until;
 use serde_json::{Value, json};
 use std::{
     collections::VecDeque,

@@ -1,11 +1,11 @@
 //! A haproxy-gen of this process with a real HAProxy.
 
 use clap::Parser;
-use e2e::{
+use haproxy_gen::Options;
+use harness::{
     ports::own_port,
     wait::{WAIT_TIMEOUT, until},
 };
-use haproxy_gen::Options;
 use proffer_server::shutdown::CancellationToken;
 use serde_json::Value;
 use std::{
@@ -51,7 +51,7 @@ pub(crate) struct Balancer {
 impl Drop for Balancer {
     fn drop(&mut self) {
         if std::thread::panicking() {
-            e2e::process::descendants::kill_all_below(&self.directory);
+            harness::process::descendants::kill_all_below(&self.directory);
         }
     }
 }

@@ -5,7 +5,7 @@ use crate::{
     balancer::{Balancer, server},
     steering::{app, with_all_versions},
 };
-use e2e::{ports::own_port, wait::until};
+use harness::{ports::own_port, wait::until};
 use reqwest::tls::TlsInfo;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde_json::json;
@@ -51,13 +51,13 @@ impl Issued {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn the_last_good_certificate_stays_until_a_renewal_works() {
     with_all_versions(renewals).await;
 }
 
 async fn renewals(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (root, file) = (directory.path(), directory.path().join("web.pem"));
     let [good, renewed, expired] = [90, 5, -1].map(|days| Issued::new(root, "web.org", days));
     fs::write(&file, good.both()).unwrap();
@@ -98,13 +98,13 @@ async fn renewals(haproxy: PathBuf) {
     balancer.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_broken_file_in_a_directory_does_not_hold_up_the_others() {
     with_all_versions(directories).await;
 }
 
 async fn directories(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (root, sites) = (directory.path(), directory.path().join("sites"));
     let [a, b, renewed] = ["a.org", "b.org", "b.org"].map(|name| Issued::new(root, name, 90));
     fs::create_dir(&sites).unwrap();

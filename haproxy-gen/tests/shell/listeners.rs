@@ -3,7 +3,7 @@
 use crate::api::FakeApi;
 use crate::balancer::{Balancer, server};
 use crate::steering::{app, with_all_versions};
-use e2e::{
+use harness::{
     ports::own_port,
     wait::{WAIT_TIMEOUT, until},
 };
@@ -12,15 +12,15 @@ use serde_json::json;
 use std::{path::PathBuf, process::Command};
 use tokio::{net::UdpSocket, time::timeout};
 
-#[test]
+#[harness::test]
 fn all_addresses_are_both_families_and_requests_are_logged() {
-    e2e::require!(NetworkNamespaces, Program("ip"));
+    harness::require!(NetworkNamespaces, Program("ip"));
     isolated_runtime().block_on(Box::pin(with_all_versions(requests_arrive_and_are_logged)));
 }
 
-#[test]
+#[harness::test]
 fn another_program_on_ipv6_leaves_a_service_its_port_on_ipv4() {
-    e2e::require!(NetworkNamespaces, Program("ip"));
+    harness::require!(NetworkNamespaces, Program("ip"));
     isolated_runtime().block_on(Box::pin(with_all_versions(ipv4_is_served_until_ipv6_is_free)));
 }
 
@@ -32,7 +32,7 @@ fn isolated_runtime() -> tokio::runtime::Runtime {
 }
 
 async fn ipv4_is_served_until_ipv6_is_free(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (instance, service) = (server("one").await, own_port().unwrap());
     let other_program = std::net::TcpListener::bind(("::1", service)).unwrap();
     let api = FakeApi::start().await;
@@ -50,7 +50,7 @@ async fn ipv4_is_served_until_ipv6_is_free(haproxy: PathBuf) {
 }
 
 async fn requests_arrive_and_are_logged(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (instance, http, service) = (server("one").await, own_port().unwrap(), own_port().unwrap());
     let api = FakeApi::start().await;
     api.has(&[app("web", &[instance], json!({"HAPROXY_0_PORT": service.to_string(), "HAPROXY_0_BIND_ADDR": "*"}))]);
@@ -74,7 +74,7 @@ async fn requests_arrive_and_are_logged(haproxy: PathBuf) {
     }
     balancer.stop().await;
 
-    let (directory, http) = (tempfile::tempdir().unwrap(), own_port().unwrap());
+    let (directory, http) = (harness::directory("files").unwrap(), own_port().unwrap());
     let _other_program = std::net::TcpListener::bind(("::1", http)).unwrap();
     api.has(&[app("web", &[instance], json!({}))]);
     let balancer = Balancer::start_at(&haproxy, directory.path(), &api.address, http, &flags).await;

@@ -5,17 +5,17 @@ use crate::{
     balancer::{Balancer, server},
     steering::{app, update, with_all_versions},
 };
-use e2e::ports::own_port;
+use harness::ports::own_port;
 use serde_json::json;
 use std::path::PathBuf;
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn servers_that_do_not_work_are_avoided_and_reported() {
     with_all_versions(outages).await;
 }
 
 async fn outages(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (api, one, dead) = (FakeApi::start().await, server("one").await, own_port().unwrap());
     // Nobody uses the port of /idle, and /empty has no instance although it should.
     let (idle, mut empty) =
@@ -38,7 +38,7 @@ async fn outages(haproxy: PathBuf) {
         let page = balancer.ask("/").await;
         (page.matches("has no working server in HAProxy").count() >= 3 && page.contains("4 problems")).then_some(page)
     };
-    let page = e2e::wait::until("all four are reported", reported).await.unwrap();
+    let page = harness::wait::until("all four are reported", reported).await.unwrap();
     for reason in ["half are down", "connection refused", "s health check", "No instance is running and healthy"] {
         assert!(page.contains(reason), "{reason}: {page}");
     }

@@ -5,7 +5,7 @@ use crate::{
     balancer::{Balancer, server},
     steering::{app, update, with_all_versions},
 };
-use e2e::{ports::own_port, wait::until};
+use harness::{ports::own_port, wait::until};
 use serde_json::{Value, json};
 use std::{fs, path::PathBuf};
 use tokio::{
@@ -28,13 +28,13 @@ async fn connect(app: &Value) -> TcpStream {
     TcpStream::connect(("127.0.0.1", port)).await.unwrap()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_connection_outlasts_many_reloads() {
     with_all_versions(many_reloads).await;
 }
 
 async fn many_reloads(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (api, one) = (FakeApi::start().await, server("one").await);
     let mut apps = vec![app("db", &[one], json!({"HAPROXY_0_VHOST": ""}))];
     api.has(&apps);
@@ -58,13 +58,13 @@ async fn many_reloads(haproxy: PathBuf) {
     balancer.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn an_old_worker_sends_no_request_to_a_stopped_instance() {
     with_all_versions(last_requests).await;
 }
 
 async fn last_requests(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (api, one, two) = (FakeApi::start().await, server("one").await, server("two").await);
     // A slow machine must not run into the limit for idle connections.
     let head = include_str!("../../core/templates/head.cfg").replace("http-request 30s", "http-request 10m");
@@ -94,13 +94,13 @@ async fn last_requests(haproxy: PathBuf) {
     balancer.stop().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn owners_and_good_templates_outlast_a_restart() {
     with_all_versions(restart).await;
 }
 
 async fn restart(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let templates = directory.path().join("templates");
     fs::create_dir(&templates).unwrap();
     let (api, one, two) = (FakeApi::start().await, server("one").await, server("two").await);

@@ -1,8 +1,8 @@
 //! What is known of a source that breaks the rules.
 
 use crate::api::FakeApi;
-use e2e::wait::WAIT_TIMEOUT;
 use haproxy_gen::source::{Snapshot, SourceMetrics, SourceOptions, follow};
+use harness::wait::WAIT_TIMEOUT;
 use proffer_server::shutdown::CancellationToken;
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -59,7 +59,7 @@ impl Watched {
 /// So rarely that a test never sees it.
 const NEVER: Duration = Duration::from_secs(100_000);
 
-#[tokio::test]
+#[harness::test]
 async fn a_stream_that_stops_in_the_middle_of_an_event_goes_on_where_it_ended() {
     let api = FakeApi::start().await;
     api.has(&[app("/a", &["a.1"]), app("/b", &[])]);
@@ -83,7 +83,7 @@ async fn a_stream_that_stops_in_the_middle_of_an_event_goes_on_where_it_ended() 
     watched.knows(&[("/c", 0)]).await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_source_without_numbers_is_asked_about_what_its_events_name() {
     let api = FakeApi::start().await;
     api.has(&[app("/a", &["a.1"])]);
@@ -100,7 +100,7 @@ async fn a_source_without_numbers_is_asked_about_what_its_events_name() {
     assert_eq!((api.asked("/v2/apps"), api.asked("/v2/apps/a")), (1, 2));
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_is_wrong_here_is_set_right_although_nothing_changed_there() {
     let api = FakeApi::start().await;
     api.has(&[app("/a", &["a.1", "a.2"])]);
@@ -113,7 +113,7 @@ async fn what_is_wrong_here_is_set_right_although_nothing_changed_there() {
     assert!(api.spared() > 0, "the answer is not sent again");
 }
 
-#[tokio::test]
+#[harness::test]
 async fn garbage_takes_nothing_away_and_another_instance_is_asked() {
     let (one, other) = (FakeApi::start().await, FakeApi::start().await);
     one.has(&[app("/a", &["a.1"])]);
@@ -133,7 +133,7 @@ async fn garbage_takes_nothing_away_and_another_instance_is_asked() {
     assert_eq!(back.away, None);
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_source_that_never_answered_has_no_apps_to_tell_of() {
     // Nobody listens on port 1.
     let mut watched = Watched::of(&["127.0.0.1:1"], NEVER);

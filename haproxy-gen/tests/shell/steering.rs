@@ -4,8 +4,8 @@ use crate::{
     api::FakeApi,
     balancer::{Balancer, SlowServer, options, server},
 };
-use e2e::{external::haproxies::haproxies, ports::own_port, process::descendants::is_alive, wait::until};
 use futures::{FutureExt, future::join_all};
+use harness::{haproxies::haproxies, ports::own_port, process::descendants::is_alive, wait::until};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -26,7 +26,7 @@ use std::{
 macro_rules! with_all_versions {
     ($($scenario:ident),* $(,)?) => {
         mod with_all_versions {
-            $(#[tokio::test(flavor = "multi_thread")]
+            $(#[harness::test(multi_thread)]
             async fn $scenario() {
                 super::with_all_versions(super::$scenario).await;
             })*
@@ -80,7 +80,7 @@ async fn worker(balancer: &Balancer, other: Option<Pid>) -> Pid {
 }
 
 async fn servers_come_and_go_without_a_reload_and_a_restart_agrees(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (one, two) = (server("one").await, server("two").await);
     let api = FakeApi::start().await;
     api.has(&[app("web", &[one], json!({}))]);
@@ -130,7 +130,7 @@ fn earlier_config(directory: &Path, service: u16, server: u16) -> String {
 
 async fn what_the_first_release_left_is_served_on(haproxy: PathBuf) {
     for is_running in [true, false] {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = harness::directory("files").unwrap();
         let (one, two) = (server("one").await, server("two").await);
         let mut web = app("web", &[one], json!({"HAPROXY_0_VHOST": ""}));
         let service = u16::try_from(web["portDefinitions"][0]["port"].as_u64().unwrap()).unwrap();
@@ -171,7 +171,7 @@ async fn what_the_first_release_left_is_served_on(haproxy: PathBuf) {
 }
 
 async fn haproxy_serves_on_while_haproxy_gen_restarts(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (one, two) = (server("one").await, server("two").await);
     let api = FakeApi::start().await;
     let web = app("web", &[one], json!({}));
@@ -202,7 +202,7 @@ async fn haproxy_serves_on_while_haproxy_gen_restarts(haproxy: PathBuf) {
 }
 
 async fn a_task_that_is_being_killed_is_let_go_once_nobody_uses_it(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (slow, other) = (SlowServer::start().await, server("other").await);
     let api = FakeApi::start().await;
     let web = app("web", &[slow.port], json!({}));
@@ -233,7 +233,7 @@ async fn a_task_that_is_being_killed_is_let_go_once_nobody_uses_it(haproxy: Path
 }
 
 async fn an_app_that_haproxy_refuses_is_left_out_and_named(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let certificate = directory.path().join("odd.pem").display().to_string();
     fs::write(&certificate, "-----BEGIN CERTIFICATE-----\nnonsense\n").unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -277,7 +277,7 @@ async fn an_app_that_haproxy_refuses_is_left_out_and_named(haproxy: PathBuf) {
 }
 
 async fn templates_with_errors_change_nothing_and_servers_still_come(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let templates = directory.path().join("templates");
     fs::create_dir(&templates).unwrap();
     let (one, two) = (server("one").await, server("two").await);
@@ -310,7 +310,7 @@ async fn templates_with_errors_change_nothing_and_servers_still_come(haproxy: Pa
 }
 
 async fn a_haproxy_that_hangs_is_reported_and_taken_up_again(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let one = server("one").await;
     let api = FakeApi::start().await;
     api.has(&[app("web", &[one], json!({}))]);
@@ -355,7 +355,7 @@ impl Drop for Operated {
 }
 
 async fn a_haproxy_of_somebody_else_is_steered_and_left_running(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let (one, two) = (server("one").await, server("two").await);
     let api = FakeApi::start().await;
     let web = app("web", &[one], json!({}));
@@ -383,7 +383,7 @@ async fn a_haproxy_of_somebody_else_is_steered_and_left_running(haproxy: PathBuf
 }
 
 async fn a_haproxy_that_reads_another_file_is_told_of_and_not_reloaded_again_and_again(haproxy: PathBuf) {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let api = FakeApi::start().await;
     api.has(&[app("web", &[1], json!({}))]);
     let port = own_port().unwrap();

@@ -9,13 +9,10 @@ pub mod docker;
 pub mod external;
 pub mod faults;
 pub mod history;
-pub mod ports;
-pub mod process;
 pub mod roles;
-pub mod wait;
 pub mod workloads;
 
-pub use requirements::require;
+pub use harness::{ports, process, require, wait};
 
 /// Compiles the manual's example of a framework. The SDK's package cannot refer to files outside of it.
 #[cfg(doctest)]

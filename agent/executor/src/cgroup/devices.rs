@@ -166,9 +166,9 @@ mod tests {
     use super::*;
     use std::process::Command;
 
-    #[test]
+    #[harness::test]
     fn a_program_denies_only_the_named_devices() {
-        requirements::require!(Root, UnifiedCgroups);
+        harness::require!(Root, UnifiedCgroups);
         let tree = crate::cgroup::mounts::Tree::all().iter().find(|tree| tree.is_unified()).unwrap();
         let cgroup = tree.mount().join(format!("proffer-test-devices-{}", std::process::id()));
         let script =

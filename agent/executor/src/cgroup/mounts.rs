@@ -209,9 +209,9 @@ mod tests {
         }
     }
 
-    #[test]
+    #[harness::test]
     fn a_tree_can_be_had_where_none_is_mounted() {
-        requirements::require!(Mounts);
+        harness::require!(Mounts);
         let tree = Tree::attach("", "/").unwrap();
         assert!(tree.mount().join("cgroup.procs").exists());
     }

@@ -374,9 +374,9 @@ async fn what_is_no_file_is_refused() {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_is_fetched_belongs_to_its_owner() {
-    requirements::require!(Root);
+    harness::require!(Root);
     let place = tempfile::tempdir().unwrap();
     fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let (sandbox, cache) = (place.path().join("sandbox"), place.path().join("cache"));
@@ -390,9 +390,9 @@ async fn what_is_fetched_belongs_to_its_owner() {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_owner_gets_no_file_that_only_root_may_read() {
-    requirements::require!(Root);
+    harness::require!(Root);
     let place = tempfile::tempdir().unwrap();
     fs::set_permissions(place.path(), fs::Permissions::from_mode(0o755)).unwrap();
     let (sandbox, cache) = (place.path().join("sandbox"), place.path().join("cache"));

@@ -226,9 +226,9 @@ async fn what_hides_from_a_command_ends_with_it() {
     nobody_is_left(&format!("{hidden}; sleep 1000"), true).await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_command_has_the_groups_of_its_user() {
-    requirements::require!(Root);
+    harness::require!(Root);
     let sandbox = tempfile::tempdir().unwrap();
     let mut target = at(&sandbox);
     let Commands::Process { user, .. } = &mut target.commands else { panic!("it is a process") };

@@ -61,9 +61,9 @@ mod tests {
     use super::*;
     use std::os::unix::fs::{lchown, symlink};
 
-    #[test]
+    #[harness::test]
     fn only_what_the_previous_user_has_inside_is_given() {
-        requirements::require!(Root);
+        harness::require!(Root);
         let place = tempfile::tempdir().unwrap();
         let at = |path: &str| place.path().join(path);
         for directory in ["volume/inner", "outside"] {

@@ -159,9 +159,9 @@ fn is_closed(sandbox: &Path) -> io::Result<bool> {
 mod tests {
     use super::*;
 
-    #[test]
+    #[harness::test]
     fn a_sandbox_is_its_users() {
-        requirements::require!(Root);
+        harness::require!(Root);
         let directory = tempfile::tempdir().unwrap();
         let sandbox = directory.path().join("framework/task");
         // Twice: fetching may have made it.

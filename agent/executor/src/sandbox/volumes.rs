@@ -379,9 +379,9 @@ mod tests {
         Arc::new(launch(name, sandbox, Command { directories, user: user.map(str::to_owned), ..Command::default() }))
     }
 
-    #[test]
+    #[harness::test]
     fn a_volume_follows_its_user_and_is_only_open_for_a_group_of_several() {
-        requirements::require!(Root);
+        harness::require!(Root);
         let place = tempfile::tempdir().unwrap();
         fs::write(Layout::new(place.path()).secured(), "").unwrap();
         let files = place.path().join("volumes/v/files");

@@ -1,11 +1,6 @@
 //! Containers of a real Docker engine.
 
-#[path = "../../../../tests/e2e/src/ports.rs"]
-#[expect(dead_code, unreachable_pub, reason = "tests of other crates use it too")]
-mod ports;
 mod registry;
-#[path = "../support/wait.rs"]
-mod wait;
 
 use agent_executor::docker::{Engine, Error, Exit, Rotation, SANDBOX, Settings, Spec, Started};
 use bollard::{
@@ -17,6 +12,8 @@ use bollard::{
 };
 use bytes::Bytes;
 use futures::StreamExt;
+use harness::require;
+use harness::wait::{WAIT_TIMEOUT, until_true};
 use proffer_server::shutdown::CancellationToken;
 use proto_types::{
     KillPolicy, Resource, ResourceName, Resources, Scalar, TaskInfo,
@@ -24,7 +21,6 @@ use proto_types::{
     metering::{CORES, EXCLUSIVE_CORES},
     task::{Command, Directory, DirectorySource},
 };
-use requirements::require;
 use std::{
     collections::HashMap,
     io::Read,
@@ -37,7 +33,6 @@ use std::{
     time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 use tokio::time::timeout;
-use wait::{TIMEOUT, until};
 
 static NUMBER: AtomicU64 = AtomicU64::new(0);
 
@@ -61,7 +56,7 @@ impl Bench {
         let mark = format!("{}-{}", process::id(), NUMBER.fetch_add(1, Ordering::Relaxed));
         let image = format!("proffer-test/executor:{mark}");
         make_image(&engine.docker().unwrap(), &image).await;
-        Self { engine, sandbox: tempfile::tempdir().unwrap(), label: ("proffer-test".to_owned(), mark), image }
+        Self { engine, sandbox: harness::directory("files").unwrap(), label: ("proffer-test".to_owned(), mark), image }
     }
 
     fn spec(&self, command: &str) -> Spec {
@@ -84,11 +79,11 @@ impl Bench {
     }
 
     async fn start(&self, spec: &Spec) -> Result<Started, Error> {
-        timeout(TIMEOUT, self.engine.start(spec, &|_| (), &CancellationToken::new())).await.unwrap()
+        timeout(WAIT_TIMEOUT, self.engine.start(spec, &|_| (), &CancellationToken::new())).await.unwrap()
     }
 
     async fn wait(&self, id: &str) -> Exit {
-        timeout(TIMEOUT, self.engine.wait(id)).await.unwrap().unwrap()
+        timeout(WAIT_TIMEOUT, self.engine.wait(id)).await.unwrap().unwrap()
     }
 
     /// Runs to the end: the exit, stdout and stderr.
@@ -104,7 +99,7 @@ impl Bench {
 
     /// Waits until the output has these words.
     async fn says(&self, words: &str) {
-        until(&format!("stdout has {words:?}"), || self.file("stdout").contains(words)).await;
+        until_true(&format!("stdout has {words:?}"), || self.file("stdout").contains(words)).await;
     }
 
     async fn left(&self) -> Vec<String> {
@@ -188,10 +183,10 @@ async fn make_image(docker: &Docker, image: &str) {
 }
 
 fn free_port() -> u16 {
-    ports::own_port().unwrap()
+    harness::ports::own_port().unwrap()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn output_is_complete_and_the_exit_code_told() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -209,7 +204,7 @@ async fn output_is_complete_and_the_exit_code_told() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn warnings_of_the_engine_are_passed_on() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -221,7 +216,7 @@ async fn warnings_of_the_engine_are_passed_on() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_container_runs_on_its_exclusive_cores() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -233,7 +228,7 @@ async fn a_container_runs_on_its_exclusive_cores() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn cpu_time_and_peak_memory_are_measured() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -246,7 +241,7 @@ async fn cpu_time_and_peak_memory_are_measured() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn long_lines_stay_whole_and_files_are_rotated() {
     require!(Docker);
     let bench = Bench::with_rotation(Rotation { size: 200_000, files: 6 }).await;
@@ -262,12 +257,12 @@ async fn long_lines_stay_whole_and_files_are_rotated() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn containers_that_end_at_once_lose_nothing() {
     require!(Docker);
     let bench = Bench::new().await;
     let runs = (0..16).map(|number| {
-        let sandbox = tempfile::tempdir().unwrap();
+        let sandbox = harness::directory("files").unwrap();
         let spec =
             Spec { sandbox: sandbox.path().to_owned(), ..bench.spec(&format!("echo {number}; echo {number} >&2")) };
         let bench = &bench;
@@ -283,7 +278,7 @@ async fn containers_that_end_at_once_lose_nothing() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn signals_end_a_container() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -304,7 +299,7 @@ async fn signals_end_a_container() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn starts_that_fail_say_why_and_leave_nothing() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -345,9 +340,9 @@ async fn starts_that_fail_say_why_and_leave_nothing() {
     bench.end().await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_engine_that_is_not_there_does_not_answer() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let socket = directory.path().join("docker.sock");
     let engine = Engine::new(Settings { socket: Some(socket.clone()), ..Settings::default() });
     let error = engine.find(&[]).await.unwrap_err();
@@ -358,7 +353,7 @@ async fn an_engine_that_is_not_there_does_not_answer() {
     assert_eq!(error.to_string(), "the Docker engine does not answer: Connection refused (os error 111)");
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn ports_of_a_bridge_are_mapped_and_a_taken_one_named() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -375,7 +370,7 @@ async fn ports_of_a_bridge_are_mapped_and_a_taken_one_named() {
     let found = bench.engine.find(std::slice::from_ref(&bench.label)).await.unwrap().unwrap();
     assert_eq!((found.running, found.ip_address), (true, Some(address)));
 
-    let elsewhere = tempfile::tempdir().unwrap();
+    let elsewhere = harness::directory("files").unwrap();
     let mut other = Spec { sandbox: elsewhere.path().to_owned(), ..bench.spec("true") };
     other.docker.network = Network::Bridge;
     other.docker.port_mappings = spec.docker.port_mappings.clone();
@@ -384,7 +379,7 @@ async fn ports_of_a_bridge_are_mapped_and_a_taken_one_named() {
     assert_eq!(bench.left().await, std::slice::from_ref(&started.id));
 
     let heard = tokio::task::spawn_blocking(move || {
-        let until = Instant::now() + TIMEOUT;
+        let until = Instant::now() + WAIT_TIMEOUT;
         loop {
             let mut text = String::new();
             // The engine's proxy listens before the program in the container does.
@@ -404,11 +399,11 @@ fn mount(source: &str, container_path: &str, read_only: bool) -> Mount {
     Mount { source: source.to_owned(), container_path: container_path.to_owned(), read_only }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn volumes_and_the_sandbox_are_mounted() {
     require!(Docker);
     let bench = Bench::new().await;
-    let host = tempfile::tempdir().unwrap();
+    let host = harness::directory("files").unwrap();
     std::fs::write(host.path().join("in"), "of the host\n").unwrap();
     let volume = format!("proffer-test-{}", bench.label.1);
     let mut spec = bench.spec(&format!(
@@ -429,11 +424,11 @@ async fn volumes_and_the_sandbox_are_mounted() {
     docker.remove_volume(&volume, None::<bollard::query_parameters::RemoveVolumeOptions>).await.unwrap();
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn missing_directories_of_the_machine_are_made() {
     require!(Docker);
     let bench = Bench::new().await;
-    let host = tempfile::tempdir().unwrap();
+    let host = harness::directory("files").unwrap();
     let mut spec = bench.spec("echo 1 > /plain/file && echo 2 > /colon/file && echo 3 > /given/file");
     let [plain, colon, given] = ["new/plain dir", "new/with:colon", "new/given"].map(|name| host.path().join(name));
     spec.docker.volumes =
@@ -451,7 +446,7 @@ async fn missing_directories_of_the_machine_are_made() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn what_a_shell_waits_for_has_the_grace_period_too() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -472,7 +467,7 @@ async fn what_a_shell_waits_for_has_the_grace_period_too() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_script_with_a_trap_ends_its_server_itself() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -484,7 +479,7 @@ async fn a_script_with_a_trap_ends_its_server_itself() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn programs_that_ignore_signals_as_the_first_process_end_when_asked() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -505,13 +500,13 @@ async fn programs_that_ignore_signals_as_the_first_process_end_when_asked() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_container_waits_for_the_one_whose_network_it_joins() {
     require!(Docker);
     let bench = Bench::new().await;
     let mut first = bench.spec("while :; do nc -l -p 80 -e echo hello; done");
     first.docker.network = Network::Bridge;
-    let elsewhere = tempfile::tempdir().unwrap();
+    let elsewhere = harness::directory("files").unwrap();
     let mut second = Spec {
         sandbox: elsewhere.path().to_owned(),
         joins: vec![first.name.clone()],
@@ -531,7 +526,7 @@ async fn a_container_waits_for_the_one_whose_network_it_joins() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn commands_environment_and_names_are_as_asked() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -565,7 +560,7 @@ async fn commands_environment_and_names_are_as_asked() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn limits_are_set_and_felt() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -602,7 +597,7 @@ async fn limits_are_set_and_felt() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_container_with_limits_exceeds_its_request_and_is_killed_first() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -620,7 +615,7 @@ async fn a_container_with_limits_exceeds_its_request_and_is_killed_first() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn options_of_the_engine_are_felt() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -646,7 +641,7 @@ async fn options_of_the_engine_are_felt() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_second_life_adopts_container_and_output() {
     require!(Docker);
     let mut bench = Bench::new().await;
@@ -679,7 +674,7 @@ async fn a_second_life_adopts_container_and_output() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_start_that_nobody_waits_for_leaves_nothing() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -689,7 +684,7 @@ async fn a_start_that_nobody_waits_for_leaves_nothing() {
     let mut events = bench.engine.docker().unwrap().events(Some(options));
     let mut happens = async |action: &str| {
         let event = async { while events.next().await.unwrap().unwrap().action.as_deref() != Some(action) {} };
-        timeout(TIMEOUT, event).await.unwrap_or_else(|_| panic!("the container does not {action}"));
+        timeout(WAIT_TIMEOUT, event).await.unwrap_or_else(|_| panic!("the container does not {action}"));
     };
     let (spec, unwanted) = (bench.spec("sleep 1000"), CancellationToken::new());
     // Given up as soon as there is a container.
@@ -703,7 +698,7 @@ async fn a_start_that_nobody_waits_for_leaves_nothing() {
     bench.end().await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_start_that_is_not_wanted_does_not_wait_for_its_image() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -718,7 +713,9 @@ async fn a_start_that_is_not_wanted_does_not_wait_for_its_image() {
         connection
     };
     let (started, _connection) =
-        timeout(TIMEOUT, async { tokio::join!(bench.engine.start(&spec, &|_| (), &unwanted), asked) }).await.unwrap();
+        timeout(WAIT_TIMEOUT, async { tokio::join!(bench.engine.start(&spec, &|_| (), &unwanted), asked) })
+            .await
+            .unwrap();
     assert!(matches!(started, Err(Error::Cancelled)), "{started:?}");
     bench.end().await;
 }
@@ -744,7 +741,7 @@ async fn start_by_the_engine(bench: &Bench, many: usize) -> Duration {
 
 /// The same as tasks.
 async fn start_as_tasks(bench: &Bench, many: usize) -> Duration {
-    let sandboxes: Vec<_> = (0..many).map(|_| tempfile::tempdir().unwrap()).collect();
+    let sandboxes: Vec<_> = (0..many).map(|_| harness::directory("files").unwrap()).collect();
     let began = Instant::now();
     let start = |sandbox: &tempfile::TempDir| {
         let mut spec = bench.spec("");
@@ -758,7 +755,7 @@ async fn start_as_tasks(bench: &Bench, many: usize) -> Duration {
     took
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn starting_costs_little_more_than_the_engine() {
     const MANY: usize = 16;
     require!(Docker);

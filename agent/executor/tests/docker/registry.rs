@@ -1,20 +1,16 @@
 //! Images that a registry gives only to those it knows.
 
-use super::{Bench, free_port, wait::until};
+use super::{Bench, free_port};
 use agent_executor::docker::{Engine, Rotation, Settings};
 use bollard::{
     auth::DockerCredentials,
     query_parameters::{PushImageOptionsBuilder, RemoveImageOptions, TagImageOptionsBuilder},
 };
 use futures::StreamExt;
+use harness::{process::Process, wait::until_true};
 use proffer_server::shutdown::CancellationToken;
 use serde_json::json;
-use std::{
-    fs,
-    net::TcpStream,
-    path::Path,
-    process::{Child, Command, Stdio},
-};
+use std::{fs, net::TcpStream, path::Path, process::Command};
 
 /// `me` with the password `???~~~>>>`, as htpasswd writes it. The two forms of base64 differ for this password.
 const USERS: &str = "me:$2y$05$fMzCvYjQsrbxqFSW22/GceChIXOUFYwWgmj0yfNnMJxCTwwA0tY2m\n";
@@ -23,14 +19,14 @@ const LOGIN: &str = "bWU6Pz8/fn5+Pj4+";
 
 /// Debian's registry on a port of loopback, where the engine needs no TLS.
 struct Registry {
-    child: Child,
+    _process: Process,
     port: u16,
     _directory: tempfile::TempDir,
 }
 
 impl Registry {
     async fn start() -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = harness::directory("files").unwrap();
         let port = free_port();
         let users = directory.path().join("users");
         fs::write(&users, USERS).unwrap();
@@ -44,22 +40,14 @@ impl Registry {
         let file = directory.path().join("config.yml");
         fs::write(&file, settings.to_string()).unwrap();
         let mut command = Command::new("docker-registry");
-        command.arg("serve").arg(file).stdout(Stdio::null()).stderr(Stdio::null());
-        let child = command.spawn().expect("Debian's docker-registry");
-        until("the registry listens", || TcpStream::connect(("127.0.0.1", port)).is_ok()).await;
-        Self { child, port, _directory: directory }
+        let process = Process::spawn("registry", directory.path(), command.arg("serve").arg(file)).unwrap().watched();
+        until_true("the registry listens", || TcpStream::connect(("127.0.0.1", port)).is_ok()).await;
+        Self { _process: process, port, _directory: directory }
     }
 
     /// Docker's file for those who are logged in here.
     fn login(&self) -> String {
         json!({"auths": {format!("localhost:{}/", self.port): {"auth": LOGIN, "identitytoken": ""}}}).to_string()
-    }
-}
-
-impl Drop for Registry {
-    fn drop(&mut self) {
-        let _ = self.child.kill();
-        let _ = self.child.wait();
     }
 }
 
@@ -92,9 +80,9 @@ fn engine_of_an_agent(file: &Path) -> Engine {
     Engine::new(Settings { credentials: Some(file.to_owned()), rotation: Rotation::default(), ..Settings::default() })
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn private_images_are_pulled_as_who_the_task_or_the_agent_is() {
-    requirements::require!(Docker);
+    harness::require!(Docker);
     let mut bench = Bench::new().await;
     let registry = Registry::start().await;
     let image = publish(&bench, &registry).await;

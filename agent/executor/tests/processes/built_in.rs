@@ -1,13 +1,13 @@
 //! Shell lines that the launcher runs in a fork of itself.
 
 use crate::{
-    harness::tests,
+    runner::tests,
     world::{World, shell},
 };
 use agent_executor::{BuiltIn, isolation::Choice};
+use harness::require;
 use nix::{sys::prctl, unistd::Uid};
 use proto_types::TaskState;
-use requirements::require;
 use std::{
     collections::BTreeMap,
     fs::{self, File},

@@ -1,12 +1,12 @@
 //! Limits above a task's resources.
 
 use crate::{
-    harness::tests,
+    runner::tests,
     world::{World, shell},
 };
 use agent_executor::isolation::Choice;
+use harness::require;
 use proto_types::{TaskInfo, TaskState, status::Reason};
-use requirements::require;
 
 tests! {
     a_task_uses_memory_up_to_its_limit,

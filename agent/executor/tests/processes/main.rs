@@ -1,15 +1,13 @@
 //! Process tasks of a real executor and a real launcher, which are this very program, started as their agent would.
 
 mod built_in;
-mod harness;
 mod limits;
 mod metering;
 mod output;
+mod runner;
 mod secured;
 mod taking_over;
 mod tasks;
-#[path = "../support/wait.rs"]
-mod wait;
 mod world;
 
 use agent_executor::Options;
@@ -31,7 +29,7 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
             agent_executor::mounted(&arguments[1..])?;
         }
         _ => {
-            return Ok(harness::run(
+            return Ok(runner::run(
                 &words,
                 &[
                     tasks::TESTS,

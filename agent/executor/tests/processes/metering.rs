@@ -1,10 +1,11 @@
 //! Exclusive cores and usage reports.
 
 use crate::{
-    harness::tests,
+    runner::tests,
     world::{World, cgroups_of, shell, until_gone},
 };
 use agent_executor::isolation::Choice;
+use harness::require;
 use nix::{
     sched::{CpuSet, sched_getaffinity},
     unistd::Pid,
@@ -14,7 +15,6 @@ use proto_types::{
     metering::{CORES, CPU_SYSTEM_MS, CPU_USER_MS, EXCLUSIVE_CORES, MEMORY_PEAK_BYTES, REPORT_USAGE},
     status::Reason,
 };
-use requirements::require;
 use std::{fs, time::Duration};
 
 tests! {

@@ -1,7 +1,7 @@
 //! The output of tasks.
 
 use crate::{
-    harness::tests,
+    runner::tests,
     world::{World, children, shell, until_gone},
 };
 use agent_executor::isolation::Choice;
@@ -114,7 +114,7 @@ async fn a_task_may_close_its_output_and_go_on() {
 }
 
 async fn a_task_whose_output_is_lost_fails() {
-    requirements::require!(Cgroups);
+    harness::require!(Cgroups);
     let mut world = World::new().await;
     world.launch(shell("t", "until test -e go; do sleep 0.01; done; seq 3; true")).await;
     let task = world.running("t").await.container.unwrap().pid.cast_signed();
@@ -129,7 +129,7 @@ async fn a_task_whose_output_is_lost_fails() {
 }
 
 async fn output_goes_on_after_a_small_process_was_killed_for_memory() {
-    requirements::require!(Cgroups);
+    harness::require!(Cgroups);
     let mut world = World::new().await;
     // The file has no name, so its memory is free again as soon as the kernel has killed its only writer.
     let line = "(echo $(($(cat /proc/self/oom_score_adj) + 50)) >/proc/self/oom_score_adj; \

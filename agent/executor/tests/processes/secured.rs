@@ -1,14 +1,14 @@
 //! What keeps the tasks of different users apart on the agent of a secured cluster.
 
 use crate::{
-    harness::tests,
+    runner::tests,
     world::{World, shell},
 };
+use harness::require;
 use proto_types::{
     TaskInfo, TaskState,
     task::{Directory, DirectorySource, Rlimit},
 };
-use requirements::require;
 use std::{
     fs,
     os::unix::fs::{MetadataExt, PermissionsExt},
@@ -82,7 +82,7 @@ async fn limits_are_not_raised_for_another_user() {
 async fn a_process_with_mounts_gains_no_privileges() {
     require!(Root, Mounts);
     let mut world = secured().await;
-    let target = tempfile::tempdir().unwrap();
+    let target = harness::directory("files").unwrap();
     let mounts = [(volume("v"), target.path().to_str().unwrap())];
     let task = task_of("nobody", "grep NoNewPrivs /proc/self/status", &mounts);
     assert_eq!(world.outcome(task).await.state, TaskState::Finished);
@@ -93,7 +93,7 @@ async fn a_process_with_mounts_gains_no_privileges() {
 async fn one_mount_does_not_change_the_source_of_the_next() {
     require!(Root, Mounts);
     let mut world = secured().await;
-    let (host, target) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+    let (host, target) = (harness::directory("files").unwrap(), harness::directory("files").unwrap());
     fs::create_dir(host.path().join("inner")).unwrap();
     fs::write(host.path().join("inner/file"), "meant").unwrap();
     let (covered, target) = (host.path().to_str().unwrap(), target.path().to_str().unwrap());

@@ -1,11 +1,11 @@
 //! Executors and launchers that die, and those that come after.
 
 use crate::{
-    harness::tests,
-    wait::until,
+    runner::tests,
     world::{World, cgroups_of, is_alive, shell, until_gone},
 };
 use agent_executor::isolation::Choice;
+use harness::wait::until_true;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -168,7 +168,7 @@ async fn an_executor_whose_directory_is_removed_ends() {
     world.leave();
     world.until_executor_ends().await;
     until_gone(pid).await;
-    until("the launcher ends", || !is_alive(launcher)).await;
+    until_true("the launcher ends", || !is_alive(launcher)).await;
     drop(world);
 }
 

@@ -1,11 +1,12 @@
 //! What tasks get, and how they end.
 
 use crate::{
-    harness::tests,
-    wait::until,
+    runner::tests,
     world::{World, children, program, shell, until_gone},
 };
 use agent_executor::isolation::Choice;
+use harness::require;
+use harness::wait::until_true;
 use nix::{
     sys::signal::{Signal, kill},
     unistd::{Pid, Uid},
@@ -17,7 +18,6 @@ use proto_types::{
     status::Reason,
     task::{Command, Directory, DirectorySource, Rlimit},
 };
-use requirements::require;
 use std::{fs, os::unix::fs::PermissionsExt, path::Path, time::Duration};
 
 tests! {
@@ -77,7 +77,7 @@ async fn a_task_gets_its_place_and_environment() {
 async fn a_process_finds_directories_at_absolute_paths() {
     require!(Root, Mounts);
     let mut world = World::new().await;
-    let [source, target, other] = [0; 3].map(|_| tempfile::tempdir().unwrap());
+    let [source, target, other] = [0; 3].map(|_| harness::directory("files").unwrap());
     fs::write(source.path().join("file"), "from elsewhere").unwrap();
     fs::set_permissions(source.path(), fs::Permissions::from_mode(0o777)).unwrap();
     let directory = |path: &Path, read_only| Directory {
@@ -365,7 +365,7 @@ async fn a_cgroup_whose_helper_was_killed_is_not_used() {
         kill(Pid::from_raw(*fork_server), Signal::SIGKILL).unwrap();
     }
     // A start that is under way when its fork server dies must not be tried again; this one comes after.
-    until("their ends are noticed", || !children(launcher).iter().any(|child| fork_servers.contains(child))).await;
+    until_true("their ends are noticed", || !children(launcher).iter().any(|child| fork_servers.contains(child))).await;
     let status = world.outcome(shell("u", "exit 6")).await;
     assert_eq!(status.exit_code, Some(6), "{}", status.message);
     let mut busy = shell("v", "echo; exec sleep 1000");
@@ -414,7 +414,7 @@ async fn an_unhealthy_task_is_told_and_killed() {
     world.said("t", "stdout").await;
     world.until_reported("t", |status| status.healthy == Some(true)).await;
     let well = world.sandbox("t").join("well");
-    until("the file is there", || well.exists()).await;
+    until_true("the file is there", || well.exists()).await;
     fs::remove_file(&well).unwrap();
     world.until_reported("t", |status| status.healthy == Some(false)).await;
     let status = world.end_of("t").await;

@@ -1,7 +1,7 @@
 //! An agent that starts a real executor and listens to it.
 
-use crate::wait::{TIMEOUT, until};
 use agent_executor::{isolation::Choice, layout::Layout};
+use harness::wait::{WAIT_TIMEOUT, until_true};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -122,7 +122,7 @@ impl World {
 
     /// An executor that is this program, wherever it lies.
     pub(crate) async fn with_program(isolation: Choice, program: &Path) -> Self {
-        let place = tempfile::tempdir().unwrap();
+        let place = harness::directory("files").unwrap();
         let layout = Layout::new(place.path());
         let (sender, calls) = mpsc::channel(64);
         let service = Service { calls: sender, events: Arc::default() };
@@ -137,6 +137,8 @@ impl World {
         ));
         let executor = start(program, &layout, isolation);
         let mut world = Self { place, layout, isolation, service, calls, executor, heard: Vec::new() };
+        // A failed test prints the files that end in `.log`.
+        fs::hard_link(world.run_directory().join("stderr"), world.place.path().join("executor.log")).unwrap();
         world.welcome().await;
         world
     }
@@ -178,7 +180,7 @@ impl World {
     /// Waits until the executor has ended by itself.
     pub(crate) async fn until_executor_ends(&mut self) {
         let executor = &mut self.executor;
-        until("the executor ends", || executor.try_wait().unwrap().is_some()).await;
+        until_true("the executor ends", || executor.try_wait().unwrap().is_some()).await;
     }
 
     pub(crate) fn run_directory(&self) -> PathBuf {
@@ -196,7 +198,7 @@ impl World {
 
     /// What a file in the task's sandbox says once it says something.
     pub(crate) async fn said(&self, task: &str, name: &str) -> String {
-        until(name, || self.file(task, name).ends_with('\n')).await;
+        until_true(name, || self.file(task, name).ends_with('\n')).await;
         self.file(task, name).trim().to_owned()
     }
 
@@ -275,14 +277,14 @@ impl World {
     }
 
     async fn next(&mut self) -> FromExecutor {
-        let call = tokio::time::timeout(TIMEOUT, self.calls.recv()).await;
+        let call = tokio::time::timeout(WAIT_TIMEOUT, self.calls.recv()).await;
         call.unwrap_or_else(|_| panic!("the executor is silent; so far {:#?}", self.heard)).unwrap()
     }
 
     /// Has the executor end everything and itself.
     pub(crate) async fn end(mut self) {
         self.tell(ToExecutor::Shutdown { grace: Some(Duration::ZERO) }).await;
-        let end = Instant::now() + TIMEOUT;
+        let end = Instant::now() + WAIT_TIMEOUT;
         while self.executor.try_wait().unwrap().is_none() {
             assert!(Instant::now() < end, "the executor does not end");
             if let Ok(Some(FromExecutor::Updates(updates))) =
@@ -292,7 +294,7 @@ impl World {
             }
         }
         // The launcher ends by itself, and removes its cgroups before.
-        until("all that ran ends", || self.pids().is_empty()).await;
+        until_true("all that ran ends", || self.pids().is_empty()).await;
     }
 
     /// The executor, its launcher and its tasks.
@@ -349,7 +351,7 @@ fn start(program: &Path, layout: &Layout, isolation: Choice) -> Child {
 
 /// Waits until a process is gone.
 pub(crate) async fn until_gone(pid: i32) {
-    until(&format!("process {pid} ends"), || !is_alive(pid)).await;
+    until_true(&format!("process {pid} ends"), || !is_alive(pid)).await;
 }
 
 /// Whether a process is there and has not ended.

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 
 /// Unpacks the state of the release of this date into the subdirectory `state`.
 fn unpack(date: &str, agents: &[&str]) -> TempDir {
-    let home = tempfile::tempdir().unwrap();
+    let home = harness::directory("files").unwrap();
     // Tasks of other Unix users must reach their sandboxes.
     fs::set_permissions(&home, Permissions::from_mode(0o711)).unwrap();
     let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../tests/fixtures/releases/{date}/up-state.tgz"));

@@ -31,7 +31,7 @@ fn get(address: &str, path: &str) -> Option<Value> {
     serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()
 }
 
-#[test]
+#[harness::test]
 fn the_state_of_the_release_of_2026_12_23_opens() {
     let home = unpack("2026-12-23", &["agent1", "agent2"]);
     let state = home.path().join("state");

@@ -15,13 +15,13 @@ const DAY: i64 = 24 * 60 * 60;
 /// The library of Debian's faketime. The dynamic linker expands `$LIB`.
 const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
 
-#[test]
+#[harness::test]
 fn the_state_of_the_release_of_2026_12_26_opens() {
     e2e::require!(Root);
     opens_at(DAY_AFTER);
 }
 
-#[test]
+#[harness::test]
 fn the_state_of_the_release_of_2026_12_26_opens_after_its_certificates_expired() {
     e2e::require!(Root);
     opens_at(DAY_AFTER + 1500 * DAY);

@@ -2,7 +2,7 @@
 
 use super::reports::check;
 
-#[test]
+#[harness::test]
 fn scontrol_changes_partitions_reservations_and_licences() {
     check(
         r#"scontrol create PartitionName=cpu Nodes=127.0.0.[1-2] Default=YES MaxTime=60
@@ -52,7 +52,7 @@ fn scontrol_changes_partitions_reservations_and_licences() {
     );
 }
 
-#[test]
+#[harness::test]
 fn sacctmgr_sets_the_limits_and_shares_that_jobs_get() {
     check(
         r#"me=$(id -un)
@@ -98,7 +98,7 @@ fn sacctmgr_sets_the_limits_and_shares_that_jobs_get() {
     );
 }
 
-#[test]
+#[harness::test]
 fn an_imported_configuration_can_be_applied() {
     check(
         "echo 'SlurmctldPort=6817

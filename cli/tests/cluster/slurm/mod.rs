@@ -67,7 +67,7 @@ impl Site {
         let runtime = Runtime::new().unwrap();
         let cluster = runtime.block_on(plan.start()).unwrap();
         let batch = runtime.block_on(Batch::start(&cluster)).unwrap();
-        Self { batch, cluster, directory: tempfile::tempdir().unwrap(), _runtime: runtime, _ports: ports }
+        Self { batch, cluster, directory: harness::directory("files").unwrap(), _runtime: runtime, _ports: ports }
     }
 
     /// Runs a line of bash, with Slurm's commands and `proffer` in its `PATH`.

@@ -27,7 +27,7 @@ const AWAIT: &str = r#"await() { until [[ $("${@:2}" 2>&1) == "$1" ]]; do ((SECO
 
 /// Two agents with a prolog and an epilog, and a framework with a mail program.
 fn site() -> Site {
-    let (ports, directory) = (Ports::claim().unwrap(), tempfile::tempdir().unwrap());
+    let (ports, directory) = (Ports::claim().unwrap(), harness::directory("files").unwrap());
     assert!(Command::new("sh").args(["-ec", SETUP]).current_dir(&directory).status().unwrap().success());
     let place = directory.path().display();
     let mut plan =
@@ -51,7 +51,7 @@ fn check(script: &str, wanted: &str) {
     assert_eq!(lines(&output), lines(wanted));
 }
 
-#[test]
+#[harness::test]
 fn a_failed_prolog_drains_its_node_and_the_job_runs_later() {
     check(
         r#"touch broken-prolog_slurmd-127.0.0.1
@@ -78,7 +78,7 @@ fn a_failed_prolog_drains_its_node_and_the_job_runs_later() {
     );
 }
 
-#[test]
+#[harness::test]
 fn an_operator_drains_a_node_and_sets_it_down() {
     check(
         "sbatch -Q -x 127.0.0.2 --no-requeue --wrap 'sleep 300'

@@ -3,7 +3,7 @@
 use super::{Site, reports::check};
 use e2e::cluster::Security;
 
-#[test]
+#[harness::test]
 fn a_policy_file_is_tried_applied_and_shown() {
     check(
         r#"printf '%s\r\n' '[partitions.cpu]' 'agents = "127.0.0.2"' 'default = true' 'max_time = 30' >policy.toml
@@ -30,7 +30,7 @@ fn a_policy_file_is_tried_applied_and_shown() {
     );
 }
 
-#[test]
+#[harness::test]
 fn an_attribute_defines_a_partition_without_a_file() {
     let site = Site::with_flags(Security::Open, [&["--attributes=partition:a"], &[], &["--attributes=partition:b,c"]]);
     site.run("sbatch -p d --wrap true 2>&1 | grep 'the cluster has a, b, c, main'").success();

@@ -10,7 +10,7 @@ pub(super) fn check(script: &str, wanted: &str) {
     assert_eq!(lines(&output), lines(wanted));
 }
 
-#[test]
+#[harness::test]
 fn the_pending_rest_of_an_array_is_one_line() {
     check(
         "sbatch -Q -J many -p short -w 127.0.0.1 -a 0-5%1 --wrap 'sleep 300'
@@ -38,7 +38,7 @@ fn the_pending_rest_of_an_array_is_one_line() {
     );
 }
 
-#[test]
+#[harness::test]
 fn ended_jobs_are_reported_as_workflow_engines_expect() {
     check(
         "sbatch -Q -W -J flow --mem 2G --comment rule --wrap 'exit 3'
@@ -69,7 +69,7 @@ fn ended_jobs_are_reported_as_workflow_engines_expect() {
     );
 }
 
-#[test]
+#[harness::test]
 fn scontrol_explains_and_changes_waiting_jobs() {
     check(
         "sbatch -Q -H --wrap 'sleep 300'
@@ -93,7 +93,7 @@ fn scontrol_explains_and_changes_waiting_jobs() {
     );
 }
 
-#[test]
+#[harness::test]
 fn scontrol_updates_the_settings_of_jobs() {
     check(
         "sbatch -Q -b now+1hour -a 1-3%1 --wrap 'sleep 300'
@@ -110,7 +110,7 @@ fn scontrol_updates_the_settings_of_jobs() {
     );
 }
 
-#[test]
+#[harness::test]
 fn steps_are_listed_while_they_run_and_after_their_job() {
     check(
         r#"mkfifo go
@@ -130,7 +130,7 @@ fn steps_are_listed_while_they_run_and_after_their_job() {
     );
 }
 
-#[test]
+#[harness::test]
 fn signals_reach_the_script_or_one_step() {
     check(
         r#"sbatch -Q -n2 --wrap 'trap "echo caught >seen" USR1; srun sleep 300 & while :; do sleep 0.1; done'
@@ -150,7 +150,7 @@ fn signals_reach_the_script_or_one_step() {
     );
 }
 
-#[test]
+#[harness::test]
 fn sinfo_groups_agents_that_look_the_same() {
     check(
         "sbatch -Q -c2 -w 127.0.0.1 --wrap 'sleep 300'
@@ -174,7 +174,7 @@ fn sinfo_groups_agents_that_look_the_same() {
     );
 }
 
-#[test]
+#[harness::test]
 fn jobs_show_their_default_memory_their_options_and_their_worst_step() {
     check(
         r#"sbatch -Q -W -c 2 -o out --wrap 'echo $SLURM_MEM_PER_CPU; srun sh -c "kill \$\$"; srun sh -c "exit 3"; true'
@@ -193,7 +193,7 @@ fn jobs_show_their_default_memory_their_options_and_their_worst_step() {
     );
 }
 
-#[test]
+#[harness::test]
 fn a_terminal_is_told_why_a_job_does_not_start() {
     check(
         r#"terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[2:])' "$@" >"$1" & }
@@ -210,7 +210,7 @@ fn a_terminal_is_told_why_a_job_does_not_start() {
     );
 }
 
-#[test]
+#[harness::test]
 fn a_cancelled_job_of_several_agents_has_ended_by_the_signal() {
     check(
         "salloc -Q -N 2 --no-shell
@@ -222,7 +222,7 @@ fn a_cancelled_job_of_several_agents_has_ended_by_the_signal() {
     );
 }
 
-#[test]
+#[harness::test]
 fn mistakes_have_slurms_exit_codes_and_change_nothing() {
     check(
         r#"sbatch -Q -H --wrap true
@@ -250,7 +250,7 @@ fn mistakes_have_slurms_exit_codes_and_change_nothing() {
     );
 }
 
-#[test]
+#[harness::test]
 fn the_framework_starts_without_ca_certificates() {
     check(
         r#"mkdir none
@@ -261,7 +261,7 @@ fn the_framework_starts_without_ca_certificates() {
     );
 }
 
-#[test]
+#[harness::test]
 fn users_of_the_frameworks_machine_cannot_act_for_others() {
     e2e::require!(Root);
     check(

@@ -28,7 +28,7 @@ preemption = { signal = "USR1", grace_time = "5m" }
 preemption = { grace_time = "5m" }
 "#;
 
-#[test]
+#[harness::test]
 fn preempted_jobs_checkpoint_continue_and_finish() {
     let site = Site::start();
     std::fs::write(site.directory.path().join("counter.sh"), COUNTER).unwrap();
@@ -44,7 +44,7 @@ fn preempted_jobs_checkpoint_continue_and_finish() {
     assert_eq!(site.output(&format!("{WAITS}{line}")), "5\n5\n5\n123456789\t123456789\t123456789\n1\n");
 }
 
-#[test]
+#[harness::test]
 fn running_jobs_are_suspended_and_get_more_time() {
     let site = Site::start();
     // The third job has the same first limit and starts last, so its retry shows that the others have outlived theirs.

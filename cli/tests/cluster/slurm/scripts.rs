@@ -28,112 +28,112 @@ fn with_tools(line: &str) -> String {
     Site::start().output(&format!("export PATH='{programs}':$PATH HOME=$PWD && cp '{}'/* . && {line}", tools.display()))
 }
 
-#[test]
+#[harness::test]
 fn a_job_has_the_environment_that_slurm_gives_it() {
     check("environment");
 }
 
-#[test]
+#[harness::test]
 fn wrong_scripts_and_options_are_rejected_at_submission() {
     check("refusals");
 }
 
-#[test]
+#[harness::test]
 fn agents_download_long_scripts_with_the_credential_of_the_task() {
     check_on(&Site::secured(), "long");
 }
 
-#[test]
+#[harness::test]
 fn scontrol_shows_steps_waits_for_jobs_and_releases_elements() {
     check("control");
 }
 
-#[test]
+#[harness::test]
 fn ranks_follow_host_files_and_planes() {
     check("distributions");
 }
 
-#[test]
+#[harness::test]
 fn a_job_that_cannot_open_its_files_names_them() {
     check("failures");
 }
 
-#[test]
+#[harness::test]
 fn scripts_submit_each_other() {
     check("chain");
 }
 
-#[test]
+#[harness::test]
 fn a_job_checkpoints_on_a_signal_requeues_itself_and_appends_its_output() {
     check("checkpoint");
 }
 
-#[test]
+#[harness::test]
 fn a_kill_for_memory_decides_the_state_of_a_job_that_exits_with_0() {
     e2e::require!(Cgroups);
     check("memory");
 }
 
-#[test]
+#[harness::test]
 fn steps_have_their_own_tasks_streams_and_exit_codes() {
     check("steps");
 }
 
-#[test]
+#[harness::test]
 fn output_is_complete_if_a_job_opens_its_streams_again() {
     check("reopened");
 }
 
-#[test]
+#[harness::test]
 fn a_job_behaves_the_same_before_and_after_its_supervisor_takes_over() {
     check("handover");
 }
 
-#[test]
+#[harness::test]
 fn srun_handles_signals_while_its_output_is_blocked() {
     check("blocked");
 }
 
-#[test]
+#[harness::test]
 fn srun_and_salloc_allocate_jobs_and_give_terminals() {
     check("interactive");
 }
 
-#[test]
+#[harness::test]
 fn an_allreduce_works_with_srun_and_mpirun_of_both_families() {
     check("mpi");
 }
 
-#[test]
+#[harness::test]
 fn gpus_cores_and_exclusive_agents_belong_to_one_job() {
     check("devices");
 }
 
-#[test]
+#[harness::test]
 fn steps_and_mpi_work_over_tls() {
     let site = Site::secured();
     check_on(&site, "steps");
     check_on(&site, "mpi");
 }
 
-#[test]
+#[harness::test]
 fn jobs_of_a_secured_cluster_submit_others_with_the_login() {
     check_on(&Site::secured(), "chain");
 }
 
-#[test]
+#[harness::test]
 fn a_job_of_a_secured_cluster_requeues_itself() {
     check_on(&Site::secured(), "checkpoint");
 }
 
-#[test]
+#[harness::test]
 fn snakemake_runs_a_workflow() {
     let options =
         "--executor slurm --jobs 3 --slurm-init-seconds-before-status-checks 1 --seconds-between-status-checks 1";
     assert_eq!(with_tools(&format!("snakemake {options} >&2 && cat all.txt")), "a has 2 cpus\nb has 2 cpus\n");
 }
 
-#[test]
+#[harness::test]
 fn snakemake_uses_an_account_and_a_partition() {
     let line = "scontrol create PartitionName=last Nodes=127.0.0.3 && sacctmgr -iQ add account first,lab \
         && sacctmgr -iQ add user $(id -un) Account=first,lab && snakemake a.txt --executor slurm --jobs 1 \
@@ -142,27 +142,27 @@ fn snakemake_uses_an_account_and_a_partition() {
     assert_eq!(with_tools(line), "lab last 127.0.0.3\na has 2 cpus\n");
 }
 
-#[test]
+#[harness::test]
 fn submitit_runs_a_job_and_an_array() {
     assert_eq!(with_tools("python use_submitit.py"), "[(0, 2), (1, 2)] [1, 4, 9] COMPLETED\n");
 }
 
-#[test]
+#[harness::test]
 fn dask_computes_on_workers_that_it_submits() {
     assert_eq!(with_tools("python use_dask.py"), "285 on 2 jobs\n");
 }
 
-#[test]
+#[harness::test]
 fn parsl_computes_on_a_block_that_it_submits() {
     assert_eq!(with_tools("python use_parsl.py"), "285 on 2 nodes RUNNING\n");
 }
 
-#[test]
+#[harness::test]
 fn psij_runs_and_cancels_jobs() {
     assert_eq!(with_tools("python use_psij.py"), "COMPLETED FAILED CANCELED 3\n['0', '1']\n");
 }
 
-#[test]
+#[harness::test]
 fn executorlib_runs_functions_as_steps() {
     let line = "sbatch -Q -W -n 2 -o out -e errors --wrap 'python use_executorlib.py'; cat errors >&2; cat out";
     assert_eq!(with_tools(line), "[1, 4, 9] in 3 steps\n");

@@ -21,47 +21,47 @@ fn golden(name: &str) {
     assert_eq!(complaint(&rendered), None);
 }
 
-#[test]
+#[harness::test]
 fn plain_ports() {
     golden("plain");
 }
 
-#[test]
+#[harness::test]
 fn virtual_hosts_and_paths() {
     golden("vhosts");
 }
 
-#[test]
+#[harness::test]
 fn tls() {
     golden("tls");
 }
 
-#[test]
+#[harness::test]
 fn ways_to_balance() {
     golden("balance");
 }
 
-#[test]
+#[harness::test]
 fn health_checks() {
     golden("checks");
 }
 
-#[test]
+#[harness::test]
 fn authentication_and_rewriting() {
     golden("rewriting");
 }
 
-#[test]
+#[harness::test]
 fn blue_and_green() {
     golden("bluegreen");
 }
 
-#[test]
+#[harness::test]
 fn all_forms_of_ports_and_networks() {
     golden("legacy");
 }
 
-#[test]
+#[harness::test]
 fn conflicts_and_bad_labels() {
     golden("conflicts");
 }

@@ -182,7 +182,7 @@ proptest! {
     }
 }
 
-#[test]
+#[harness::test]
 fn haproxy_takes_whatever_is_rendered_for_odd_but_allowed_values() {
     let allowed = [
         ("0_AUTH", "a.b-c @d:u.s@e-r:$y$j9T$abc$abcdefghijklmnopqrstuvwxyz0123456789"),
@@ -216,7 +216,7 @@ fn haproxy_takes_whatever_is_rendered_for_odd_but_allowed_values() {
     }
 }
 
-#[test]
+#[harness::test]
 fn what_only_haproxy_can_judge_takes_out_its_app_alone() {
     let labels = |value: &str| vec![("HAPROXY_0_BIND_OPTIONS".to_owned(), value.to_owned())];
     let certificate = format!("ssl crt {}/test.pem", crate::support::CERTIFICATES);

@@ -35,7 +35,7 @@ fn apps(ports: [u16; 3], tasks: &[(u16, &str)], vhost: &str) -> Built {
     build(known.apps(), &Options::default())
 }
 
-#[test]
+#[harness::test]
 fn a_real_haproxy_does_what_is_planned() {
     haproxies().iter().for_each(|program| follow_plans(program));
 }

@@ -5,9 +5,9 @@
 use crate::support::{
     haproxies,
     haproxy::{Haproxy, free_port},
-    wait::{TIMEOUT, until},
 };
 use haproxy_gen_core::model::{Built, Options, build};
+use harness::wait::{WAIT_TIMEOUT, block_until};
 use serde_json::{Value, json};
 use std::{
     io::{BufRead, BufReader, Read, Write},
@@ -167,7 +167,7 @@ fn labelled() -> Vec<Value> {
     ]
 }
 
-#[test]
+#[harness::test]
 fn requests_go_where_the_labels_say() {
     for program in haproxies() {
         let http = free_port();
@@ -179,7 +179,7 @@ fn requests_go_where_the_labels_say() {
     }
 }
 
-#[test]
+#[harness::test]
 fn health_checks_ask_for_a_name_that_the_app_knows() {
     for program in haproxies() {
         let (asked, hosts) = mpsc::channel();
@@ -196,7 +196,7 @@ fn health_checks_ask_for_a_name_that_the_app_knows() {
         ];
         for (labels, name) in names {
             let haproxy = Haproxy::start(&program, &checked(labels), free_port());
-            assert_eq!(hosts.recv_timeout(TIMEOUT), Ok(name), "{}", program.display());
+            assert_eq!(hosts.recv_timeout(WAIT_TIMEOUT), Ok(name), "{}", program.display());
             drop(haproxy);
             while hosts.try_recv().is_ok() {}
         }
@@ -249,7 +249,7 @@ fn expect_rewriting(http: u16) {
     assert!(status == 301 && head.contains("location: /start"), "{head}");
 }
 
-#[test]
+#[harness::test]
 fn no_request_fails_while_servers_come_and_go() {
     haproxies().iter().for_each(|program| change_servers(program));
 }
@@ -287,10 +287,10 @@ fn change_servers(program: &Path) {
         let chosen = [servers[round % 4], servers[(round + 1) % 4]];
         let wanted = with(&chosen);
         // Idle connections may hold a server back for a moment; the next plan takes it away.
-        until("all servers that are not wanted are gone", || haproxy.advance(&wanted, http));
+        block_until("all servers that are not wanted are gone", || haproxy.advance(&wanted, http));
         let count = |client: usize| answers[client].load(Ordering::Relaxed);
         let before = [count(0), count(1)];
-        until("each client was served by all that are there", || {
+        block_until("each client was served by all that are there", || {
             (0..2).all(|client| count(client) >= before[client] + 8)
         });
     }
@@ -307,7 +307,7 @@ fn change_servers(program: &Path) {
     }
 }
 
-#[test]
+#[harness::test]
 fn instances_get_the_protocol_that_the_labels_name() {
     // The labels for protocol, TLS and PROXY protocol, the server's options, and what the server then sees.
     let cases = [
@@ -341,8 +341,8 @@ fn instances_get_the_protocol_that_the_labels_name() {
         // Commands accept fewer options than the file, so the servers come at run time.
         apps.iter_mut().for_each(|app| app["tasks"] = json!([]));
         let mut haproxy = Haproxy::start(&program, &built(&apps), http);
-        until("all servers are added", || haproxy.advance(&wanted, http));
-        until("all health checks pass", || haproxy.ask("show stat").matches("L7OK").count() == cases.len());
+        block_until("all servers are added", || haproxy.advance(&wanted, http));
+        block_until("all health checks pass", || haproxy.ask("show stat").matches("L7OK").count() == cases.len());
         for (number, (_, _, seen)) in cases.into_iter().enumerate() {
             let body = get(http, &format!("{number}.org"), "/", "").2;
             assert_eq!(body.trim_end_matches([' ', '-']), seen, "{}", program.display());
@@ -351,7 +351,7 @@ fn instances_get_the_protocol_that_the_labels_name() {
     }
 }
 
-#[test]
+#[harness::test]
 fn labels_set_the_timeouts() {
     let silent = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let server = [silent.local_addr().expect("an address").port()];
@@ -365,7 +365,7 @@ fn labels_set_the_timeouts() {
         let _haproxy = Haproxy::start(&program, &built(&apps), http);
         assert_eq!(get(http, "a.org", "/", "").0, 504);
         let mut stream = TcpStream::connect(("127.0.0.1", tcp)).expect("a connection");
-        stream.set_read_timeout(Some(TIMEOUT)).expect("a timeout");
+        stream.set_read_timeout(Some(WAIT_TIMEOUT)).expect("a timeout");
         assert_eq!(stream.read(&mut [0]).expect("the end of the connection"), 0);
     }
 }

@@ -46,7 +46,7 @@ async fn names_follow_events_and_stay_when_the_source_is_away() {
     let address = api.address.clone();
     drop((stream, api));
     let away = || async { reqwest::get(&address).await.is_err().then_some(()) };
-    e2e::wait::until("nobody answers there", away).await.expect("it comes true");
+    harness::wait::until("nobody answers there", away).await.expect("it comes true");
     server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
 }
 
@@ -102,7 +102,7 @@ async fn what_has_no_room_in_a_datagram_comes_over_a_connection() {
     let first = || async { text(&server.ask("web.marathon.proffer.", RecordType::A).await.answers[0].data) };
     let one = first().await;
     let another = || async { (first().await != one).then_some(()) };
-    e2e::wait::until("another task comes first", another).await.expect("it comes true");
+    harness::wait::until("another task comes first", another).await.expect("it comes true");
 }
 
 #[tokio::test]
@@ -130,7 +130,7 @@ async fn servers_that_forward_to_each_other_find_the_loop() {
     let api = FakeApi::start().await;
     api.has(&[app("/web", &[task("web.1", "10.0.0.1")])]);
     let outside = NameServer::start(&api.address, &["--domain", "other", "--forward", "none"]).await;
-    let [a, b, c] = [(); 3].map(|()| format!("127.0.0.1:{}", e2e::ports::own_port().expect("a free port")));
+    let [a, b, c] = [(); 3].map(|()| format!("127.0.0.1:{}", harness::ports::own_port().expect("a free port")));
     let start =
         async |listen: &str, forward: &str| NameServer::start_at(listen, &api.address, &["--forward", forward]).await;
     let (first, _second) = (start(&a, &b).await, start(&b, &a).await);
@@ -139,7 +139,7 @@ async fn servers_that_forward_to_each_other_find_the_loop() {
     let page = format!("http://{}/", first.bound.http);
     let reported =
         || async { reqwest::get(&page).await.ok()?.text().await.ok()?.contains("forwarding loop").then_some(()) };
-    e2e::wait::until("the loop is reported", reported).await.expect("it comes true");
+    harness::wait::until("the loop is reported", reported).await.expect("it comes true");
     first.says("web.marathon.other.", ResponseCode::Refused).await;
     first.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
 }

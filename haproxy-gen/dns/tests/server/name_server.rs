@@ -1,8 +1,8 @@
 //! A DNS server in the test's process, and a client for it.
 
 use clap::Parser;
-use e2e::wait::{WAIT_TIMEOUT, until};
 use haproxy_gen_dns::{Bound, Error, Options, run};
+use harness::wait::{WAIT_TIMEOUT, until};
 use hickory_server::proto::{
     op::{Edns, Message, Query, ResponseCode},
     rr::{Name, RData, RecordType},

@@ -1,17 +1,17 @@
 //! The ways to reach PostgreSQL: with TLS, among several hosts, through PgBouncer, and with few privileges.
 
 use std::net::TcpListener;
-use std::process::{Child, Stdio};
 
+use harness::process::Process;
 use history::{AuditLog, Entry, Settings};
 
 use crate::filters::check_filters;
-use crate::server::{Server, free_port};
+use crate::server::Server;
 use crate::support::{eventually, record, settings};
 
 /// Writes an entry through this URL. Returns why that fails, if it does.
 async fn outage(server: &Server, url: &str) -> Option<String> {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let file = directory.path().join("history");
     let history = AuditLog::start(Settings { postgres: Some(url.to_owned()), ..settings(&file) }).unwrap();
     let object = rand::random::<u64>().to_string();
@@ -56,7 +56,7 @@ async fn show_certificate(server: &mut Server, name: &str, version: &str) {
     server.start().await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn certificates_are_checked_as_libpq_does() {
     let mut server = Server::create().await;
     server.execute("CREATE ROLE ann SUPERUSER LOGIN PASSWORD 'secret'; CREATE ROLE carol SUPERUSER LOGIN").await;
@@ -101,14 +101,14 @@ async fn certificates_are_checked_as_libpq_does() {
     .await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_writable_host_is_found_and_existing_tables_need_no_create() {
     let (server, standby) = (Server::create().await, Server::create().await);
     standby.execute("ALTER DATABASE postgres SET default_transaction_read_only = on").await;
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let ports = [free_port(), silent.local_addr().unwrap().port(), standby.port, server.port];
+    let ports = [harness::ports::own_port().unwrap(), silent.local_addr().unwrap().port(), standby.port, server.port];
     let hosts = ports.map(|port| format!("127.0.0.1:{port}")).join(",");
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let postgres = Some(format!("postgresql://test@{hosts}/postgres?connect_timeout=2&keepalives_idle=9"));
     let history = AuditLog::start(Settings { postgres, ..settings(&directory.path().join("history")) }).unwrap();
     record(&history, 0..1);
@@ -120,18 +120,9 @@ async fn the_writable_host_is_found_and_existing_tables_need_no_create() {
     assert_eq!(outage(&server, &format!("{}&connect_timeout=60", server.url().replace("test:", "bob:"))).await, None);
 }
 
-struct Pooler(Child);
-
-impl Drop for Pooler {
-    fn drop(&mut self) {
-        self.0.kill().unwrap();
-        self.0.wait().unwrap();
-    }
-}
-
-#[tokio::test]
+#[harness::test]
 async fn pgbouncer_works_with_its_defaults_and_in_transaction_mode() {
-    let (server, port) = (Server::create().await, free_port());
+    let (server, port) = (Server::create().await, harness::ports::own_port().unwrap());
     server.execute("CREATE DATABASE other").await;
     let upstream = format!("host=127.0.0.1 port={}", server.port);
     // With one session for all clients, whatever one of them leaves behind meets the next.
@@ -143,11 +134,11 @@ async fn pgbouncer_works_with_its_defaults_and_in_transaction_mode() {
     );
     server.shell(&format!("echo '\"test\" \"secret\"' > users; echo '{configuration}' > pgbouncer.ini"));
     let mut command = server.command("/usr/sbin/pgbouncer");
-    let _pooler = Pooler(command.arg("pgbouncer.ini").stderr(Stdio::null()).spawn().unwrap());
+    let _pooler = Process::spawn("pgbouncer", server.path(), command.arg("pgbouncer.ini")).unwrap().watched();
     eventually(async || tokio::net::TcpStream::connect(("127.0.0.1", port)).await.is_ok()).await;
     let url = |database: &str| format!("postgres://test:secret@127.0.0.1:{port}/{database}?connect_timeout=60");
     for database in ["session", "transaction"] {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = harness::directory("files").unwrap();
         let [writer, reader] = ["writer", "reader"].map(|name| {
             AuditLog::start(Settings { postgres: Some(url(database)), ..settings(&directory.path().join(name)) })
                 .unwrap()

@@ -76,17 +76,17 @@ async fn check_searches(writer: &EventLog, reader: &EventLog) {
     assert_eq!(reader.query(&all()).await.unwrap().pop(), Some(failed));
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_file_finds_events_and_joins_their_output() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let events = EventLog::start(settings(&directory.path().join("events"))).unwrap();
     check_searches(&events, &events).await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn postgres_has_events_beside_an_unchanged_audit_log() {
     let server = Server::create().await;
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let settings = |name| Settings { postgres: Some(server.url()), ..settings(&directory.path().join(name)) };
     let audit = AuditLog::start(settings("audit")).unwrap();
     record(&audit, 0..3);
@@ -107,9 +107,9 @@ async fn in_file(file: &Path, statement: &'static str) -> i64 {
     sqlx::query_scalar(statement).fetch_one(&mut connection).await.unwrap()
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_flood_pushes_out_the_oldest_events_with_their_index() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let file = directory.path().join("events");
     let events = EventLog::start(Settings { size_max: 1 << 20, ..settings(&file) }).unwrap();
     for number in (1..=2000).rev() {
@@ -159,10 +159,10 @@ async fn is_within_limit(file: &Path) -> bool {
     in_file(file, pages).await * 4096 <= 1 << 20
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_crash_loop_pushes_out_only_its_own_events() {
     for parent in [Some(subject("app", "/loop", "F1", "")), Some(subject("job", "7", "F1", "")), None] {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = harness::directory("files").unwrap();
         let file = directory.path().join("events");
         let events = EventLog::start(Settings { size_max: 1 << 20, ..settings(&file) }).unwrap();
         record_crash_loop(&events, parent).await;
@@ -172,11 +172,11 @@ async fn a_crash_loop_pushes_out_only_its_own_events() {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_crash_loop_pushes_nothing_out_of_postgres_even_if_that_is_down_meanwhile() {
     let mut server = Server::create().await;
     server.stop();
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let settings = |name| Settings { postgres: Some(server.url()), ..settings(&directory.path().join(name)) };
     let writer = EventLog::start(Settings { size_max: 1 << 20, ..settings("writer") }).unwrap();
     let reader = EventLog::start(settings("reader")).unwrap();
@@ -188,9 +188,9 @@ async fn a_crash_loop_pushes_nothing_out_of_postgres_even_if_that_is_down_meanwh
     check_others_have_survived(&reader).await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn memory_is_limited_in_bytes_while_the_file_fails() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let obstacle = directory.path().join("state");
     std::fs::write(&obstacle, "").unwrap();
     let events = EventLog::start(settings(&obstacle.join("events"))).unwrap();

@@ -57,10 +57,10 @@ impl Peer for Network {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn failures_and_new_leaders_cause_no_gaps_or_duplicates() {
     for seed in 0..3 {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = harness::directory("files").unwrap();
         let [agent, standby, masters @ ..] = ["a", "s", "1", "2", "3"].map(|name| start(&directory.path().join(name)));
         let network = Network::new(&masters, 0.25, seed);
         for round in 0..10 {
@@ -79,9 +79,9 @@ async fn failures_and_new_leaders_cause_no_gaps_or_duplicates() {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn entries_travel_once_even_across_a_restart() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let [agent, master] = ["agent", "master"].map(|name| start(&directory.path().join(name)));
     let network = Network::new(std::slice::from_ref(&master), 0.0, 0);
     record(&agent, 0..2500);
@@ -99,9 +99,9 @@ async fn entries_travel_once_even_across_a_restart() {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_follower_gets_the_newest_entries_and_a_pull_gets_the_others() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let [master, standby] = ["master", "standby"].map(|name| start(&directory.path().join(name)));
     let network = Network::new(std::slice::from_ref(&master), 0.0, 0);
     record(&master, 0..10_500);
@@ -121,9 +121,9 @@ async fn a_follower_gets_the_newest_entries_and_a_pull_gets_the_others() {
     assert!(numbers(&standby).await.into_iter().eq(0..10_501));
 }
 
-#[tokio::test]
+#[harness::test]
 async fn large_entries_make_smaller_batches() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let [master, standby] = ["master", "standby"].map(|name| start(&directory.path().join(name)));
     (0..600).for_each(|_| master.record(Entry { message: "m".repeat(2048), ..Entry::default() }));
     master.flush().await;
@@ -134,17 +134,17 @@ async fn large_entries_make_smaller_batches() {
     assert_eq!(everything(&standby).await.len(), 600);
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_push_without_entries_makes_no_call_and_no_file() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let agent = start(&directory.path().join("state/history.db"));
     agent.push(&Network::new(&[], 1.0, 0)).await.unwrap();
     assert!(!directory.path().join("state").exists());
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_new_leader_does_not_get_forgotten_entries() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let [agent, old, new] = ["agent", "old", "new"].map(|name| start(&directory.path().join(name)));
     record(&agent, 0..1200);
     let delivered = agent.push(&Network::new(&[old], 0.0, 0)).await.unwrap();

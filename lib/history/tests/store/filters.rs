@@ -4,9 +4,9 @@ use history::{AuditLog, Entry, Filter, MESSAGE_BYTES_MAX};
 
 use crate::support::{everything, start};
 
-#[tokio::test]
+#[harness::test]
 async fn filters_select_entries() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let history = start(&directory.path().join("history.db"));
     check_filters(&history, &history).await;
     check_texts(&history, &history).await;

@@ -67,14 +67,14 @@ async fn check_store(file: &Path, postgres: Option<&str>) {
     assert_eq!((ann.jobs, ann.cpu_ms, ann.mem_seconds, ann.gpu_ms), (1, 3 * 2 * HOUR, 3 * 1024 * 3600, 0));
 }
 
-#[tokio::test]
+#[harness::test]
 async fn sqlite_stores_and_sums_each_job_once() {
-    check_store(&tempfile::tempdir().unwrap().path().join("jobs"), None).await;
+    check_store(&harness::directory("files").unwrap().path().join("jobs"), None).await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn postgres_stores_and_sums_each_job_once_and_takes_over_a_file() {
-    let (server, directory) = (Server::create().await, tempfile::tempdir().unwrap());
+    let (server, directory) = (Server::create().await, harness::directory("files").unwrap());
     let (file, url) = (directory.path().join("jobs"), server.url());
     check_store(&file, Some(&url)).await;
     let (earlier, store) =
@@ -84,9 +84,9 @@ async fn postgres_stores_and_sums_each_job_once_and_takes_over_a_file() {
     assert_eq!(numbers(&store, &during(103..=104)).await, [2, 3, 7]);
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_failed_write_leaves_neither_records_nor_sums() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let file = directory.path().join("jobs");
     let store = JobStore::new(&file, None, "batch").unwrap();
     store.insert(&[]).await.unwrap();
@@ -98,9 +98,9 @@ async fn a_failed_write_leaves_neither_records_nor_sums() {
     assert_eq!(store.usage(0..9 * HOUR).await.unwrap()[0].cpu_ms, 2 * HOUR);
 }
 
-#[tokio::test]
+#[harness::test]
 async fn files_complete_each_other_when_the_leader_changes() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let [first, second] =
         &["first", "second"].map(|name| JobStore::new(&directory.path().join(name), None, "batch").unwrap());
     let pull = async |to: &JobStore, from: &JobStore, peer: &mut String| {

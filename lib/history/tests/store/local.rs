@@ -27,9 +27,9 @@ impl Drop for SmallDisk {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn only_the_owner_can_read_the_files() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let state = directory.path().join("odd ?#%41");
     let history = start(&state.join("history.db"));
     let changes = history.changes();
@@ -40,10 +40,10 @@ async fn only_the_owner_can_read_the_files() {
     assert_eq!([".", "history.db", "history.db-wal"].map(mode), [0o700, 0o600, 0o600]);
 }
 
-#[tokio::test]
+#[harness::test]
 async fn entries_wait_while_the_disk_is_full() {
-    requirements::require!(Mounts);
-    let directory = tempfile::tempdir().unwrap();
+    harness::require!(Mounts);
+    let directory = harness::directory("files").unwrap();
     let (file, filler) = (directory.path().join("history.db"), directory.path().join("filler"));
     let _disk = SmallDisk::mount(directory.path());
     let history = start(&file);
@@ -63,9 +63,9 @@ async fn entries_wait_while_the_disk_is_full() {
     assert!(stored.iter().map(|entry| entry.object.parse::<u32>().unwrap()).eq(0..500));
 }
 
-#[tokio::test]
+#[harness::test]
 async fn one_entry_reports_an_overflow() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let obstacle = directory.path().join("state");
     fs::write(&obstacle, "").unwrap();
     let history = start(&obstacle.join("history.db"));
@@ -80,17 +80,17 @@ async fn one_entry_reports_an_overflow() {
     assert_eq!((*history.changes().borrow(), history.outage()), (100_001, None));
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_first_entries_go_when_there_are_too_many() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let history = AuditLog::start(Settings { size_max: 100, ..settings(&directory.path().join("db")) }).unwrap();
     record(&history, 0..2500);
     eventually(async || numbers(&history).await.into_iter().eq(2400..2500)).await;
 }
 
-#[tokio::test]
+#[harness::test]
 async fn old_entries_go_and_do_not_come_back() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let file = directory.path().join("history.db");
     let old = Entry { id: "old".into(), time_ms: 1000, ..Entry::default() };
     let history = start(&file);
@@ -106,9 +106,9 @@ async fn old_entries_go_and_do_not_come_back() {
     assert_eq!(numbers(&history).await, [0]);
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_newer_schema_is_refused() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let file = directory.path().join("history.db");
     let first = start(&file);
     everything(&first).await;

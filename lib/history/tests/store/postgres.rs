@@ -13,10 +13,10 @@ fn with_postgres(file: &Path, url: &str) -> Settings {
     Settings { postgres: Some(url.to_owned()), ..settings(file) }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn postgres_filters_expires_and_refuses_a_newer_schema() {
     let server = Server::create().await;
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let settings = |name| with_postgres(&directory.path().join(name), &server.url());
     let history = AuditLog::start(settings("first")).unwrap();
     // The reader has no local entries, so a failing statement cannot fall back to its file unnoticed.
@@ -34,10 +34,10 @@ async fn postgres_filters_expires_and_refuses_a_newer_schema() {
     assert!(matches!(outdated.query(&Filter::default()).await, Err(Error::NewerSchema { found: 99, .. })));
 }
 
-#[tokio::test]
+#[harness::test]
 async fn two_writers_lose_nothing_in_an_outage() {
     let mut server = Server::create().await;
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     let [first, second] = ["first", "second"].map(|name| {
         AuditLog::start(Settings { size_max: 50, ..with_postgres(&directory.path().join(name), &server.url()) })
             .unwrap()
@@ -64,9 +64,9 @@ async fn two_writers_lose_nothing_in_an_outage() {
     assert!(numbers(&first).await.into_iter().eq(0..5000));
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_malformed_url_is_refused_without_showing_it() {
-    let directory = tempfile::tempdir().unwrap();
+    let directory = harness::directory("files").unwrap();
     for url in [
         "secret",
         "mysql://user:secret@127.0.0.1/audit",

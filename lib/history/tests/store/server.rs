@@ -1,12 +1,12 @@
 //! A PostgreSQL server in a temporary directory.
 
 use std::fs;
-use std::net::TcpListener;
 use std::os::unix::fs::{MetadataExt, chown};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, Stdio};
+use std::process::Command;
 
+use harness::{ports::own_port, process::Process};
 use tempfile::TempDir;
 use tokio_postgres::{Client, NoTls};
 
@@ -19,17 +19,17 @@ pub(crate) struct Server {
     directory: TempDir,
     is_root: bool,
     pub(crate) port: u16,
-    process: Option<Child>,
+    process: Option<Process>,
 }
 
 impl Server {
     pub(crate) async fn create() -> Self {
-        let directory = tempfile::tempdir().unwrap();
+        let directory = harness::directory("files").unwrap();
         let is_root = directory.path().metadata().unwrap().uid() == 0;
         if is_root {
             chown(directory.path(), Some(NOBODY), Some(NOBODY)).unwrap();
         }
-        let mut server = Self { directory, is_root, port: free_port(), process: None };
+        let mut server = Self { directory, is_root, port: own_port().unwrap(), process: None };
         let arguments = ["-D", "data", "-U", "test", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync"];
         let output = server.command("initdb").args(arguments).output().unwrap();
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
@@ -44,15 +44,16 @@ impl Server {
     pub(crate) async fn start(&mut self) {
         let mut command = self.command("postgres");
         command.args(["-D", "data", "-F", "-h", "127.0.0.1", "-p", &self.port.to_string(), "-k"]).arg(self.path());
-        self.process = Some(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+        self.process = Some(Process::spawn("postgres", self.path(), &mut command).unwrap().watched());
         eventually(async || self.connect().await.is_some()).await;
     }
 
     /// Stops the server like a crash, except that it removes its child processes and shared memory.
     pub(crate) fn stop(&mut self) {
         if let Some(mut process) = self.process.take() {
-            self.command("pg_ctl").args(["kill", "QUIT", &process.id().to_string()]).status().unwrap();
-            process.wait().unwrap();
+            process.expect_exit();
+            self.command("pg_ctl").args(["kill", "QUIT", &process.pid().to_string()]).status().unwrap();
+            process.block_until_ended().unwrap();
         }
     }
 
@@ -101,16 +102,6 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         self.stop();
-    }
-}
-
-/// Stays below the ports of the kernel and of other tests, so that no connection takes the port while the server is stopped.
-pub(crate) fn free_port() -> u16 {
-    loop {
-        let port = rand::random_range(15_000..20_000);
-        if TcpListener::bind(("127.0.0.1", port)).is_ok() {
-            return port;
-        }
     }
 }
 

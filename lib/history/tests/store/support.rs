@@ -34,13 +34,7 @@ pub(crate) async fn numbers(history: &AuditLog) -> Vec<u32> {
 
 /// Polls until a background task has made the condition true.
 pub(crate) async fn eventually(condition: impl AsyncFn() -> bool) {
-    let mut polls = tokio::time::interval(Duration::from_millis(50));
-    let waiting = async {
-        while !condition().await {
-            polls.tick().await;
-        }
-    };
-    tokio::time::timeout(Duration::from_secs(90), Box::pin(waiting)).await.expect("the condition never became true");
+    harness::wait::until("the condition holds", async || condition().await.then_some(())).await.unwrap();
 }
 
 /// Changes a SQLite file from outside.

@@ -42,7 +42,7 @@ pub(super) struct Driver {
 
 impl Driver {
     pub(super) async fn start() -> Result<Self> {
-        let directory = tempfile::Builder::new().prefix("proffer-browser-").tempdir().context("make a directory")?;
+        let directory = harness::directory("browser").context("make a directory")?;
         let (home, port) = (directory.path().to_owned(), own_port()?);
         let places =
             ["HOME", "TMPDIR", "XDG_CONFIG_HOME", "XDG_CACHE_HOME"].map(|name| (name, home.display().to_string()));
@@ -50,7 +50,8 @@ impl Driver {
         let environment: Vec<_> =
             places.into_iter().chain(buses).map(|(name, value)| (name.to_owned(), value)).collect();
         let arguments = [format!("--port={port}")];
-        let process = Process::start_with("chromedriver", &home, Path::new("chromedriver"), &arguments, &environment)?;
+        let process =
+            Process::start_with("chromedriver", &home, Path::new("chromedriver"), &arguments, &environment)?.watched();
         let http = Client::builder().no_proxy().tls_certs_only([]).timeout(2 * WAIT_TIMEOUT).build()?;
         let base = format!("http://127.0.0.1:{port}");
         let mut driver = Self { http, base, _browser: KillOnDrop(home), process, _directory: directory };

@@ -101,7 +101,7 @@ impl Elected {
     async fn start_with(masters: usize, agents: usize, proxied: bool) -> Result<Self> {
         let binary = proffer(Profile::Dev)?;
         let ensemble = Ensemble::start(3).await?;
-        let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
+        let directory = harness::directory("cluster").context("make a directory")?;
         let cleanup = KillOnDrop(directory.path().to_owned());
         let auth = Auth::default();
         let mut cluster =
@@ -188,7 +188,8 @@ impl Elected {
             arguments.extend(self.auth.flags(Role::Master));
         }
         let (name, directory) = (format!("master{index}"), self.directory.path());
-        let process = Process::start_with(&name, directory, &self.binary, &arguments, &[logins_below(directory)])?;
+        let process =
+            Process::start_with(&name, directory, &self.binary, &arguments, &[logins_below(directory)])?.watched();
         self.masters[index].process = Some(process);
         Ok(())
     }
@@ -264,15 +265,6 @@ impl Elected {
         let mut arguments: Vec<String> =
             arguments.into_iter().chain(["--resources", "cpus:4;mem:4096"]).chain(KEEPS).map(str::to_owned).collect();
         arguments.extend(self.auth.flags(Role::Agent));
-        Process::start(&format!("agent{index}"), self.directory.path(), &self.binary, &arguments)
-    }
-}
-
-impl Drop for Elected {
-    fn drop(&mut self) {
-        for process in self.masters.iter().filter_map(|master| master.process.as_ref()) {
-            // One that is stopped would not hear that it is to end.
-            let _ = process.signal(Signal::SIGCONT);
-        }
+        Process::start(&format!("agent{index}"), self.directory.path(), &self.binary, &arguments).map(Process::watched)
     }
 }

@@ -4,7 +4,7 @@ use crate::{
     binary::{Profile, proffer},
     ports::own_port,
     process::{Process, descendants::KillOnDrop},
-    wait::{WAIT_TIMEOUT, until},
+    wait::{WAIT_TIMEOUT, eventually, until},
 };
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -41,7 +41,7 @@ pub fn address() -> Result<String> {
 impl ManualCluster {
     /// An empty one, with a free address for its first master.
     pub fn new() -> Result<Self> {
-        let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
+        let directory = harness::directory("cluster").context("make a directory")?;
         // Tasks of other users have to reach their sandboxes.
         std::fs::set_permissions(&directory, std::os::unix::fs::PermissionsExt::from_mode(0o755))?;
         let (binary, masters) = (proffer(Profile::Dev)?, address()?);
@@ -73,7 +73,7 @@ impl ManualCluster {
         let words = line.split_whitespace().map(str::to_owned);
         let arguments: Vec<String> =
             words.chain(["--dir".to_owned(), self.home().join(name).display().to_string()]).collect();
-        Process::start_with(name, self.home(), &self.binary, &arguments, &self.environment())
+        Process::start_with(name, self.home(), &self.binary, &arguments, &self.environment()).map(Process::watched)
     }
 
     /// Starts the first master with these further flags, and waits until its administrator is logged in.
@@ -125,13 +125,12 @@ impl ManualCluster {
 
     /// Runs a command until its output is as wanted, and returns that.
     pub async fn eventually(&self, line: &str, is_wanted: impl Fn(&str) -> bool) -> Result<String> {
-        let output = until(line, || async {
-            self.run_as("", line).await.ok().map(|ran| ran.output).filter(|output| is_wanted(output))
-        });
-        match output.await {
-            Err(error) => Err(error.context(format!("{:?}", self.run_as("", line).await))),
-            output => output,
-        }
+        eventually(|| async {
+            let ran = self.run_as("", line).await?;
+            ensure!(is_wanted(&ran.output), "{line}: {ran:?}");
+            Ok(ran.output)
+        })
+        .await
     }
 }
 

@@ -105,7 +105,7 @@ impl Plan {
     /// Starts it and waits until every agent is registered.
     pub async fn start(self) -> Result<Cluster> {
         let binary = self.binary.clone().map_or_else(|| proffer(self.profile), Ok)?;
-        let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
+        let directory = harness::directory("cluster").context("make a directory")?;
         // Apps run as nobody on a secured cluster, and write their evidence here.
         fs::set_permissions(&directory, Permissions::from_mode(0o1777)).context("let everybody write there")?;
         let address = format!("{}:{}", self.host, free_port()?);
@@ -222,8 +222,11 @@ impl Cluster {
         arguments.extend(self.plan.agents[index].iter().cloned());
         let (name, directory) = (format!("agent{index}"), self.directory.path());
         match self.plan.machines.get(index) {
-            Some(machine) => machine.start(&name, directory, &self.binary, &arguments, &self.plan.environment),
-            None => Process::start_with(&name, directory, &self.binary, &arguments, &self.plan.environment),
+            Some(machine) => {
+                machine.start(&name, directory, &self.binary, &arguments, &self.plan.environment).map(Process::watched)
+            }
+            None => Process::start_with(&name, directory, &self.binary, &arguments, &self.plan.environment)
+                .map(Process::watched),
         }
     }
 }
@@ -242,5 +245,5 @@ fn start_master(binary: &Path, directory: &TempDir, address: &str, plan: &Plan) 
     }
     arguments.extend(plan.master.iter().cloned());
     let environment = [&plan.master_environment[..], &[logins_below(directory.path())]].concat();
-    Process::start_with("master", directory.path(), binary, &arguments, &environment)
+    Process::start_with("master", directory.path(), binary, &arguments, &environment).map(Process::watched)
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     process::Process,
-    wait::{WAIT_TIMEOUT, until},
+    wait::{WAIT_TIMEOUT, eventually},
 };
 use anyhow::{Context, Result, ensure};
 use std::{
@@ -88,10 +88,7 @@ impl Client {
 
     /// Repeats a script until it succeeds and prints exactly this.
     pub async fn eventually(&self, script: &str, expected: &str) -> Result<()> {
-        match until(script, async || self.prints(script, expected).await.ok()).await {
-            Ok(()) => Ok(()),
-            Err(error) => self.prints(script, expected).await.context(error),
-        }
+        eventually(|| self.prints(script, expected)).await
     }
 
     /// Starts one command in the background. Its output goes to `<name>.log` in the working directory.

@@ -116,7 +116,7 @@ impl PoolPlan {
         let plugins = self.plugins.then(docker_plugins::directory).transpose()?;
 
         let network = Network::enter()?;
-        let files = tempfile::Builder::new().prefix("engines-").tempdir().context("make a directory")?;
+        let files = harness::directory("engines").context("make a directory")?;
         let machines = try_join_all((1..=self.agents).map(|number| network.add(number, files.path()))).await?;
         let keeps_containers = self.engines == Engines::LiveRestore;
         let start = async |machine: &Machine| {
@@ -253,7 +253,7 @@ pub fn start_front(cluster: &Cluster, name: &str, address: &str, flags: &[String
     arguments.extend(cluster.auth.flags(Role::Framework));
     arguments.extend_from_slice(flags);
     cluster.auth.note(address);
-    Process::start(name, cluster.home(), cluster.binary(), &arguments)
+    Process::start(name, cluster.home(), cluster.binary(), &arguments).map(Process::watched)
 }
 
 fn administrator(cluster: &Cluster, engines: &[Engine], plugins: Option<&Path>) -> Result<Client> {

@@ -112,6 +112,7 @@ impl Drop for Engine {
             let ids = String::from_utf8_lossy(&listed.stdout);
             let _ = docker(&["rm", "--force", "--volumes"].into_iter().chain(ids.lines()).collect::<Vec<_>>());
         }
+        self.process.expect_exit();
         descendants::kill_all_naming(&self.directory);
     }
 }
@@ -136,11 +137,13 @@ fn start(machine: Option<&Machine>, directory: &Path, keeps_containers: bool) ->
     let programs = std::env::var("PATH").unwrap_or_default();
     let environment = [("PATH".to_owned(), format!("{}:{programs}", path("bin")))];
     if let Some(machine) = machine {
-        return machine.start("dockerd", directory, Path::new("dockerd"), &arguments, &environment);
+        return machine
+            .start("dockerd", directory, Path::new("dockerd"), &arguments, &environment)
+            .map(Process::watched);
     }
     // What it mounts, and its network, are seen by itself and its containers alone, and gone with them. An engine that
     // is to have no bridge removes the one that it finds, which is that of the machine's own engine.
     let alone = "--net --mount --propagation private dockerd --storage-driver vfs --bridge=none --iptables=false --ip6tables=false";
     let arguments: Vec<String> = alone.split(' ').map(str::to_owned).chain(arguments).collect();
-    Process::start_with("dockerd", directory, Path::new("unshare"), &arguments, &environment)
+    Process::start_with("dockerd", directory, Path::new("unshare"), &arguments, &environment).map(Process::watched)
 }

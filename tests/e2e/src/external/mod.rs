@@ -1,8 +1,7 @@
-//! Sets up external software that tests need: ZooKeeper, Docker, HAProxy, PostgreSQL, Python and an HTTPS server.
+//! Sets up external software that tests need: ZooKeeper, Docker, PostgreSQL, Python and an HTTPS server.
 
 pub mod docker_engine;
 pub mod docker_plugins;
-pub mod haproxies;
 pub mod https;
 pub mod image;
 pub mod pebble;

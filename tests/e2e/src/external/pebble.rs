@@ -44,7 +44,7 @@ impl Pebble {
         fs::write(directory.join("config.json"), config.to_string())?;
         let mut flags = ["-http01=", "-https01=", "-tlsalpn01=", "-defaultIPv6="].map(str::to_owned).to_vec();
         flags.extend([format!("-dns01=127.0.0.1:{dns}"), format!("-management=127.0.0.1:{dns_management}")]);
-        let names = Process::start("names", &directory, Path::new("pebble-challtestsrv"), &flags)?;
+        let names = Process::start("names", &directory, Path::new("pebble-challtestsrv"), &flags)?.watched();
         listens(dns_management).await?;
         let arguments = vec!["-config=config.json".to_owned(), format!("-dnsserver=127.0.0.1:{dns}")];
         let process = run(&directory, &arguments)?;
@@ -111,7 +111,7 @@ impl Pebble {
 fn run(directory: &Path, arguments: &[String]) -> Result<Process> {
     let settings = [("PEBBLE_VA_NOSLEEP", "1"), ("PEBBLE_WFE_NONCEREJECT", "0"), ("PEBBLE_AUTHZREUSE", "0")];
     let environment = settings.map(|(name, value)| (name.to_owned(), value.to_owned()));
-    Process::start_with("pebble", directory, Path::new("pebble"), arguments, &environment)
+    Process::start_with("pebble", directory, Path::new("pebble"), arguments, &environment).map(Process::watched)
 }
 
 async fn listens(port: u16) -> Result<()> {

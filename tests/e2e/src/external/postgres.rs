@@ -20,7 +20,7 @@ pub struct Postgres {
 
 impl Postgres {
     pub async fn start(password: &'static str) -> Result<Self> {
-        let (directory, port) = (tempfile::Builder::new().prefix("proffer-postgres-").tempdir()?, own_port()?);
+        let (directory, port) = (harness::directory("postgres")?, own_port()?);
         fs::write(directory.path().join("password"), password)?;
         if Uid::effective().is_root() {
             std::os::unix::fs::chown(directory.path(), Some(NOBODY), Some(NOBODY))?;
@@ -41,8 +41,9 @@ impl Postgres {
 
     pub async fn start_again(&mut self) -> Result<()> {
         let serve = format!("postgres -D data -F -h 127.0.0.1 -p {} -c unix_socket_directories=", self.port);
-        self.process =
-            Some(Process::start("postgres", self.directory.path(), Path::new("setpriv"), &arguments(&serve)?)?);
+        self.process = Some(
+            Process::start("postgres", self.directory.path(), Path::new("setpriv"), &arguments(&serve)?)?.watched(),
+        );
         until("PostgreSQL serves", async || self.select("SELECT 1").await.ok()).await.map(drop)
     }
 

@@ -45,7 +45,7 @@ impl Ensemble {
     /// Starts this many servers with further settings in the format of `zoo.cfg`.
     pub async fn start_with(count: usize, further: &str) -> Result<Self> {
         ensure!(Path::new(JAR).exists(), "ZooKeeper is not installed: {JAR} is missing");
-        let directory = tempfile::Builder::new().prefix("proffer-zookeeper-").tempdir().context("make a directory")?;
+        let directory = harness::directory("zookeeper").context("make a directory")?;
         let mut ports = Vec::new();
         for _ in 0..count {
             // Java takes a while to listen, and the kernel might give a free port to a connection meanwhile.
@@ -103,7 +103,7 @@ impl Ensemble {
             .chain(["-cp", JAR, "org.apache.zookeeper.server.quorum.QuorumPeerMain", &settings])
             .map(str::to_owned)
             .collect();
-        server.process = Some(Process::start("zookeeper", &server.home, Path::new("java"), &arguments)?);
+        server.process = Some(Process::start("zookeeper", &server.home, Path::new("java"), &arguments)?.watched());
         Ok(())
     }
 

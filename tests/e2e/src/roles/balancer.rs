@@ -68,7 +68,7 @@ impl Balancer {
         let auth = Auth::at(marathon);
         arguments.extend(auth.flags(Role::Balancer));
         arguments.extend(auth.tokens().map(|tokens| format!("--master={}", tokens.master)));
-        let process = Process::start("haproxy-gen", directory, binary, &arguments)?;
+        let process = Process::start("haproxy-gen", directory, binary, &arguments)?.watched();
         let (directory, binary) = (directory.to_owned(), binary.to_owned());
         let balancer =
             Self { process, _haproxy: KillOnDrop(home), http, https, own, auth, directory, binary, arguments };
@@ -80,7 +80,7 @@ impl Balancer {
     pub async fn restart(&mut self, signal: Signal) -> Result<()> {
         self.process.signal(signal)?;
         self.process.ended().await?;
-        self.process = Process::start("haproxy-gen", &self.directory, &self.binary, &self.arguments)?;
+        self.process = Process::start("haproxy-gen", &self.directory, &self.binary, &self.arguments)?.watched();
         self.answers().await
     }
 

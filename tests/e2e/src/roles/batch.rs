@@ -40,7 +40,7 @@ impl Batch {
         arguments.extend(cluster.auth.flags(Role::Framework));
         arguments.extend(flags.iter().map(|flag| (*flag).to_owned()));
         cluster.auth.note(&address);
-        let process = Process::start("batch", cluster.home(), cluster.binary(), &arguments)?;
+        let process = Process::start("batch", cluster.home(), cluster.binary(), &arguments)?.watched();
         let api = Api::new(&address);
         until("the batch framework answers", async || api.get("/v1/jobs").await.ok()).await?;
         Ok(Self { api, links, process })

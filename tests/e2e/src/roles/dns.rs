@@ -29,7 +29,7 @@ impl NameServer {
         let mut arguments: Vec<String> =
             own.iter().chain(&["--master", master, "--marathon", marathon]).map(|&word| word.to_owned()).collect();
         arguments.extend(Auth::at(master).flags(Role::Observer));
-        let process = Process::start("dns", directory, binary, &arguments)?;
+        let process = Process::start("dns", directory, binary, &arguments)?.watched();
         Ok(Self { http: format!("127.0.0.1:{http}"), port, _process: process })
     }
 

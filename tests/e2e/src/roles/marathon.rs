@@ -44,7 +44,7 @@ impl Marathon {
         let auth = Auth::at(master);
         arguments.extend(auth.flags(Role::Framework));
         auth.note(&address);
-        let process = Process::start(name, directory, binary, &arguments)?;
+        let process = Process::start(name, directory, binary, &arguments)?.watched();
         let (name, directory, binary) = (name.to_owned(), directory.to_owned(), binary.to_owned());
         let marathon = Self { process, api: Api::new(&address), name, directory, binary, arguments };
         marathon.api.answers().await?;
@@ -66,7 +66,7 @@ impl Marathon {
 
     /// Starts it again where it was, after it ended.
     pub async fn start_again(&mut self) -> Result<()> {
-        self.process = Process::start(&self.name, &self.directory, &self.binary, &self.arguments)?;
+        self.process = Process::start(&self.name, &self.directory, &self.binary, &self.arguments)?.watched();
         self.api.answers().await
     }
 }

@@ -24,6 +24,9 @@ impl VipProxy {
         arguments.extend(["--stop-haproxy".to_owned(), format!("--dir={}", home.display())]);
         arguments.extend(auth.flags(Role::Observer));
         arguments.extend(auth.tokens().map(|tokens| format!("--master={}", tokens.master)));
-        Ok(Self { process: Process::start("vip-proxy", directory, binary, &arguments)?, _haproxy: KillOnDrop(home) })
+        Ok(Self {
+            process: Process::start("vip-proxy", directory, binary, &arguments)?.watched(),
+            _haproxy: KillOnDrop(home),
+        })
     }
 }

@@ -11,7 +11,7 @@ async fn last_words(site: &ManualCluster, name: &str, flags: &str) -> Result<Str
     Ok(agent.printed().lines().last().unwrap_or_default().to_owned())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn wrong_tokens_are_explained() -> Result<()> {
     let (site, other) = (ManualCluster::new()?, ManualCluster::new()?);
     let _masters = (site.found("").await?, other.found("").await?);
@@ -38,7 +38,7 @@ async fn wrong_tokens_are_explained() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_certificate_that_is_cut_off_is_named() -> Result<()> {
     let Small { site, master: _master, mut agent } = Small::start("").await?;
     kill(&mut agent).await?;
@@ -52,7 +52,7 @@ async fn a_certificate_that_is_cut_off_is_named() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
     let site = ManualCluster::new()?;
     let _master = site.found("").await?;
@@ -70,7 +70,7 @@ async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn unsupported_keys_and_versions_are_named() -> Result<()> {
     let site = ManualCluster::new()?;
     let script = r#"

@@ -8,7 +8,7 @@ use e2e::{
 };
 use nix::sys::signal::Signal;
 
-#[tokio::test]
+#[harness::test]
 async fn a_standby_takes_over_with_users_certificates_and_the_audit_log() -> Result<()> {
     let (ensemble, mut site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
     let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));

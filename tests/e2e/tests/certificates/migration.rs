@@ -42,7 +42,7 @@ async fn tasks(site: &ManualCluster) -> Result<Vec<(Value, Value)>> {
     Ok(tasks.into_iter().map(|task| (task["id"].clone(), task["container"].clone())).collect())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_running_cluster_is_secured_without_ending_a_task() -> Result<()> {
     let (ensemble, mut site) = (Ensemble::start(1).await?, ManualCluster::new()?);
     let (own, other, marathon, batch) = (site.masters.clone(), address()?, address()?, address()?);

@@ -19,7 +19,7 @@ fn issue(site: &ManualCluster, authority: &str, name: &str, role: &str, days: u3
     Ok(format!("--ca {authority}.pem --certificate {name}.pem --key {name}.key"))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn machines_need_no_token_and_their_files_are_read_again() -> Result<()> {
     let site = ManualCluster::new()?;
     for authority in ["ca", "other"] {

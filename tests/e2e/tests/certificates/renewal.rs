@@ -6,7 +6,7 @@ use crate::certificates::{
 use anyhow::{Context, Result};
 use e2e::cluster::manual::{ManualCluster, address, says};
 
-#[tokio::test]
+#[harness::test]
 async fn certificates_are_renewed_and_recovered_after_all_have_expired() -> Result<()> {
     let flags = "--certificate-lifetime 8s";
     let Small { site, mut master, mut agent } = Small::start(flags).await?;
@@ -35,7 +35,7 @@ async fn certificates_are_renewed_and_recovered_after_all_have_expired() -> Resu
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_that_was_off_for_too_long_comes_back_with_a_new_token() -> Result<()> {
     let Small { site, master: _master, mut agent } = Small::start("--certificate-lifetime 8s").await?;
     let (_run, task) = start_lasting(&site).await?;
@@ -47,7 +47,7 @@ async fn an_agent_that_was_off_for_too_long_comes_back_with_a_new_token() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_authority_is_replaced_while_a_task_runs() -> Result<()> {
     let Small { site, master: _master, mut agent } = Small::start("").await?;
     let ((_run, task), old_authority) = (start_lasting(&site).await?, site.run("ca show").await?);
@@ -67,7 +67,7 @@ async fn the_authority_is_replaced_while_a_task_runs() -> Result<()> {
     says(&site.agent("agent", "")?, "no trusted authority has signed it").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn withdrawing_its_token_cuts_an_agent_off() -> Result<()> {
     let Small { site, master: _master, agent } = Small::start("").await?;
     let token = agent_machine(&site).await?["token_id"].as_str().unwrap().to_owned();
@@ -76,7 +76,7 @@ async fn withdrawing_its_token_cuts_an_agent_off() -> Result<()> {
     says(&agent, "was revoked, because an operator withdrew it").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_that_is_marked_gone_while_it_is_away_is_revoked_and_still_told() -> Result<()> {
     let Small { site, master: _master, mut agent } = Small::start("").await?;
     kill(&mut agent).await?;
@@ -87,7 +87,7 @@ async fn an_agent_that_is_marked_gone_while_it_is_away_is_revoked_and_still_told
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_cannot_register_under_the_id_of_another() -> Result<()> {
     let Small { site, master: _master, mut agent } = Small::start("").await?;
     let owner = agent_machine(&site).await?["principal"].as_str().unwrap().to_owned();
@@ -101,7 +101,7 @@ async fn an_agent_cannot_register_under_the_id_of_another() -> Result<()> {
     site.connected(1).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_with_a_new_address_gets_a_certificate_for_it_and_its_instances_follow() -> Result<()> {
     let (site, marathon) = (ManualCluster::new()?, address()?);
     let _master = site.found("").await?;

@@ -30,7 +30,7 @@ async fn is_resumed(master: &str, credential: &Credential) -> Result<bool> {
     Ok(kind == Some(HandshakeKind::Resumed))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_standby_resumes_sessions_once_it_leads() -> Result<()> {
     let (ensemble, mut site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
     let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));
@@ -51,7 +51,7 @@ async fn a_standby_resumes_sessions_once_it_leads() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn tickets_end_with_the_authority() -> Result<()> {
     let Small { site, master: _master, agent: _agent } = Small::start("").await?;
     let credential = agent_credential(&site)?;
@@ -62,7 +62,7 @@ async fn tickets_end_with_the_authority() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_revoked_machine_is_refused_although_it_has_a_ticket() -> Result<()> {
     let Small { site, master: _master, agent: _agent } = Small::start("").await?;
     let (credential, machine) = (agent_credential(&site)?, agent_machine(&site).await?);

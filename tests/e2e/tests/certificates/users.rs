@@ -8,7 +8,7 @@ use e2e::{
 };
 use serde_json::Value;
 
-#[tokio::test]
+#[harness::test]
 async fn a_user_does_what_they_may_and_is_recorded() -> Result<()> {
     e2e::require!(Root);
     let Small { site, master: _master, agent: _agent } = Small::start("").await?;
@@ -44,7 +44,7 @@ async fn a_user_does_what_they_may_and_is_recorded() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn removing_a_user_ends_their_open_streams() -> Result<()> {
     let site = ManualCluster::new()?;
     let _master = site.found("").await?;
@@ -61,7 +61,7 @@ async fn removing_a_user_ends_their_open_streams() -> Result<()> {
     says(&waiting, "the token was withdrawn").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_last_administrator_stays_and_gets_a_lost_token_back() -> Result<()> {
     let site = ManualCluster::new()?;
     let _master = site.found("").await?;
@@ -77,7 +77,7 @@ async fn the_last_administrator_stays_and_gets_a_lost_token_back() -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_cluster_of_one_machine_asks_for_credentials_from_its_first_user_on() -> Result<()> {
     let (site, marathon, batch) = (ManualCluster::new()?, address()?, address()?);
     let port = |address: &str| address.rsplit(':').next().unwrap_or_default().to_owned();
@@ -110,7 +110,7 @@ async fn serves_only_users(site: &ManualCluster, lists: &[String]) -> Result<()>
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_token_shows_its_machines_and_can_be_closed_without_disconnecting_them() -> Result<()> {
     let site = ManualCluster::new()?;
     let _master = site.found("").await?;
@@ -131,6 +131,7 @@ async fn a_token_shows_its_machines_and_can_be_closed_without_disconnecting_them
 
     assert_eq!(site.run(&format!("{withdraw} --keep-machines")).await?, "closed; machines that stay: 1");
     let late = site.agent("late", &format!("--join {token}"))?;
+    late.expect_exit();
     says(&late, "the token has expired").await?;
     site.connected(1).await?;
 
@@ -139,7 +140,7 @@ async fn a_token_shows_its_machines_and_can_be_closed_without_disconnecting_them
     site.connected(0).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn other_clients_can_use_the_names_in_dns() -> Result<()> {
     let site = e2e::cluster::manual::ManualCluster::new()?;
     let _master = site.found("").await?;

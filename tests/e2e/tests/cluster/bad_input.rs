@@ -31,7 +31,7 @@ fn rejection(verdicts: &[TaskVerdict]) -> (RejectionKind, String, String) {
     (rejection.kind(), rejection.field, rejection.message)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_malformed_task_is_refused_and_the_others_run() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let offer = scheduler.offer().await?;
@@ -50,7 +50,7 @@ async fn a_malformed_task_is_refused_and_the_others_run() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_malformed_call_names_the_field() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let request = DeclineRequest { session_id: scheduler.session(), offer_ids: vec!["a/b".to_owned()], filters: None };
@@ -61,7 +61,7 @@ async fn a_malformed_call_names_the_field() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_unknown_session_is_stale() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let request = ReviveRequest { session_id: "S9-9".to_owned(), roles: Vec::new() };
@@ -71,7 +71,7 @@ async fn an_unknown_session_is_stale() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_unknown_task_is_unknown() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let tasks = vec![ReconcileQuery { task_id: "never".to_owned(), agent_id: String::new() }];
@@ -84,7 +84,7 @@ async fn an_unknown_task_is_unknown() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_offer_serves_once() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let offer = scheduler.offer().await?;
@@ -98,7 +98,7 @@ async fn an_offer_serves_once() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_expired_offer_is_gone() -> Result<()> {
     let mut plan = Plan::agents(1, "cpus:1;mem:256");
     plan.master = ["--offer-timeout", "300ms"].map(str::to_owned).into();
@@ -116,7 +116,7 @@ async fn an_expired_offer_is_gone() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn more_than_was_offered_is_a_conflict_with_numbers() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let offer = scheduler.offer().await?;
@@ -129,7 +129,7 @@ async fn more_than_was_offered_is_a_conflict_with_numbers() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_wrong_executor_is_refused() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let offer = scheduler.offer().await?;
@@ -146,7 +146,7 @@ async fn a_wrong_executor_is_refused() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_image_that_does_not_exist_fails_the_task() -> Result<()> {
     e2e::require!(Docker);
     let (_cluster, mut scheduler) = small().await?;
@@ -160,7 +160,7 @@ async fn an_image_that_does_not_exist_fails_the_task() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_command_that_cannot_be_executed_fails_the_task() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let mut task = shell("nope", "");
@@ -172,7 +172,7 @@ async fn a_command_that_cannot_be_executed_fails_the_task() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_uri_that_answers_404_fails_the_task() -> Result<()> {
     let (_cluster, mut scheduler) = small().await?;
     let mut task = shell("fetching", "true");
@@ -187,7 +187,7 @@ async fn a_uri_that_answers_404_fails_the_task() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_port_that_is_taken_ends_the_program_with_2() -> Result<()> {
     let (cluster, mut scheduler) = small().await?;
     let home = cluster.directory.path().join("other-master");
@@ -199,7 +199,7 @@ async fn a_port_that_is_taken_ends_the_program_with_2() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_second_agent_on_a_directory_ends_with_2() -> Result<()> {
     let (cluster, mut scheduler) = small().await?;
     let output = Program::new(cluster.binary())
@@ -212,7 +212,7 @@ async fn a_second_agent_on_a_directory_ends_with_2() -> Result<()> {
     still_works(&mut scheduler, "after").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_directory_that_cannot_be_written_ends_with_2() -> Result<()> {
     let (cluster, _scheduler) = small().await?;
     let file = cluster.directory.path().join("a-file");

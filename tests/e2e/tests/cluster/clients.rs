@@ -5,7 +5,7 @@ use e2e::{cluster::Plan, external::python::interpreter};
 use std::path::Path;
 use tokio::process::Command;
 
-#[tokio::test]
+#[harness::test]
 async fn executors_in_python_reach_the_agents_socket_without_options() -> Result<()> {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/python");
     let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &home.join("requirements.txt"))?;

@@ -18,7 +18,7 @@ fn contained(id: &str, line: &str, docker: Docker) -> TaskInfo {
     task
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_container_runs_and_its_output_stays() -> Result<()> {
     e2e::require!(Docker);
     let engine = image::engine().await?;
@@ -40,7 +40,7 @@ async fn a_container_runs_and_its_output_stays() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_bridged_container_is_reached_through_its_port_and_killed() -> Result<()> {
     e2e::require!(Docker);
     let engine = image::engine().await?;
@@ -82,11 +82,11 @@ async fn a_bridged_container_is_reached_through_its_port_and_killed() -> Result<
     .await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_container_runs_under_a_seccomp_profile_of_its_agent() -> Result<()> {
     e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
-    let profiles = tempfile::tempdir()?;
+    let profiles = harness::directory("files")?;
     let rule = serde_json::json!({"names": ["mkdir", "mkdirat"], "action": "SCMP_ACT_ERRNO"});
     let profile = serde_json::json!({"defaultAction": "SCMP_ACT_ALLOW", "syscalls": [rule]});
     std::fs::write(profiles.path().join("strict"), profile.to_string())?;

@@ -7,7 +7,7 @@ use nix::sys::signal::{Signal, kill};
 use proffer_proto::v1::{Reason, TaskState};
 use std::{collections::BTreeSet, process::Command as Program};
 
-#[tokio::test]
+#[harness::test]
 async fn a_custom_executor_runs_tasks_and_returns_what_came_of_them() -> Result<()> {
     let mut primes = Primes::start(Plan::agents(1, "cpus:2;mem:512")).await?;
     primes.launch(&[("first", "0 1000"), ("wrong", "many")]).await?;
@@ -28,7 +28,7 @@ async fn a_custom_executor_runs_tasks_and_returns_what_came_of_them() -> Result<
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn one_process_of_a_custom_executor_serves_many_tasks() -> Result<()> {
     let mut primes = Primes::start(Plan::agents(1, "cpus:2;mem:512")).await?;
     primes.launch(&[("stays", FOR_EVER), ("goes", FOR_EVER)]).await?;
@@ -44,7 +44,7 @@ async fn one_process_of_a_custom_executor_serves_many_tasks() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_tasks_of_a_custom_executor_that_dies_fail_and_the_next_gets_another() -> Result<()> {
     let mut primes = Primes::start(Plan::agents(1, "cpus:2;mem:512")).await?;
     primes.launch(&[("one", FOR_EVER), ("two", FOR_EVER)]).await?;
@@ -62,7 +62,7 @@ async fn the_tasks_of_a_custom_executor_that_dies_fail_and_the_next_gets_another
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_sample_counts_its_primes_on_two_agents() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:1;mem:256").start().await?;
     // It is its own executor, which runs as nobody and may not reach the place where it was built.

@@ -12,7 +12,7 @@ use tonic_reflection::pb::v1::{
     server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
 };
 
-#[tokio::test]
+#[harness::test]
 async fn reflection_lists_the_services() -> Result<()> {
     let cluster = Plan::agents(0, "").start().await?;
     let channel = cluster.auth.channel(&cluster.address).await?;
@@ -32,7 +32,7 @@ async fn reflection_lists_the_services() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn http_shows_health_metrics_and_state() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:1;mem:128").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "shown").await?;

@@ -22,7 +22,7 @@ struct World {
 impl World {
     /// An agent, which knows the server's authority or does not.
     async fn start(knows: bool) -> Result<Self> {
-        let certificates = tempfile::tempdir()?;
+        let certificates = harness::directory("files")?;
         let server = Server::start(certificates.path(), FILE)?;
         let mut plan = Plan::agents(1, "cpus:1;mem:256");
         if knows {
@@ -57,7 +57,7 @@ fn sum(bytes: &[u8]) -> String {
     Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_file_of_a_known_authority_is_fetched_and_checked() -> Result<()> {
     let mut world = World::start(true).await?;
     let task = world.fetching("fetches", "/file", Some(sum(FILE)));
@@ -66,7 +66,7 @@ async fn a_file_of_a_known_authority_is_fetched_and_checked() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_file_that_is_not_what_was_asked_for_fails_the_task() -> Result<()> {
     let mut world = World::start(true).await?;
     let wanted = sum(b"something else");
@@ -77,7 +77,7 @@ async fn a_file_that_is_not_what_was_asked_for_fails_the_task() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_file_that_is_not_there_fails_the_task() -> Result<()> {
     let mut world = World::start(true).await?;
     let status = world.fails(world.fetching("missing", "/other", None)).await?;
@@ -86,7 +86,7 @@ async fn a_file_that_is_not_there_fails_the_task() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_certificate_of_an_unknown_authority_fails_the_task() -> Result<()> {
     let mut world = World::start(false).await?;
     let status = world.fails(world.fetching("distrusts", "/file", None)).await?;

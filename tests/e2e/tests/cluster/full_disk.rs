@@ -105,7 +105,7 @@ fn glutton(line: &str) -> TaskInfo {
     task
 }
 
-#[tokio::test]
+#[harness::test]
 async fn updates_that_cannot_be_written_are_not_lost() -> Result<()> {
     e2e::require!(Mounts);
     let mut plan = Plan::agents(1, "cpus:8;mem:4096");
@@ -130,7 +130,7 @@ async fn updates_that_cannot_be_written_are_not_lost() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_is_launched_on_a_full_disk_is_dropped_and_can_be_launched_again() -> Result<()> {
     e2e::require!(Mounts);
     let mut world = World::start("1h").await?;
@@ -146,7 +146,7 @@ async fn what_is_launched_on_a_full_disk_is_dropped_and_can_be_launched_again() 
     world.still_works().await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_first_task_of_a_framework_fails_at_once_on_a_full_disk() -> Result<()> {
     e2e::require!(Mounts);
     let mut world = World::start("1h").await?;
@@ -171,7 +171,7 @@ async fn shown_as_full(cluster: &Cluster, full: bool) -> Result<()> {
     until("the agent's state says how its disk is", shown).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_full_disk_is_shown_and_not_offered() -> Result<()> {
     e2e::require!(Mounts);
     let mut world = World::start("1h").await?;
@@ -211,19 +211,19 @@ async fn a_glutton_fails_alone(line: &str, file: &str, message: &str) -> Result<
     world.still_works().await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_task_that_fills_the_disk_with_a_file_fails_alone() -> Result<()> {
     e2e::require!(Mounts);
     a_glutton_fails_alone("cat /dev/zero > big", "big", "exited with code 1").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_task_that_fills_the_disk_with_its_output_fails_alone() -> Result<()> {
     e2e::require!(Mounts);
     a_glutton_fails_alone("cat /dev/zero", "stdout", "cannot write its output: No space left on device").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_agent_clears_away_what_filled_its_disk() -> Result<()> {
     e2e::require!(Mounts);
     let mut world = World::start("200ms").await?;
@@ -234,7 +234,7 @@ async fn the_agent_clears_away_what_filled_its_disk() -> Result<()> {
     world.still_works().await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn ends_of_processes_that_cannot_be_written_are_not_lost() -> Result<()> {
     e2e::require!(Mounts);
     let mut world = World::start("1h").await?;
@@ -248,7 +248,7 @@ async fn ends_of_processes_that_cannot_be_written_are_not_lost() -> Result<()> {
     world.still_works().await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_fills_the_disk_is_removed_once_its_task_has_ended() -> Result<()> {
     e2e::require!(Mounts);
     let mut world = World::start("200ms").await?;

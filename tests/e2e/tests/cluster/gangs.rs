@@ -78,13 +78,13 @@ async fn are_unknown(scheduler: &mut Scheduler, ids: &[&str]) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_gang_runs_on_all_its_agents() -> Result<()> {
     let (cluster, mut scheduler, offers) = three().await?;
     runs(&cluster, &mut scheduler, &offers, "gang").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_gang_with_a_part_that_asks_too_much_is_refused_whole() -> Result<()> {
     let (cluster, mut scheduler, offers) = three().await?;
     let ids = ["small", "big", "other"];
@@ -101,7 +101,7 @@ async fn a_gang_with_a_part_that_asks_too_much_is_refused_whole() -> Result<()> 
     runs(&cluster, &mut scheduler, &offers, "second").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_gang_with_an_offer_that_is_gone_is_refused_whole() -> Result<()> {
     let (cluster, mut scheduler, mut offers) = three().await?;
     let used = offers.remove(1);

@@ -65,7 +65,7 @@ async fn printed(cluster: &Cluster, scheduler: &Scheduler, ids: &[&str]) -> Resu
     Ok(lines)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn processes_see_their_own_gpus_also_after_a_restart() -> Result<()> {
     let mut plan = Plan::agents(1, "cpus:4;mem:1024");
     plan.agents[0].extend(["--gpu-devices", "GPU-a,GPU-b,GPU-c"].map(str::to_owned));
@@ -96,10 +96,10 @@ fn install_hook(directory: &Path) -> Result<()> {
     fs::set_permissions(&hook, fs::Permissions::from_mode(0o755)).context("make the hook a program")
 }
 
-#[tokio::test]
+#[harness::test]
 async fn containers_get_different_gpus_from_the_engine() -> Result<()> {
     e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
-    let directory = tempfile::tempdir()?;
+    let directory = harness::directory("files")?;
     install_hook(directory.path())?;
     let engine = Engine::start(directory.path(), false).await?;
     image::busybox(&engine.client()?).await?;
@@ -162,10 +162,10 @@ fn opening(id: &str, files: &Path, variables: &str, gpus: u64) -> TaskInfo {
     with_gpus(shell(id, &format!("echo \"$({open}) {variables}\"; sleep 1000")), gpus)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn processes_can_only_open_their_own_gpus_and_count_them_from_zero() -> Result<()> {
     e2e::require!(Root, Cgroups);
-    let root = tempfile::tempdir()?;
+    let root = harness::directory("files")?;
     for (minor, device) in STAND_INS.into_iter().enumerate() {
         imitate_nvidia(root.path(), minor, Some(device))?;
     }
@@ -185,11 +185,11 @@ async fn processes_can_only_open_their_own_gpus_and_count_them_from_zero() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn processes_and_containers_get_their_own_amd_gpus() -> Result<()> {
     e2e::require!(Root, Cgroups, Docker);
     image::busybox(&image::engine().await?).await?;
-    let root = tempfile::tempdir()?;
+    let root = harness::directory("files")?;
     for (node, device) in STAND_INS.into_iter().enumerate() {
         let description = format!("sys/class/kfd/kfd/topology/nodes/{node}/properties");
         let text = format!("simd_count 304\ndrm_render_minor 13{node}\n");
@@ -209,10 +209,10 @@ async fn processes_and_containers_get_their_own_amd_gpus() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_custom_executor_opens_gpus_only_once_it_has_a_task_with_one() -> Result<()> {
     e2e::require!(Root, Cgroups);
-    let root = tempfile::tempdir()?;
+    let root = harness::directory("files")?;
     imitate_nvidia(root.path(), 0, Some(STAND_INS[0]))?;
     let cluster = with_gpu_root(root.path(), &["--executor-registration-timeout=1h"]).await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -233,9 +233,9 @@ async fn a_custom_executor_opens_gpus_only_once_it_has_a_task_with_one() -> Resu
     scheduler.kill("with").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn gpus_without_device_files_are_a_problem() -> Result<()> {
-    let root = tempfile::tempdir()?;
+    let root = harness::directory("files")?;
     imitate_nvidia(root.path(), 0, None)?;
     let cluster = with_gpu_root(root.path(), &["--usage-interval=1s"]).await?;
     e2e::wait::until("status names the missing file", || async {
@@ -247,9 +247,9 @@ async fn gpus_without_device_files_are_a_problem() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn nvidia_smi_loads_the_driver_after_a_boot() -> Result<()> {
-    let root = tempfile::tempdir()?;
+    let root = harness::directory("files")?;
     let (place, card) = (root.path().display(), root.path().join("sys/bus/pci/devices/0000:00:00.0"));
     imitate_nvidia(&root.path().join("loaded"), 0, Some(STAND_INS[0]))?;
     fs::create_dir_all(&card)?;

@@ -17,7 +17,7 @@ async fn start() -> Result<Cluster> {
     Plan { security: Security::Insecure, ..Plan::agents(1, "cpus:2;mem:512;ports:[31000-31099]") }.start().await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn anybody_runs_tasks_as_the_agents_user_and_operators_are_warned() -> Result<()> {
     let cluster = start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -34,7 +34,7 @@ async fn anybody_runs_tasks_as_the_agents_user_and_operators_are_warned() -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn anybody_deploys_apps_as_the_agents_user() -> Result<()> {
     let cluster = start().await?;
     let home = cluster.directory.path();

@@ -7,12 +7,12 @@ use e2e::{
 };
 use proffer_proto::v1::{TaskInfo, TaskState};
 
-#[tokio::test]
+#[harness::test]
 async fn a_task_gets_a_core_and_its_scheduler_gets_the_usage() -> Result<()> {
     run_pinned_and_measured(|task| (task.exclusive_cores, task.report_usage) = (Some(true), Some(true))).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_variables_do_the_same_as_the_fields() -> Result<()> {
     let variables = ["PROFFER_EXCLUSIVE_CORES", "PROFFER_REPORT_USAGE"].map(|name| (name.to_owned(), "1".to_owned()));
     run_pinned_and_measured(|task| task.command.get_or_insert_default().environment.extend(variables)).await

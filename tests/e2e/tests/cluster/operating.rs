@@ -33,7 +33,7 @@ async fn place(scheduler: &mut Scheduler, task: TaskInfo) -> Result<String> {
     Ok(scheduler.reaches(&id, TaskState::TaskRunning).await?.agent_id)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_drained_agents_tasks_move_and_a_new_master_gives_it_back_only_when_asked() -> Result<()> {
     let mut cluster = Plan::agents(2, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -60,7 +60,7 @@ async fn a_drained_agents_tasks_move_and_a_new_master_gives_it_back_only_when_as
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_that_is_gone_ends_its_tasks_and_itself_and_comes_back_as_another_when_told() -> Result<()> {
     let mut cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -68,6 +68,7 @@ async fn an_agent_that_is_gone_ends_its_tasks_and_itself_and_comes_back_as_anoth
     let sandbox = cluster.sandbox(0, &scheduler.subscribed.framework_id, "task");
     assert!(!descendants::of_task(&sandbox).is_empty(), "it runs");
     let request = MarkAgentGoneRequest { agent_id: gone.clone() };
+    cluster.agents[0].expect_exit();
     cluster.operator().await?.mark_agent_gone(request).await.context("mark gone")?;
     let status = scheduler.reaches("task", TaskState::TaskGoneByOperator).await?;
     assert_eq!((status.reason(), status.agent_id.as_str()), (Reason::AgentRemovedByOperator, gone.as_str()));

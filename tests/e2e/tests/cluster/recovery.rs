@@ -22,7 +22,7 @@ fn runs(cluster: &Cluster) -> Vec<Run> {
     history::read(&std::fs::read_to_string(history::file(cluster)).unwrap_or_default())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn tasks_run_on_while_their_agent_is_replaced() -> Result<()> {
     let mut cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -33,7 +33,7 @@ async fn tasks_run_on_while_their_agent_is_replaced() -> Result<()> {
     history::assert_sound(&cluster, &scheduler.log).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_task_that_ended_while_its_agent_was_away_is_reported() -> Result<()> {
     let mut cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -51,7 +51,7 @@ async fn a_task_that_ended_while_its_agent_was_away_is_reported() -> Result<()> 
     history::assert_sound(&cluster, &scheduler.log).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_restarted_master_knows_its_frameworks_and_their_tasks() -> Result<()> {
     let mut cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -72,7 +72,7 @@ async fn a_restarted_master_knows_its_frameworks_and_their_tasks() -> Result<()>
     history::assert_sound(&cluster, &scheduler.log).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_killed_executor_is_replaced_and_its_tasks_are_adopted() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -128,17 +128,17 @@ async fn tasks_outlive(roles: &[&str]) -> Result<()> {
     history::assert_sound(&cluster, &scheduler.log).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn tasks_outlive_their_launcher() -> Result<()> {
     tasks_outlive(&["launcher"]).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn tasks_outlive_their_executor_and_their_launcher() -> Result<()> {
     tasks_outlive(&["executor", "launcher"]).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_with_more_than_64_mib_of_tasks_registers_again() -> Result<()> {
     const TASKS: usize = (70 << 20) / large_tasks::BYTES;
     let mut cluster = Plan::agents(1, &large_tasks::resources(TASKS)).start().await?;

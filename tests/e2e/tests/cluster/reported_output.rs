@@ -8,12 +8,12 @@ use e2e::{
 };
 use proffer_proto::v1::{Container, Docker, TaskInfo, TaskOutput, TaskState, container};
 
-#[tokio::test]
+#[harness::test]
 async fn the_small_output_of_a_process_comes_with_its_end() -> Result<()> {
     run_small_and_large(None).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_small_output_of_a_container_comes_with_its_end() -> Result<()> {
     e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;

@@ -37,7 +37,7 @@ async fn run(scheduler: &mut Scheduler, id: &str, line: &str) -> Result<()> {
     scheduler.reaches(id, TaskState::TaskFinished).await.map(drop)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_volume_outlives_its_tasks_its_agents_process_and_the_master() -> Result<()> {
     let mut cluster = Plan::agents(1, "cpus:2;mem:512;disk:1000").start().await?;
     let agent_id = cluster.list_agents().await?.remove(0).id;

@@ -25,7 +25,7 @@ async fn launch_line(scheduler: &mut Scheduler, mut tasks: Vec<TaskInfo>) -> Res
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn successors_run_one_after_the_other_on_one_offer() -> Result<()> {
     let cluster = Plan::agents(1, ONE_TASK).start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -48,7 +48,7 @@ async fn successors_run_one_after_the_other_on_one_offer() -> Result<()> {
     bail!("successors were dropped in every attempt")
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_successor_of_a_long_task_is_dropped() -> Result<()> {
     let cluster = Plan::agents(1, ONE_TASK).start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;

@@ -11,7 +11,7 @@ use proffer_proto::v1::{
 };
 use std::io::Write;
 
-#[tokio::test]
+#[harness::test]
 async fn a_process_runs_and_its_output_stays() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -24,7 +24,7 @@ async fn a_process_runs_and_its_output_stays() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_exit_code_is_told() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -34,7 +34,7 @@ async fn an_exit_code_is_told() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_kill_ends_the_whole_group() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -59,7 +59,7 @@ async fn a_kill_ends_the_whole_group() -> Result<()> {
     e2e::wait::until("the child is gone", gone).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_unhealthy_task_is_killed_and_says_why() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -83,7 +83,7 @@ async fn an_unhealthy_task_is_killed_and_says_why() -> Result<()> {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn files_are_fetched_unpacked_and_checked() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -103,7 +103,7 @@ async fn files_are_fetched_unpacked_and_checked() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn limits_of_the_process_hold() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -116,7 +116,7 @@ async fn limits_of_the_process_hold() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_group_dies_together() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;
@@ -136,7 +136,7 @@ async fn a_group_dies_together() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_program_gets_its_arguments_as_they_are() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512").start().await?;
     let mut scheduler = Scheduler::subscribe(&cluster.address, "e2e").await?;

@@ -25,7 +25,7 @@ impl Scheduler for Twin {
     fn update(&mut self, _context: &mut Context<'_>, _status: TaskStatus) {}
 }
 
-#[tokio::test]
+#[harness::test]
 async fn of_two_schedulers_with_the_same_incarnation_the_later_one_stays() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:1;mem:256").start().await?;
     // The SDK takes the credential of the process. No other test of this program uses that.

@@ -38,7 +38,7 @@ fn evidence(home: &Path) -> Vec<String> {
     lines
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_work_queue_grows_with_its_backlog_and_survives_a_kill() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:2;mem:512").start().await?;
     let home = cluster.directory.path();

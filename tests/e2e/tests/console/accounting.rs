@@ -101,7 +101,7 @@ fn counts_in_file(instance: &str) -> String {
     format!(r#"python3 -c '{program}' '{file}' "{COUNTS}""#)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn sqlite_has_every_element_once_after_the_leader_is_killed() -> Result<()> {
     let (zookeeper, mut site) = tokio::try_join!(Ensemble::start(1), Box::pin(Site::start()))?;
     let flags = format!("--zk {} --zk-session-timeout 4s", zookeeper.address("/batch"));
@@ -118,7 +118,7 @@ async fn sqlite_has_every_element_once_after_the_leader_is_killed() -> Result<()
     site.check_reports().await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn postgres_has_every_element_once_after_a_kill_and_an_outage() -> Result<()> {
     let (zookeeper, mut postgres, mut site) =
         tokio::try_join!(Ensemble::start(1), Box::pin(Postgres::start("secret")), Box::pin(Site::start()))?;

@@ -97,7 +97,7 @@ async fn batch(site: &ManualCluster, name: &str, flags: &str) -> Result<(Process
     Ok((process, user))
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_job_that_can_never_start_is_a_problem_until_it_is_cancelled() -> Result<()> {
     let site = ManualCluster::new()?;
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
@@ -129,7 +129,7 @@ async fn a_job_that_can_never_start_is_a_problem_until_it_is_cancelled() -> Resu
     ann.sees("/ui/jobs/2", &["was submitted by ann", "started on n1", "ended as COMPLETED"]).await.map(drop)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn output_is_for_the_owner_and_a_dry_run_knows_who_would_lose_work() -> Result<()> {
     let site = ManualCluster::new()?;
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
@@ -164,7 +164,7 @@ async fn output_is_for_the_owner_and_a_dry_run_knows_who_would_lose_work() -> Re
     ann.sees("/ui/jobs/2", &["ended as NODE_FAIL"]).await.map(drop)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_standby_serves_live_pages_and_repeats_no_event_as_leader() -> Result<()> {
     let (zookeeper, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
@@ -189,7 +189,7 @@ async fn a_standby_serves_live_pages_and_repeats_no_event_as_leader() -> Result<
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result<()> {
     let site = ManualCluster::new()?;
     let (_master, agent) = (site.found("--ping-interval 500ms --ping-misses 1000").await?, agent(&site, "n1").await?);
@@ -240,7 +240,7 @@ async fn jobs_show_their_output_their_own_history_and_a_silent_agent() -> Result
     seen.map(drop)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn the_form_submits_a_job_once_and_keeps_a_refused_script() -> Result<()> {
     let site = ManualCluster::new()?;
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);

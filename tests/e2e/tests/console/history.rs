@@ -38,7 +38,7 @@ async fn standby(site: &ManualCluster, name: &str, flags: &str, texts: &[&str]) 
     Ok(master)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_history_shows_a_task_that_ended_two_leaders_ago() -> Result<()> {
     let (ensemble, mut site, addresses) = (Ensemble::start(1).await?, ManualCluster::new()?, [address()?, address()?]);
     let zk = format!("--zk {} --zk-session-timeout 4s", ensemble.address("/proffer"));

@@ -110,7 +110,7 @@ async fn deployment_events(cluster: &Cluster, app: &str, count: usize) -> Result
     .await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_crash_loop_is_shown_everywhere_until_it_is_rolled_back() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let (api, cluster) = (&services.marathon.api, &services.cluster);
@@ -147,7 +147,7 @@ async fn a_crash_loop_is_shown_everywhere_until_it_is_rolled_back() -> Result<()
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn viewers_see_and_change_only_what_they_may() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let api = &services.marathon.api;
@@ -197,7 +197,7 @@ async fn viewers_see_and_change_only_what_they_may() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_standby_serves_pages_and_a_new_leader_repeats_no_event() -> Result<()> {
     let (cluster, ensemble) = tokio::try_join!(Plan::agents(1, "cpus:1;mem:256").start(), Ensemble::start(1))?;
     let (home, zk) = (cluster.directory.path(), ensemble.address("/marathon"));
@@ -250,7 +250,7 @@ fn fingerprint(page: &str) -> Result<&str> {
     between(page, r#"name="checked" value=""#, "\"")
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_editor_applies_only_what_a_dry_run_has_shown_and_keeps_hidden_values() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let (api, admin) = (&services.marathon.api, Viewer::new(services.cluster.auth.credential(), &services.marathon));

@@ -38,7 +38,7 @@ impl Visitor {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn pages_show_each_viewer_what_they_may_see_and_do() -> Result<()> {
     let site = ManualCluster::new()?;
     let master = site.found("").await?;

@@ -55,7 +55,7 @@ impl Prometheus {
         fs::write(home.join("proffer.token"), add_viewer(cluster, "prometheus").await?)?;
         let listening = format!("--web.listen-address={listen}");
         let flags = ["--config.file=prometheus.yml", "--storage.tsdb.path=samples", &listening].map(str::to_owned);
-        let process = Process::start("prometheus", home, Path::new("prometheus"), &flags)?;
+        let process = Process::start("prometheus", home, Path::new("prometheus"), &flags)?.watched();
         Ok(Self { listen, http: reqwest::Client::builder().no_proxy().tls_certs_only([]).build()?, process })
     }
 
@@ -128,7 +128,7 @@ async fn check_names(roles: &AllRoles) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn prometheus_fills_the_dashboard_and_alerts_on_a_crash_loop() -> Result<()> {
     let roles = AllRoles::start(1).await?;
     let prometheus = Prometheus::start(&roles).await?;
@@ -161,7 +161,7 @@ async fn prometheus_fills_the_dashboard_and_alerts_on_a_crash_loop() -> Result<(
     check_names(&roles).await
 }
 
-#[test]
+#[harness::test]
 fn alerts_report_outages_and_outlast_a_change_of_leader() -> Result<()> {
     let cases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console/metrics/outages.yml");
     promtool(Command::new("promtool").args(["test", "rules"]).arg(cases))

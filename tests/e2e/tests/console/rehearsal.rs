@@ -91,7 +91,7 @@ fn moves(answer: &Value) -> Vec<String> {
     answer["moves"].as_array().into_iter().flatten().map(line).collect()
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
     let mut world = World::start().await?;
     let (free, unique) = (json!([]), json!([["hostname", "UNIQUE"]]));
@@ -137,7 +137,7 @@ async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_service_serves_until_its_replacement_is_healthy_and_a_job_may_finish() -> Result<()> {
     let mut world = World::start().await?;
     let listen = address()?;
@@ -169,7 +169,7 @@ async fn a_service_serves_until_its_replacement_is_healthy_and_a_job_may_finish(
     world.runs(&["job on new", "web on new"]).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn frameworks_share_the_room_and_the_master_estimates_for_one_that_is_down() -> Result<()> {
     let mut world = World::start().await?;
     let listen = address()?;

@@ -34,7 +34,7 @@ fn watch(site: &ManualCluster) -> Result<Process> {
     Process::start_with("watch", site.home(), site.binary(), &arguments, &site.environment())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_unreachable_agent_is_a_problem_until_its_remedy_is_run() -> Result<()> {
     let site = ManualCluster::new()?;
     let _master = site.found("--ping-interval 500ms --ping-misses 4").await?;
@@ -60,7 +60,7 @@ async fn an_unreachable_agent_is_a_problem_until_its_remedy_is_run() -> Result<(
     site.eventually("status", |status| status.ends_with("No problems.")).await.map(drop)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_service_is_listed_and_is_a_problem_while_it_is_down() -> Result<()> {
     let (site, listen) = (ManualCluster::new()?, address()?);
     let _master = site.found("").await?;
@@ -82,7 +82,7 @@ async fn a_service_is_listed_and_is_a_problem_while_it_is_down() -> Result<()> {
     site.eventually("status", |status| status.contains(&listen) && status.ends_with("No problems.")).await.map(drop)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_server_that_dies_with_the_master_is_a_problem_until_it_is_removed() -> Result<()> {
     let site = ManualCluster::new()?;
     let mut master = site.found("").await?;
@@ -123,7 +123,7 @@ async fn a_server_that_dies_with_the_master_is_a_problem_until_it_is_removed() -
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_leader() -> Result<()> {
     let (ensemble, site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
     let stopped = address()?;
@@ -135,7 +135,7 @@ async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_le
     let ahead = [("LD_PRELOAD", FAKETIME), ("FAKETIME", "+90"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
     let mut environment = site.environment();
     environment.extend(ahead.map(|(name, value)| (name.to_owned(), value.to_owned())));
-    let _second = Process::start_with("second", site.home(), site.binary(), &arguments, &environment)?;
+    let _second = Process::start_with("second", site.home(), site.binary(), &arguments, &environment)?.watched();
     let clock = problem(&site, "clock_difference").await?;
     assert!(clock["subjects"][0]["id"] == second && clock["message"].to_string().contains("s ahead"), "{clock}");
 
@@ -151,7 +151,7 @@ async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_le
     watcher.ended().await.map(drop)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_new_process_knows_that_the_leader_changes_often() -> Result<()> {
     let site = ManualCluster::new()?;
     let absent = site.run_as("", "status").await?;

@@ -228,7 +228,7 @@ async fn others_are_refused_and_all_is_audited(scene: &Scene) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_process_task_is_entered_by_its_owner() -> Result<()> {
     let scene = Scene::start("").await?;
     streams_and_exit_codes_are_passed_on(&scene).await?;
@@ -259,7 +259,7 @@ async fn a_process_task_is_entered_by_its_owner() -> Result<()> {
         .await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_session_ends_with_its_agent_and_with_its_task() -> Result<()> {
     let mut scene = Scene::start("--kill-grace 1h").await?;
     let (mut client, mark) = scene.linger().await?;
@@ -280,7 +280,7 @@ async fn a_session_ends_with_its_agent_and_with_its_task() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_container_without_tar_is_entered_as_its_user() -> Result<()> {
     e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;

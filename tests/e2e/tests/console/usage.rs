@@ -59,7 +59,7 @@ async fn start(mut plan: Plan) -> Result<(Cluster, Marathon)> {
     Ok((cluster, marathon))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn processes_are_measured_with_and_without_cgroups() -> Result<()> {
     let mut plan = Plan::agents(2, "cpus:1;mem:512");
     plan.agents[1].push("--isolation=posix".to_owned());
@@ -131,7 +131,7 @@ async fn series(cluster: &Cluster, token: Option<&str>, task: &Value) -> Result<
     Ok(UsageServiceClient::new(channel).get_usage_series(request).await?.into_inner().points)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_container_is_measured_with_its_own_network() -> Result<()> {
     e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;

@@ -42,7 +42,7 @@ fn large(count: u64) -> Vec<RegistryChange> {
     (0..count).map(change).collect()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn what_one_term_wrote_the_next_reads() -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let store = store(&ensemble.address("/some/cluster"))?;
@@ -65,7 +65,7 @@ async fn what_one_term_wrote_the_next_reads() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_standby_leads_when_the_leader_goes_and_everybody_finds_it() -> Result<()> {
     let ensemble = Ensemble::start(3).await?;
     let address = ensemble.address("/proffer");
@@ -92,7 +92,7 @@ async fn a_standby_leads_when_the_leader_goes_and_everybody_finds_it() -> Result
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_leader_that_is_cut_off_steps_down_and_cannot_write_any_more() -> Result<()> {
     let mut ensemble = Ensemble::start(1).await?;
     let store = store(&ensemble.address("/proffer"))?;
@@ -113,7 +113,7 @@ async fn a_leader_that_is_cut_off_steps_down_and_cannot_write_any_more() -> Resu
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_server_less_is_no_harm() -> Result<()> {
     let mut ensemble = Ensemble::start(3).await?;
     let store = store(&ensemble.address("/proffer"))?;
@@ -140,7 +140,7 @@ async fn a_server_less_is_no_harm() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn another_cluster_and_a_wiped_one_are_refused() -> Result<()> {
     let mut ensemble = Ensemble::start(1).await?;
     let store = store(&ensemble.address("/proffer"))?;
@@ -164,7 +164,7 @@ async fn another_cluster_and_a_wiped_one_are_refused() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn who_has_no_permission_is_told() -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let named = |user: &str| ensemble.address("/proffer").replace("zk://", &format!("zk://{user}@"));
@@ -189,7 +189,7 @@ async fn who_has_no_permission_is_told() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn servers_that_are_not_there_are_named_and_one_that_is_suffices() -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let closed = format!("127.0.0.1:{}", e2e::cluster::free_port()?);

@@ -25,7 +25,7 @@ fn put(key: &str, expected: Expected, value: Vec<u8>) -> Operation {
     Operation::Put { key: key.to_owned(), expected, value: value.into() }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn objects_outlive_their_leader_and_one_that_was_cut_off_changes_none() -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let link = Proxy::start(&ensemble.hosts()[0]).await?;
@@ -49,7 +49,7 @@ async fn objects_outlive_their_leader_and_one_that_was_cut_off_changes_none() ->
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_registry_is_not_taken_for_objects() -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let address = ensemble.address("/cluster");

@@ -50,7 +50,7 @@ fn start(site: &ManualCluster, id: usize, ports: [u16; 3], further: &str) -> Res
     fs::write(directory.join("test.cfg"), settings + AUTHENTICATION + further)?;
     let script = ". ./environment; exec java -Xmx96m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -cp $CLASSPATH \
                   -Djava.security.auth.login.config=../jaas.conf org.apache.zookeeper.server.quorum.QuorumPeerMain test.cfg";
-    Process::start("zookeeper", &directory, "sh".as_ref(), &["-c", script].map(str::to_owned))
+    Process::start("zookeeper", &directory, "sh".as_ref(), &["-c", script].map(str::to_owned)).map(Process::watched)
 }
 
 async fn serves(address: &str) -> Result<()> {
@@ -69,7 +69,7 @@ async fn is_told(address: &str, cause: &str) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn every_role_works_with_a_generated_ensemble_with_tls() -> Result<()> {
     let site = prepare()?;
     let (first, second, followers, election) = (own_port()?, own_port()?, own_port()?, own_port()?);
@@ -109,7 +109,7 @@ async fn every_role_works_with_a_generated_ensemble_with_tls() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn sasl_logs_in_again_when_the_server_restarts() -> Result<()> {
     let site = prepare()?;
     let ports = [own_port()?, own_port()?, own_port()?];

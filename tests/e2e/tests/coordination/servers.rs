@@ -17,7 +17,7 @@ async fn operator(ensemble: &Ensemble) -> Result<Client> {
     Ok(timeout(WAIT_TIMEOUT, Client::connect(&ensemble.hosts().join(","))).await??)
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_server_that_hangs_costs_nobody_the_leadership() -> Result<()> {
     let ensemble = Ensemble::start(3).await?;
     let leading = ensemble.leader().await.context("the ensemble has no leader")?;
@@ -37,7 +37,7 @@ async fn a_server_that_hangs_costs_nobody_the_leadership() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_path_that_was_prepared_below_a_read_only_node_is_used() -> Result<()> {
     let ensemble = Ensemble::start(1).await?;
     let operator = operator(&ensemble).await?;
@@ -67,7 +67,7 @@ async fn a_path_that_was_prepared_below_a_read_only_node_is_used() -> Result<()>
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_leader_waits_until_its_quota_is_raised() -> Result<()> {
     let ensemble = Ensemble::start_with(1, "enforceQuota=true").await?;
     let operator = operator(&ensemble).await?;
@@ -100,7 +100,7 @@ async fn a_leader_waits_until_its_quota_is_raised() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_server_with_local_sessions_only_is_named() -> Result<()> {
     let settings = "localSessionsEnabled=true\nlocalSessionsUpgradingEnabled=false";
     let ensemble = Ensemble::start_with(3, settings).await?;
@@ -111,7 +111,7 @@ async fn a_server_with_local_sessions_only_is_named() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn many_programs_find_the_leader_although_few_may_be_connected() -> Result<()> {
     let ensemble = Ensemble::start_with(1, "maxClientCnxns=4").await?;
     let address = ensemble.address("/proffer");

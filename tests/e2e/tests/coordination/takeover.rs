@@ -28,13 +28,13 @@ fn written(times: u64) -> Vec<RegistryChange> {
     (0..times).flat_map(|_| (0..WRITES).map(change)).collect()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn the_next_candidate_wins_by_expiry_and_the_lease_ended_before() -> Result<()> {
     the_lease_ends_first(SESSION).await
 }
 
 /// The servers grant 10 s at most: a leader that believed in a minute would go on when another leads.
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn the_lease_is_as_long_as_the_servers_grant() -> Result<()> {
     the_lease_ends_first(SESSION * 20).await
 }

@@ -12,7 +12,7 @@ async fn run(pool: &Pool, name: &str) -> Result<String> {
     step(&pool.docker, "cli.sh", name).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn containers_behave_as_on_one_engine_and_hold_claims_while_they_run() -> Result<()> {
     require_pool!(Program("script"));
     let pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
@@ -32,7 +32,7 @@ async fn containers_behave_as_on_one_engine_and_hold_claims_while_they_run() -> 
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_hundred_short_containers_print_a_hundred_lines() -> Result<()> {
     require_pool!();
     let pool = PoolPlan::default().start().await?;
@@ -48,7 +48,7 @@ async fn a_hundred_short_containers_print_a_hundred_lines() -> Result<()> {
     pool.claims_are(&[]).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_image_that_either_builder_makes_runs_on_both_agents() -> Result<()> {
     require_pool!(Program("micromamba"));
     let pool = PoolPlan { plugins: true, ..PoolPlan::default() }.start().await?;
@@ -56,7 +56,7 @@ async fn an_image_that_either_builder_makes_runs_on_both_agents() -> Result<()> 
     run(&pool, "build 1").await.map(drop)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_container_that_fits_nowhere_is_refused_with_the_reason() -> Result<()> {
     require_pool!();
     let pool = PoolPlan { front: "--wait 1s", ..PoolPlan::default() }.start().await?;

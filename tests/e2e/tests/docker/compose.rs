@@ -8,7 +8,7 @@ use e2e::{
     require_pool,
 };
 
-#[tokio::test]
+#[harness::test]
 async fn compose_1_runs_a_project_and_a_second_up_changes_nothing() -> Result<()> {
     require_pool!(Program("/usr/bin/docker-compose"));
     let pool = PoolPlan::default().start().await?;
@@ -16,7 +16,7 @@ async fn compose_1_runs_a_project_and_a_second_up_changes_nothing() -> Result<()
     run_project(&pool, &client, ["shop_db_1", "shop_web_1", "shop_worker_1"]).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn current_compose_does_the_same_for_a_user_who_may_only_use_docker() -> Result<()> {
     require_pool!(Program("micromamba"));
     let mut pool = PoolPlan { security: Security::Secured, plugins: true, ..PoolPlan::default() }.start().await?;

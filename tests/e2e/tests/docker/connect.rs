@@ -29,7 +29,7 @@ async fn interrupt(mut process: Process, client: &Client) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_socket_carries_the_login_and_outlasts_a_restore_of_the_front() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan { security: Security::Secured, agents: 1, ..PoolPlan::default() }.start().await?;
@@ -70,7 +70,7 @@ async fn a_socket_carries_the_login_and_outlasts_a_restore_of_the_front() -> Res
     interrupt(connect, &ann).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn up_shares_an_engine_with_another_cluster_and_leaves_nothing_there() -> Result<()> {
     e2e::require_pool!();
     let pool = PoolPlan { agents: 1, ..PoolPlan::default() }.start().await?;

@@ -7,7 +7,7 @@ use nix::sys::signal::Signal;
 /// The newest first.
 const NAMES: &str = "docker ps --format '{{.Names}}'";
 
-#[tokio::test]
+#[harness::test]
 async fn containers_find_their_neighbours_and_are_listed_as_one_engine_would() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan::default().start().await?;

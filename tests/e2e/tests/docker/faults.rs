@@ -76,7 +76,7 @@ async fn nothing_is_lost_or_doubled(pool: &Pool, mut load: Process) -> Result<()
 
 const START_TIMES: &str = "docker inspect --format '{{.Id}} {{.State.StartedAt}} {{.State.Running}}' one two";
 
-#[tokio::test]
+#[harness::test]
 async fn containers_outlive_the_front_and_their_node_executor() -> Result<()> {
     e2e::require_pool!();
     let (mut pool, load) = start(Engines::Separate).await?;
@@ -99,7 +99,7 @@ async fn containers_outlive_the_front_and_their_node_executor() -> Result<()> {
     nothing_is_lost_or_doubled(&pool, load).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn containers_outlive_their_agent_and_an_engine_with_live_restore() -> Result<()> {
     e2e::require_pool!();
     let (mut pool, load) = start(Engines::LiveRestore).await?;
@@ -120,7 +120,7 @@ async fn containers_outlive_their_agent_and_an_engine_with_live_restore() -> Res
     nothing_is_lost_or_doubled(&pool, load).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn claims_follow_what_the_engine_the_network_and_operators_do() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan::default().start().await?;

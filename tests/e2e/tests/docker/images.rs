@@ -38,7 +38,7 @@ async fn registry(pool: &Pool) -> Result<Vec<Process>> {
     Ok(processes)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn every_agent_runs_the_current_image_of_a_name() -> Result<()> {
     e2e::require_pool!();
     let pool = PoolPlan::default().start().await?;
@@ -78,7 +78,7 @@ async fn every_agent_runs_the_current_image_of_a_name() -> Result<()> {
     both_run(docker, &docker.run("docker images -q app:node2").await?, "node2").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
     e2e::require_pool!(Program("docker-registry"));
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
@@ -126,7 +126,7 @@ async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
     admin.prints(&format!("docker image prune -f >/dev/null; {list}"), "localhost:5000/app proffer-test/busybox").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn networks_and_volumes_stay_with_their_first_container() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;

@@ -24,7 +24,7 @@ networks:
     driver: overlay
 "#;
 
-#[tokio::test]
+#[harness::test]
 async fn a_user_builds_and_runs_a_project_on_two_machines() -> Result<()> {
     e2e::require_pool!(Program("micromamba"));
     let plan = PoolPlan { security: Security::Secured, engines: Engines::Joined, plugins: true, ..PoolPlan::default() };

@@ -33,7 +33,7 @@ async fn follow_events(client: &Client) -> Result<Process> {
     client.start("events", &format!("{EVENTS} --since {now}"))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_pool_is_one_engine_and_a_part_of_the_cluster() -> Result<()> {
     e2e::require_pool!();
     let pool = PoolPlan { front: "--wait 10s", ..PoolPlan::default() }.start().await?;
@@ -130,7 +130,7 @@ async fn unknown_requests_get_dockers_errors(pool: &Pool) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_standby_passes_everything_on_and_then_takes_over() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan { agents: 1, ..PoolPlan::default() }.start().await?;
@@ -157,7 +157,7 @@ async fn a_standby_passes_everything_on_and_then_takes_over() -> Result<()> {
     pool.claims_are(&["web"]).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_lost_permission_ends_streams_ports_and_the_socket() -> Result<()> {
     e2e::require_pool!();
     let mut pool = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() }.start().await?;

@@ -5,7 +5,7 @@ use anyhow::Result;
 use e2e::{docker::PoolPlan, external::python::interpreter, require_pool};
 use std::path::Path;
 
-#[tokio::test]
+#[harness::test]
 async fn a_suite_reaches_its_containers_and_the_reaper_cleans_both_agents() -> Result<()> {
     require_pool!();
     let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &file("requirements.txt"))?;

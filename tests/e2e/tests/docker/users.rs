@@ -31,7 +31,7 @@ volumes:
   data:
 "#;
 
-#[tokio::test]
+#[harness::test]
 async fn a_user_runs_a_compose_file_and_reaches_neither_other_users_nor_the_machine() -> Result<()> {
     e2e::require_pool!(Program("/usr/bin/docker-compose"));
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;

@@ -11,7 +11,7 @@ use nix::sys::signal::Signal;
 use proffer_proto::v1::{AgentState, TaskState};
 use std::collections::BTreeSet;
 
-#[tokio::test]
+#[harness::test]
 async fn two_hundred_tasks_run_on_while_their_agent_is_killed_and_started_again() -> Result<()> {
     let mut world = start(Plan::agents(1, "cpus:40;mem:8192")).await?;
     let ids = world.launch_waiting("t", 200).await?;
@@ -29,7 +29,7 @@ async fn two_hundred_tasks_run_on_while_their_agent_is_killed_and_started_again(
     world.ends(&ids).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn tasks_that_start_and_end_while_their_agent_is_killed_again_and_again_run_once() -> Result<()> {
     let mut world = start(Plan::agents(1, "cpus:8;mem:4096")).await?;
     let mut ids = BTreeSet::new();
@@ -45,7 +45,7 @@ async fn tasks_that_start_and_end_while_their_agent_is_killed_again_and_again_ru
     world.ends(&BTreeSet::new()).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_stopped_agent_becomes_unreachable_and_tells_its_tasks_when_it_goes_on() -> Result<()> {
     let mut world = start(plan(1, "cpus:8;mem:4096")).await?;
     let ids = world.launch_waiting("t", 3).await?;
@@ -74,7 +74,7 @@ async fn a_stopped_agent_becomes_unreachable_and_tells_its_tasks_when_it_goes_on
     world.ends(&ids).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn agents_that_vanish_together_are_not_removed_together() -> Result<()> {
     let mut world = start(plan(8, "cpus:1;mem:256")).await?;
     let mut ids = BTreeSet::new();

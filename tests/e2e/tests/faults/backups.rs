@@ -76,7 +76,7 @@ fn shell(site: &ManualCluster, line: &str) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() -> Result<()> {
     let (mut ensemble, site) = (Ensemble::start(1).await?, site()?);
     let zk = |role: &str| ensemble.address(&format!("/{role}"));
@@ -139,7 +139,7 @@ async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() ->
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn copied_directories_are_noticed_although_the_agent_returns_last() -> Result<()> {
     let site = site()?;
     let mut servers = Servers::new(&site, |_| String::new())?;

@@ -21,7 +21,7 @@ struct Clock {
 
 impl Clock {
     fn new() -> Result<Self> {
-        let clock = Self { directory: tempfile::tempdir()? };
+        let clock = Self { directory: harness::directory("files")? };
         clock.set("+0")?;
         Ok(clock)
     }
@@ -52,7 +52,7 @@ impl Clock {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_master_whose_clock_jumps_removes_nothing() -> Result<()> {
     let clock = Clock::new()?;
     let mut plan = plan(2, "cpus:2;mem:512");
@@ -97,7 +97,7 @@ async fn looks_at_its_disk(world: &World) -> Result<()> {
     until("the agent has looked at its disk", || async { (!old.exists()).then_some(()) }).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_whose_clock_jumps_ends_nothing() -> Result<()> {
     let clock = Clock::new()?;
     let mut plan = plan(1, "cpus:4;mem:1024");

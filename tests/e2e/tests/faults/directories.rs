@@ -47,7 +47,7 @@ async fn a_harmed_journal(harm: impl FnOnce(&mut Vec<u8>), aside: &str, said: &s
     world.ends(&BTreeSet::new()).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_journal_with_flipped_bytes_in_its_middle_is_set_aside() -> Result<()> {
     let harm = |bytes: &mut Vec<u8>| {
         let middle = bytes.len() / 2;
@@ -56,12 +56,12 @@ async fn a_journal_with_flipped_bytes_in_its_middle_is_set_aside() -> Result<()>
     a_harmed_journal(harm, "damaged", "journal: damaged: ").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_journal_whose_end_is_missing_is_cut_to_what_is_whole() -> Result<()> {
     a_harmed_journal(|bytes| bytes.truncate(bytes.len() - 5), "torn", "the last record is incomplete").await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_task_whose_sandbox_is_removed_harms_nobody() -> Result<()> {
     let mut world = start(plan(1, "cpus:4;mem:1024")).await?;
     let ids = world.launch_waiting("t", 3).await?;
@@ -83,7 +83,7 @@ async fn a_task_whose_sandbox_is_removed_harms_nobody() -> Result<()> {
     world.ends(&BTreeSet::new()).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_second_agent_in_a_work_directory_is_refused() -> Result<()> {
     let mut world = start(plan(1, "cpus:4;mem:1024")).await?;
     let ids = world.launch_waiting("t", 2).await?;
@@ -93,7 +93,7 @@ async fn a_second_agent_in_a_work_directory_is_refused() -> Result<()> {
     world.ends(&ids).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_in_a_copied_work_directory_is_refused() -> Result<()> {
     let mut world = start(plan(1, "cpus:4;mem:1024")).await?;
     let ids = world.launch_waiting("t", 2).await?;

@@ -22,7 +22,7 @@ struct Yard {
 impl Yard {
     /// An agent with an engine of its own, which has the image.
     async fn start(keeps_containers: bool) -> Result<Self> {
-        let directory = tempfile::tempdir()?;
+        let directory = harness::directory("files")?;
         let engine = Engine::start(directory.path(), keeps_containers).await?;
         image::busybox(&engine.client()?).await?;
         let mut plan = plan(1, "cpus:4;mem:1024");
@@ -64,7 +64,7 @@ impl Yard {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn containers_that_end_with_their_engine_are_reported_failed() -> Result<()> {
     e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
     let mut yard = Yard::start(false).await?;
@@ -77,7 +77,7 @@ async fn containers_that_end_with_their_engine_are_reported_failed() -> Result<(
     yard.ends().await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_works_on_while_its_engine_hangs() -> Result<()> {
     e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
     let mut yard = Yard::start(true).await?;
@@ -95,7 +95,7 @@ async fn an_agent_works_on_while_its_engine_hangs() -> Result<()> {
     yard.ends().await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn containers_that_outlive_their_engine_run_on() -> Result<()> {
     e2e::require!(Root, Mounts, Cgroups, Program("dockerd"));
     let mut yard = Yard::start(true).await?;

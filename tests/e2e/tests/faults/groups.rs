@@ -74,12 +74,12 @@ fn supervised(directory: &Path, groups: &[Group]) -> Result<PathBuf> {
     Ok(program)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn no_task_is_lost_when_the_agents_control_group_is_killed() -> Result<()> {
     e2e::require!(Cgroups);
     let groups: Vec<Group> = TREES.into_iter().filter_map(Group::make).collect();
     ensure!(!groups.is_empty(), "cannot create a cgroup in any of {TREES:?}");
-    let directory = tempfile::tempdir()?;
+    let directory = harness::directory("files")?;
     let binary = Some(supervised(directory.path(), &groups)?);
     let mut world = start(Plan { binary, ..Plan::agents(1, "cpus:8;mem:4096") }).await?;
     let ids = world.launch_waiting("t", 7).await?;

@@ -31,34 +31,34 @@ async fn an_agent_comes_back_after(harm: impl Fn(&Proxy)) -> Result<()> {
     world.ends(&ids).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_comes_back_after_its_link_was_cut() -> Result<()> {
     an_agent_comes_back_after(Proxy::cut).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_comes_back_after_nothing_of_it_reached_the_master() -> Result<()> {
     an_agent_comes_back_after(Proxy::cut_to_server).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_comes_back_after_nothing_of_the_master_reached_it() -> Result<()> {
     an_agent_comes_back_after(Proxy::cut_to_client).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_agent_comes_back_after_its_connections_were_dropped() -> Result<()> {
     an_agent_comes_back_after(Proxy::drop_connections).await
 }
 
 /// What was sent before the cut arrives long after, when the master has given the agent up.
-#[tokio::test]
+#[harness::test]
 async fn an_agent_comes_back_after_its_link_was_held() -> Result<()> {
     an_agent_comes_back_after(|link| link.set(Link { to_server: Way::Held, to_client: Way::Held, dropping: false }))
         .await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn work_is_done_over_slow_links_that_break_again_and_again() -> Result<()> {
     let mut plan = plan(2, "cpus:4;mem:2048");
     plan.proxied = true;

@@ -18,10 +18,10 @@ fn start_on_another_boot(world: &World) -> Result<Process> {
     let arguments = ["--mount", "sh", "-c", &line, "sh", &binary, "agent", "--master", &world.cluster.address];
     let rest = ["--listen", "127.0.0.1:0", "--stop-tasks", "--dir", "agent0", "--resources", "cpus:4;mem:1024"];
     let arguments: Vec<String> = arguments.into_iter().chain(rest).map(str::to_owned).collect();
-    Process::start("agent0", home, Path::new("unshare"), &arguments)
+    Process::start("agent0", home, Path::new("unshare"), &arguments).map(Process::watched)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_ran_before_the_machine_was_started_is_told_as_over() -> Result<()> {
     let mut world = start(plan(1, "cpus:4;mem:1024")).await?;
     let ids = world.launch_waiting("t", 3).await?;

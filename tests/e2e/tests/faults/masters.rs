@@ -11,7 +11,7 @@ use nix::sys::signal::Signal;
 use proffer_proto::v1::{AgentState, TaskState};
 use std::collections::BTreeSet;
 
-#[tokio::test]
+#[harness::test]
 async fn tasks_start_and_end_while_their_master_is_killed_again_and_again() -> Result<()> {
     let mut world = start(Plan::agents(2, "cpus:4;mem:2048")).await?;
     let mut open: BTreeSet<String> = BTreeSet::new();
@@ -29,7 +29,7 @@ async fn tasks_start_and_end_while_their_master_is_killed_again_and_again() -> R
     world.ends(&BTreeSet::new()).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_master_that_stalls_removes_nobody() -> Result<()> {
     let mut world = start(plan(6, "cpus:1;mem:256")).await?;
     let mut ids = BTreeSet::new();

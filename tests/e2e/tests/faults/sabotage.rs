@@ -29,7 +29,7 @@ async fn is_rejected(world: &World, rule: Rule) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn ends_that_are_never_told_are_found() -> Result<()> {
     let mut world = saboteur("DropTailOnReconnect,NeverRetry").await?;
     world.launch_waiting("t", 2).await?;

@@ -13,7 +13,7 @@ use proffer_proto::v1::{FrameworkInfo, SubscribeRequest, TaskState};
 use std::{collections::BTreeSet, time::Duration};
 use tonic::Code;
 
-#[tokio::test]
+#[harness::test]
 async fn a_new_scheduler_gets_every_unacknowledged_update_and_the_old_one_is_refused() -> Result<()> {
     let mut world = start(Plan::agents(1, "cpus:8;mem:4096")).await?;
     let running = world.launch_waiting("t", 3).await?;
@@ -40,7 +40,7 @@ async fn a_new_scheduler_gets_every_unacknowledged_update_and_the_old_one_is_ref
     world.ends(&running).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_launch_whose_answer_is_lost_runs_once() -> Result<()> {
     let mut world = start(Plan::agents(1, "cpus:8;mem:4096")).await?;
     let link = Proxy::start(&world.cluster.address).await?;
@@ -64,7 +64,7 @@ async fn a_launch_whose_answer_is_lost_runs_once() -> Result<()> {
     world.ends(&BTreeSet::new()).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_tasks_of_a_scheduler_that_never_returns_end_and_its_id_stays_dead() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:8;mem:4096").start().await?;
     let mut framework =

@@ -13,9 +13,9 @@ pub(crate) fn replace(path: &Path, source: &Path) -> Result<()> {
     fs::rename(&draft, path).context("put the binary in place")
 }
 
-#[tokio::test]
+#[harness::test]
 async fn tasks_run_on_while_the_binary_is_replaced_and_the_agent_started_from_it() -> Result<()> {
-    let directory = tempfile::tempdir()?;
+    let directory = harness::directory("files")?;
     let installed = directory.path().join("proffer");
     let built = e2e::binary::proffer(e2e::binary::Profile::Dev)?;
     replace(&installed, &built)?;
@@ -46,7 +46,7 @@ fn another() -> SubscribeRequest {
     SubscribeRequest { framework: Some(framework), ..Default::default() }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn changed_resources_and_attributes_are_taken_over_while_tasks_run() -> Result<()> {
     let mut world = start(plan(1, "cpus:1;mem:512")).await?;
     let ids = world.launch_waiting("t", 3).await?;

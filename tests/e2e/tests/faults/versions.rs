@@ -36,19 +36,19 @@ enum Part {
     Agent(usize),
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_new_master_works_with_past_agents_and_executors() -> Result<()> {
     upgrades([Part::Master, Part::Agent(0), Part::Agent(1)]).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_past_master_works_with_new_agents_and_past_executors() -> Result<()> {
     upgrades([Part::Agent(0), Part::Agent(1), Part::Master]).await
 }
 
 /// Upgrades a cluster of the past release step by step. Schedulers of both versions have work done at each step.
 async fn upgrades(parts: [Part; 3]) -> Result<()> {
-    let directory = tempfile::tempdir()?;
+    let directory = harness::directory("files")?;
     let installed = directory.path().join("proffer");
     let versions =
         Versions { past: past_release::proffer(RELEASE)?, today: binary::proffer(binary::Profile::Dev)?, installed };

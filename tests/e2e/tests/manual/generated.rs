@@ -26,7 +26,7 @@ fn the_reference_of_commands_is_up_to_date() -> Result<()> {
 
 #[test]
 fn variables_logins_and_the_terminal_do_not_change_the_reference() -> Result<()> {
-    let home = tempfile::tempdir()?;
+    let home = harness::directory("files")?;
     let logins = home.path().join(".config/proffer/logins");
     fs::create_dir_all(&logins)?;
     let login = format!("token = {:?}\nmaster = \"login.invalid:1\"\nmarathon = \"\"\nbatch = \"\"\n", token("user"));
@@ -43,7 +43,7 @@ fn variables_logins_and_the_terminal_do_not_change_the_reference() -> Result<()>
 
 #[test]
 fn each_visible_command_has_a_man_page() -> Result<()> {
-    let home = tempfile::tempdir()?;
+    let home = harness::directory("files")?;
     let directory = home.path().join("man/man1");
     output(isolated(&["generate", "man"])?.arg(&directory))?;
     let names = fs::read_dir(&directory)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
@@ -68,7 +68,7 @@ fn each_visible_command_has_a_man_page() -> Result<()> {
 
 #[test]
 fn example_configurations_have_every_setting_and_are_accepted() -> Result<()> {
-    let home = tempfile::tempdir()?;
+    let home = harness::directory("files")?;
     let file = home.path().join("settings.toml");
     // The role checks the file's values before it comes to --help, which keeps it from starting. Variables would hide
     // the file's settings.

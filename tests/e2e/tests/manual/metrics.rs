@@ -145,7 +145,7 @@ async fn gather(roles: &AllRoles, front: &str, catalog: &RefCell<Catalog>, excep
     complete.await.with_context(|| catalog.borrow().missing().join(", "))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_reference_of_metrics_is_up_to_date() -> Result<()> {
     let roles = AllRoles::start(1).await?;
     let front = address()?;

@@ -104,18 +104,18 @@ fn entries(object: &Value) -> impl Iterator<Item = (&str, &Value)> {
     object.as_object().into_iter().flatten().map(|(name, value)| (name.as_str(), value))
 }
 
-#[test]
+#[harness::test]
 fn the_reference_of_the_batch_api_is_up_to_date() -> Result<()> {
     let page = markdown(&batch::openapi().into_json(), &["Spec", "JobSummary", "JobDetail"]);
     check_generated("docs/reference/batch-api.md", &page)
 }
 
-#[test]
+#[harness::test]
 fn the_reference_of_the_master_api_is_up_to_date() -> Result<()> {
     check_generated("docs/reference/master-api.md", &markdown(&master::openapi().into_json(), &[]))
 }
 
-#[test]
+#[harness::test]
 fn the_reference_of_the_services_api_is_up_to_date() -> Result<()> {
     let page = markdown(&marathon_lite::openapi().into_json(), &["App", "Pod", "Group"]);
     check_generated("docs/reference/services-api.md", &page)

@@ -18,7 +18,7 @@ fn dependencies() -> Result<String> {
 
 #[test]
 fn the_example_of_a_framework_needs_few_crates() -> Result<()> {
-    let project = tempfile::tempdir()?;
+    let project = harness::directory("files")?;
     let manifest = format!("[package]\nname = 'hello'\nedition = '2024'\n[dependencies]\n{}", dependencies()?);
     fs::write(project.path().join("Cargo.toml"), manifest)?;
     fs::copy(root().join("Cargo.lock"), project.path().join("Cargo.lock"))?;

@@ -66,13 +66,13 @@ async fn use_own_name_server(directory: &Path) -> Result<()> {
 fn start_name_server(cluster: &Cluster) -> Result<Process> {
     let line = format!("dns --dir dns --listen 127.0.0.1:53 --http-port 0 --forward none --master {}", cluster.address);
     let arguments: Vec<String> = line.split(' ').map(str::to_owned).chain(cluster.auth.flags(Role::Observer)).collect();
-    Process::start("dns", cluster.directory.path(), cluster.binary(), &arguments)
+    Process::start("dns", cluster.directory.path(), cluster.binary(), &arguments).map(Process::watched)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_web_application_finds_its_database_on_another_port() -> Result<()> {
     require!(Root, Mounts, NetworkNamespaces, Program("haproxy"), Program("pebble"), Program("psql"));
-    let (_network, work) = (Network::enter()?, tempfile::tempdir()?);
+    let (_network, work) = (Network::enter()?, harness::directory("files")?);
     let work = work.path();
     use_own_name_server(work).await?;
     let mut plan = Plan::agents(1, "cpus:4;mem:2048;disk:1024;ports:[31000-31999]");

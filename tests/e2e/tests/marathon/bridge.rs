@@ -50,7 +50,7 @@ fn configure(directory: &Path, endpoints: &str) -> Result<PathBuf> {
     Ok(file)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn proxies_are_made_from_lines_of_text() -> Result<()> {
     let cluster = agents(2)?.start().await?;
     let directory = cluster.directory.path();
@@ -68,7 +68,7 @@ async fn proxies_are_made_from_lines_of_text() -> Result<()> {
     assert_eq!(told, [("shop_web", front, 2), ("shop_web", back, 2)], "{endpoints}");
     let file = configure(directory, &endpoints)?.display().to_string();
     let _haproxy =
-        Process::start("haproxy", directory, Path::new(HAPROXY), &["-db".to_owned(), "-f".to_owned(), file])?;
+        Process::start("haproxy", directory, Path::new(HAPROXY), &["-db".to_owned(), "-f".to_owned(), file])?.watched();
 
     let instances = marathon.api.tasks("/shop/web").await?;
     let expected: BTreeSet<String> = instances.iter().filter_map(|one| one["id"].as_str().map(str::to_owned)).collect();

@@ -24,7 +24,7 @@ fn counts(all: &BTreeMap<String, usize>) -> Vec<(&str, usize)> {
     all.iter().map(|(name, count)| (name.as_str(), *count)).collect()
 }
 
-#[tokio::test]
+#[harness::test]
 async fn instances_run_where_constraints_want_them() -> Result<()> {
     let services = Services::start(RACKS.len(), |plan| {
         for (flags, (_, rack)) in plan.agents.iter_mut().zip(RACKS) {

@@ -4,7 +4,7 @@ use anyhow::{Context, Result};
 use e2e::{clients::poller::ask, cluster::services::Services, external::image};
 use serde_json::{Value, json};
 
-#[tokio::test]
+#[harness::test]
 async fn a_container_is_reached_through_its_mapped_port() -> Result<()> {
     e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
@@ -54,7 +54,7 @@ async fn a_container_is_reached_through_its_mapped_port() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_containers_of_a_pod_live_and_die_together() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let api = &services.marathon.api;
@@ -104,7 +104,7 @@ async fn the_containers_of_a_pod_live_and_die_together() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_containers_of_a_pod_share_one_network_and_memory() -> Result<()> {
     e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;

@@ -8,7 +8,7 @@ use e2e::{
 use reqwest::{Method, StatusCode};
 use serde_json::{Value, json};
 
-#[tokio::test]
+#[harness::test]
 async fn services_start_in_order_and_change_without_a_gap() -> Result<()> {
     let services = Services::start(2, |_| ()).await?;
     let (api, web) = (&services.marathon.api, &services.web);
@@ -50,7 +50,7 @@ async fn ids(api: &Api, app: &str) -> Result<Vec<String>> {
     Ok(ids)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_a_deployment_changed_is_set_back_and_nothing_else() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let (api, web) = (&services.marathon.api, &services.web);
@@ -90,7 +90,7 @@ async fn what_a_deployment_changed_is_set_back_and_nothing_else() -> Result<()> 
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_first_of_a_new_version_is_looked_at_before_the_rest_follows() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let (api, web) = (&services.marathon.api, &services.web);
@@ -107,7 +107,7 @@ async fn the_first_of_a_new_version_is_looked_at_before_the_rest_follows() -> Re
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_old_stay_until_the_new_are_ready() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let (api, web) = (&services.marathon.api, &services.web);
@@ -135,7 +135,7 @@ async fn the_old_stay_until_the_new_are_ready() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_deployment_goes_on_when_the_master_is_back() -> Result<()> {
     let mut services = Services::start(2, |_| ()).await?;
     let (api, web) = (services.marathon.api.clone(), services.web.clone());

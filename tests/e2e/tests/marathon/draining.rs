@@ -67,7 +67,7 @@ impl Service {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn whoever_ends_an_instance_it_serves_until_load_balancers_have_taken_it_out() -> Result<()> {
     let mut cluster = Plan::agents(1, "cpus:2;mem:512;ports:[31000-31099]").start().await?;
     let home = cluster.directory.path().to_owned();

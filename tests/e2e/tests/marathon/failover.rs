@@ -140,7 +140,7 @@ fn stays_known(answers: &[Value]) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn another_finishes_what_a_lost_leader_began() -> Result<()> {
     let mut ring = Ring::start().await?;
     let (_, standby) = ring.leader().await?;
@@ -151,7 +151,7 @@ async fn another_finishes_what_a_lost_leader_began() -> Result<()> {
     ring.lose_leader("four", Fate::Killed, Moment::Promised).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn events_go_on_where_a_client_left_or_it_is_told_that_they_are_lost() -> Result<()> {
     let mut ring = Ring::start().await?;
     let (leader, api) = ring.leader().await?;

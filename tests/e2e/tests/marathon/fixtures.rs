@@ -116,9 +116,9 @@ async fn send(api: &Api, name: &str, text: &[u8]) -> Result<Option<String>> {
     Ok(Some(format!("{} {outcome}", status.as_u16())))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn published_examples_are_deployed_or_refused_for_a_reason() -> Result<()> {
-    let programs = tempfile::tempdir()?;
+    let programs = harness::directory("files")?;
     let cluster = cluster(programs.path()).await?;
     let marathon = Marathon::start(
         "marathon",

@@ -33,7 +33,7 @@ fn checked(services: &Services, id: &str, check: &Value) -> Value {
     app
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_sick_are_replaced_whoever_asks_them_and_nobody_becomes_unknown() -> Result<()> {
     let mut services = Services::start(1, |_| ()).await?;
     let checks = [
@@ -87,7 +87,7 @@ async fn the_sick_are_replaced_whoever_asks_them_and_nobody_becomes_unknown() ->
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_unreachable_are_replaced_or_waited_for_and_never_there_twice() -> Result<()> {
     let quick = ["--ping-interval", "300ms", "--ping-misses", "5"].map(str::to_owned);
     let mut services = Services::start(2, |plan| plan.master = quick.into()).await?;

@@ -5,7 +5,7 @@ use e2e::{cluster::Plan, external::python::interpreter, roles::marathon::Maratho
 use std::{path::Path, process::Stdio};
 use tokio::process::Command;
 
-#[tokio::test]
+#[harness::test]
 async fn every_call_of_marathons_clients_is_answered_as_they_expect() -> Result<()> {
     let calls = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/marathon/python");
     let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &calls.join("requirements.txt"))?;

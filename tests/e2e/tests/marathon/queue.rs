@@ -27,7 +27,7 @@ fn declined(item: &Value, reason: &str) -> Option<(u64, u64)> {
     Some((count["declined"].as_u64()?, count["processed"].as_u64()?))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_queue_says_why_in_numbers() -> Result<()> {
     let services = Services::start(2, |_| ()).await?;
     let api = &services.marathon.api;
@@ -54,7 +54,7 @@ async fn the_queue_says_why_in_numbers() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_app_on_every_agent_is_explained_and_updated() -> Result<()> {
     let services = Services::start(2, |_| ()).await?;
     let api = &services.marathon.api;
@@ -78,7 +78,7 @@ async fn an_app_on_every_agent_is_explained_and_updated() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_fails_waits_longer_each_time_unless_somebody_knows_better() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let api = &services.marathon.api;
@@ -101,7 +101,7 @@ async fn what_fails_waits_longer_each_time_unless_somebody_knows_better() -> Res
     until("it is tried again", || async { (runs(&file) > 2).then_some(()) }).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_runs_once_runs_to_its_end_and_no_more() -> Result<()> {
     let mut services = Services::start(1, |_| ()).await?;
     let home = services.cluster.directory.path().to_owned();

@@ -40,7 +40,7 @@ async fn race(
     Ok(((winner, answer), lost.into_iter().map(|(_, (_, answer))| answer).collect()))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn of_clients_that_race_for_an_app_one_wins() -> Result<()> {
     let cluster = cluster().await?;
     let marathon =
@@ -64,7 +64,7 @@ async fn of_clients_that_race_for_an_app_one_wins() -> Result<()> {
     api.settles().await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn nothing_changes_while_the_store_is_gone() -> Result<()> {
     let mut ensemble = Ensemble::start(3).await?;
     let cluster = cluster().await?;

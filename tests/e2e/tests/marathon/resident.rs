@@ -5,7 +5,7 @@ use e2e::{cluster::Plan, external::image, roles::marathon::Marathon, wait::until
 use serde_json::json;
 use std::fs;
 
-#[tokio::test]
+#[harness::test]
 async fn an_app_finds_its_data_again_until_it_is_removed() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:2;mem:512;disk:1000;ports:[31000-31099]").start().await?;
     let home = cluster.directory.path();
@@ -49,7 +49,7 @@ async fn an_app_finds_its_data_again_until_it_is_removed() -> Result<()> {
 }
 
 /// Marathon's way to have a volume at a path of its own in a container: it is mounted from the sandbox once more.
-#[tokio::test]
+#[harness::test]
 async fn a_container_finds_its_data_where_it_wants_it() -> Result<()> {
     e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
@@ -75,7 +75,7 @@ async fn a_container_finds_its_data_where_it_wants_it() -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_containers_of_a_pod_share_a_volume_that_survives_a_restart() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:2;mem:512;disk:1000;ports:[31000-31099]").start().await?;
     let home = cluster.directory.path();

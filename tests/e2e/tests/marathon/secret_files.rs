@@ -16,7 +16,7 @@ fn entries(directory: &Path) -> Vec<PathBuf> {
     fs::read_dir(directory).into_iter().flatten().flatten().map(|entry| entry.path()).collect()
 }
 
-#[tokio::test]
+#[harness::test]
 async fn processes_containers_and_pods_get_secrets_as_files_while_they_run() -> Result<()> {
     e2e::require!(Root, Mounts, Docker);
     image::busybox(&image::engine().await?).await?;

@@ -9,7 +9,7 @@ use e2e::{
 use serde_json::{Value, json};
 use std::fs;
 
-#[tokio::test]
+#[harness::test]
 async fn services_run_on_while_marathon_is_killed() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512;ports:[31000-31099]").start().await?;
     let mut marathon =
@@ -28,7 +28,7 @@ async fn services_run_on_while_marathon_is_killed() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_store_that_was_restored_from_a_backup_is_led_again() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512;ports:[31000-31099]").start().await?;
     let home = cluster.directory.path();
@@ -57,7 +57,7 @@ async fn a_store_that_was_restored_from_a_backup_is_led_again() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn apps_get_the_secrets_of_one_directory_and_no_others() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512;ports:[31000-31099]").start().await?;
     let (secrets, seen) = (cluster.directory.path().join("secrets"), cluster.directory.path().join("seen"));
@@ -81,7 +81,7 @@ async fn apps_get_the_secrets_of_one_directory_and_no_others() -> Result<()> {
     marathon.api.shows("it gets none", "/v2/explain/thief", is_missed).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn apps_run_with_the_role_of_their_group() -> Result<()> {
     let cluster = Plan::agents(1, "cpus:2;mem:512;ports:[31000-31099]").start().await?;
     let mut marathon =
@@ -101,7 +101,7 @@ async fn apps_run_with_the_role_of_their_group() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_backup_brings_back_what_was_removed() -> Result<()> {
     let services = Services::start(1, |_| ()).await?;
     let api = &services.marathon.api;

@@ -44,7 +44,7 @@ async fn resolves(server: &str, app: &str) -> Result<()> {
     .await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result<()> {
     let (ensemble, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
     let zk = |path: &str| format!("--zk {} --zk-session-timeout 4s", ensemble.address(path));
@@ -109,7 +109,7 @@ async fn everybody_finds_the_standbys_when_the_first_machine_freezes() -> Result
     site.run("run -- true").await.map(drop)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_frozen_master_is_skipped_and_named() -> Result<()> {
     let (site, frozen, closed) = (ManualCluster::new()?, address()?, address()?);
     let mut other = site.start("other", &format!("master --listen {frozen}"))?;
@@ -130,7 +130,7 @@ async fn a_frozen_master_is_skipped_and_named() -> Result<()> {
     kill(&mut other).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_submission_waits_for_a_restart_and_stored_addresses_lead_to_no_other_cluster() -> Result<()> {
     let (site, listen, elsewhere) = (ManualCluster::new()?, address()?, address()?);
     let mut master = site.start("master", &format!("master --listen {}", site.masters))?;

@@ -21,9 +21,9 @@ fn start(role: &str, listen: &str, home: &Path) -> Result<Process> {
     Process::start(&format!("{role}-{}", listen.len()), home, Path::new("unshare"), &arguments)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn every_role_that_is_elected_advertises_an_address_of_the_network() -> Result<()> {
-    let home = tempfile::tempdir()?;
+    let home = harness::directory("files")?;
     let mut started = Vec::new();
     for role in ["master", "marathon", "batch"] {
         for listen in ["0.0.0.0:7000", "[::]:7000"] {

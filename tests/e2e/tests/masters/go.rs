@@ -69,7 +69,7 @@ impl Sample<'_> {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn the_go_sample_starts_at_a_standby_and_survives_a_failover() -> Result<()> {
     e2e::require!(Program("/usr/bin/go"), Program("/usr/bin/protoc-gen-go"), Program("/usr/bin/protoc-gen-go-grpc"));
     let site = ManualCluster::new()?;

@@ -19,7 +19,7 @@ impl Scheduler for Present {
     fn update(&mut self, _: &mut Context<'_>, _: TaskStatus) {}
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn the_next_scheduler_takes_over_wherever_it_runs() -> Result<()> {
     let cluster = Elected::start(1, 1).await?;
     // The SDK takes the credential of the process. No other test of this program uses that.

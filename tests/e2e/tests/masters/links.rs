@@ -31,29 +31,29 @@ async fn another_leads_after(harm: impl Fn(&Proxy)) -> Result<()> {
     world.ends(&ids).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_leader_that_is_cut_off_from_zookeeper_is_replaced() -> Result<()> {
     another_leads_after(Proxy::cut).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_leader_whose_requests_are_lost_is_replaced() -> Result<()> {
     another_leads_after(Proxy::cut_to_server).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_leader_that_gets_no_answers_is_replaced() -> Result<()> {
     another_leads_after(Proxy::cut_to_client).await
 }
 
 /// What it sent before arrives when its session is long over.
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_leader_whose_requests_are_late_is_replaced() -> Result<()> {
     another_leads_after(|link| link.set(Link { to_server: Way::Held, to_client: Way::Held, dropping: false })).await
 }
 
 /// Nobody else may lead while it has its session, so its agents are unreachable, and back once the link is healed.
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_leader_that_agents_do_not_reach_gets_them_back() -> Result<()> {
     let mut world = World::within(Elected::start_proxied(2, 2).await?).await?;
     let ids = world.launch_waiting("t", 3).await?;

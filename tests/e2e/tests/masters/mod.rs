@@ -20,7 +20,7 @@ use nix::sys::signal::Signal;
 use tokio::process::Command;
 use work::{begin_map, begun, came_right};
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn work_goes_on_while_leaders_are_killed_and_stopped() -> Result<()> {
     let mut cluster = Elected::start(3, 3).await?;
     let evidence = cluster.directory.path().join("evidence");
@@ -43,7 +43,7 @@ async fn work_goes_on_while_leaders_are_killed_and_stopped() -> Result<()> {
     came_right(map, &evidence, 400).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_standby_sends_everybody_to_the_leader() -> Result<()> {
     let mut cluster = Elected::start(2, 1).await?;
     let leader = cluster.leader(&[]).await?;
@@ -68,7 +68,7 @@ async fn a_standby_sends_everybody_to_the_leader() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_leader_that_is_asked_to_end_twice_still_gives_its_place_away() -> Result<()> {
     let mut cluster = Elected::start(1, 0).await?;
     for signal in [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {
@@ -79,7 +79,7 @@ async fn a_leader_that_is_asked_to_end_twice_still_gives_its_place_away() -> Res
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn tasks_run_on_while_no_master_and_no_zookeeper_is_there() -> Result<()> {
     let mut cluster = Elected::start(2, 2).await?;
     let evidence = cluster.directory.path().join("evidence");

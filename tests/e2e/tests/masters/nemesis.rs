@@ -69,7 +69,7 @@ async fn kill_all_masters(cluster: &mut Elected) -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn work_comes_right_whatever_fails() -> Result<()> {
     let mut cluster = Elected::start_proxied(3, 3).await?;
     let evidence = cluster.directory.path().join("evidence");

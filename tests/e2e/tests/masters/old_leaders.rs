@@ -12,7 +12,7 @@ use proffer_proto::v1::TaskState;
 use std::collections::BTreeSet;
 
 /// It wakes up with a launch in its buffers, for an offer that it made itself.
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn what_waits_in_an_old_leader_is_not_launched() -> Result<()> {
     let mut world = World::within(Elected::start(2, 1).await?).await?;
     let ids = world.launch_waiting("before", 2).await?;

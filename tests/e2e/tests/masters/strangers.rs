@@ -18,7 +18,7 @@ fn runs(evidence: &Path) -> Vec<Run> {
     history::read(&std::fs::read_to_string(evidence).unwrap_or_default())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_wiped_zookeeper_kills_nothing() -> Result<()> {
     let mut world = World::within(Elected::start(2, 2).await?).await?;
     let ids = world.launch_waiting("t", 4).await?;
@@ -45,7 +45,7 @@ async fn a_wiped_zookeeper_kills_nothing() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn an_agent_with_a_wrong_path_keeps_its_tasks() -> Result<()> {
     let mut world = World::within(Elected::start(1, 1).await?).await?;
     let ids: BTreeSet<String> = world.launch_waiting("t", 3).await?;
@@ -67,7 +67,7 @@ fn adopt(cluster: &Elected, id: &str) -> Result<Output> {
     command.args(["master", "adopt", id, "--zk", &cluster.address()]).output().context("run master adopt")
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_lost_registry_is_begun_anew_and_takes_in_what_runs() -> Result<()> {
     let mut world = World::within(Elected::start(1, 2).await?).await?;
     let ids = world.launch_waiting("t", 3).await?;
@@ -93,5 +93,6 @@ fn stranger(cluster: &Elected, zk: &str) -> Result<Process> {
     let listen = format!("127.0.0.1:{}", e2e::cluster::free_port()?);
     let arguments = ["master", "--secure", "--dir", "stranger", "--listen", &listen, "--zk", zk].map(str::to_owned);
     Process::start_with("stranger", cluster.home(), cluster.binary(), &arguments, &[logins_below(cluster.home())])
+        .map(Process::watched)
         .context("start another cluster's master")
 }

@@ -46,7 +46,7 @@ async fn output_of_executor(cluster: &Cluster) -> Result<String> {
     until("the executor prints", || async { fs::read_to_string(&file).ok().filter(|text| text.ends_with('\n')) }).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn processes_and_custom_executors_are_told_and_commands_use_it() -> Result<()> {
     for security in [Security::Open, Security::Secured] {
         let cluster = Plan { security, ..Plan::agents(1, "cpus:2;mem:512") }.start().await?;
@@ -64,7 +64,7 @@ async fn processes_and_custom_executors_are_told_and_commands_use_it() -> Result
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn containers_are_told() -> Result<()> {
     e2e::require!(Docker);
     image::busybox(&image::engine().await?).await?;
@@ -75,7 +75,7 @@ async fn containers_are_told() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn new_tasks_are_told_of_new_masters_and_a_new_authority() -> Result<()> {
     let (ensemble, site) = (Ensemble::start(1).await?, ManualCluster::new()?);
     let (election, first, second) = (ensemble.address("/proffer"), &site.masters, address()?);

@@ -1,7 +1,8 @@
 //! Changes that the cluster carries out by itself once they are requested. None of them may lose a request.
 
-use crate::operations::{cluster::Cluster, shell::eventually};
+use crate::operations::cluster::Cluster;
 use anyhow::{Result, ensure};
+use harness::wait::eventually;
 use proffer_client::datetime::now;
 use serde_json::json;
 

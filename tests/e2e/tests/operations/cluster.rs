@@ -6,10 +6,11 @@ use crate::operations::{
     machine::Machine,
     record::Record,
     setup,
-    shell::{Shell, eventually},
+    shell::Shell,
     visitors::{self, Visitors},
 };
 use anyhow::{Context, Result, ensure};
+use harness::wait::eventually;
 use proffer_client::datetime::now;
 use rustls::pki_types::{CertificateDer, pem::PemObject};
 use serde_json::Value;

@@ -1,7 +1,8 @@
 //! Unplanned events. Requests may fail only if the machine carries traffic, and the cluster has to keep working.
 
-use crate::operations::{cluster::Cluster, shell::eventually};
+use crate::operations::cluster::Cluster;
 use anyhow::{Result, ensure};
+use harness::wait::eventually;
 use nix::sys::signal::Signal;
 use proffer_client::datetime::now;
 

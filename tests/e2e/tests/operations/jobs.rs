@@ -2,9 +2,10 @@
 
 use crate::operations::{
     record::{Record, Run},
-    shell::{Shell, eventually},
+    shell::Shell,
 };
 use anyhow::{Context, Result, bail, ensure};
+use harness::wait::eventually;
 use std::{collections::BTreeMap, fs, path::PathBuf};
 
 /// Elements per array. Three run at a time, for three seconds each.

@@ -2,7 +2,7 @@
 //!
 //! The cluster is set up with the manual's commands. Each round performs every kind of operation once, in a seeded
 //! random order. `PROFFER_OPERATIONS_SEED` chooses the seed, and `PROFFER_OPERATIONS_MINUTES` adds rounds until that
-//! time is over. A failed run keeps its directory, with the logs of all machines.
+//! time is over.
 
 mod changes;
 mod cluster;
@@ -146,20 +146,11 @@ async fn run(directory: &Path, seed: u64, duration: Duration) -> Result<()> {
     Ok(())
 }
 
-#[test]
-fn services_and_jobs_stay_safe_through_operations() -> Result<()> {
+#[harness::test]
+async fn services_and_jobs_stay_safe_through_operations() -> Result<()> {
     e2e::require!(Root, NetworkNamespaces, Mounts);
     let seed = setting("PROFFER_OPERATIONS_SEED", 1)?;
     let duration = Duration::from_secs(60 * setting("PROFFER_OPERATIONS_MINUTES", 0)?);
-    let directory = tempfile::Builder::new().prefix("proffer-operations-").tempdir()?;
-    let path = directory.path().to_owned();
-    // The run moves its thread to another network.
-    let thread = std::thread::spawn(move || {
-        tokio::runtime::Builder::new_current_thread()
-            .enable_all()
-            .build()?
-            .block_on(Box::pin(run(&path, seed, duration)))
-    });
-    let result = thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic));
-    result.with_context(|| format!("seed {seed}; the logs are in {}", directory.keep().display()))
+    let directory = harness::directory("operations")?;
+    Box::pin(run(directory.path(), seed, duration)).await.with_context(|| format!("seed {seed}"))
 }

@@ -1,7 +1,8 @@
 //! Operations that an operator plans. None of them may lose a request.
 
-use crate::operations::{cluster::Cluster, machine::Machine, shell::eventually};
+use crate::operations::{cluster::Cluster, machine::Machine};
 use anyhow::{Context, Result, ensure};
+use harness::wait::eventually;
 use proffer_client::datetime::now;
 use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
 

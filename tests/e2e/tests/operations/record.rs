@@ -83,7 +83,7 @@ impl Record {
     }
 }
 
-#[test]
+#[harness::test]
 fn only_a_fault_excuses_failed_requests_and_status_has_to_show_it() {
     let failures = (10..40).map(|second| (second * 1000..second * 1000 + 5, "503".to_owned())).collect();
     let mut record = Record { failures, ..Record::default() };
@@ -95,7 +95,7 @@ fn only_a_fault_excuses_failed_requests_and_status_has_to_show_it() {
     assert!(record.traffic_violations()[0].starts_with("status had no problem"));
 }
 
-#[test]
+#[harness::test]
 fn an_element_runs_again_only_if_its_own_machine_was_disturbed() {
     let record = Record { reruns: vec![(11, 100..200)], ..Record::default() };
     let check = |runs: &[(u8, u64, bool)]| {

@@ -1,10 +1,8 @@
 //! Sets up the cluster with the commands of `docs/cluster.md`.
 
-use crate::operations::{
-    machine::Machine,
-    shell::{Shell, eventually},
-};
+use crate::operations::{machine::Machine, shell::Shell};
 use anyhow::{Context, Result, ensure};
+use harness::wait::eventually;
 use std::collections::BTreeMap;
 
 const PAGE: &str = include_str!("../../../../docs/cluster.md");

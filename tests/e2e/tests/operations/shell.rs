@@ -45,15 +45,3 @@ impl Shell {
         Ok(ran.output)
     }
 }
-
-/// Checks twice a second until the check succeeds. After [`WAIT_TIMEOUT`], it returns the last error.
-pub(crate) async fn eventually<T>(mut check: impl AsyncFnMut() -> Result<T>) -> Result<T> {
-    let (start, mut pace) = (std::time::Instant::now(), crate::operations::pace(500));
-    loop {
-        pace.tick().await;
-        match check().await {
-            Err(_) if start.elapsed() < WAIT_TIMEOUT => {}
-            checked => return checked.with_context(|| format!("still so after {} s", start.elapsed().as_secs())),
-        }
-    }
-}

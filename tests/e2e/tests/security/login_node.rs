@@ -29,7 +29,7 @@ fn start(site: &ManualCluster, name: &str) -> Result<Process> {
     Process::start(name, site.home(), site.binary(), &words(&line))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn unix_users_and_their_jobs_need_no_login() -> Result<()> {
     e2e::require!(Root);
     let cluster = Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Batch], |_| String::new()).await?;

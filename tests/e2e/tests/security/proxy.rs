@@ -106,7 +106,7 @@ impl Visitor<'_> {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn pages_and_streams_work_behind_the_manuals_nginx() -> Result<()> {
     let (zookeeper, port, standby) = (Ensemble::start(1).await?, own_port()?, address()?);
     let base = format!("https://localhost:{port}");
@@ -128,7 +128,7 @@ async fn pages_and_streams_work_behind_the_manuals_nginx() -> Result<()> {
     fs::write(site.home().join("nginx.conf"), configuration(&cluster, &standby, port)?)?;
     site.eventually("server list", |servers| servers.contains(&standby)).await?;
     let arguments = words(&format!("-e stderr -c {}/nginx.conf", site.home().display()));
-    let nginx = Process::start("nginx", site.home(), Path::new("/usr/sbin/nginx"), &arguments)?;
+    let nginx = Process::start("nginx", site.home(), Path::new("/usr/sbin/nginx"), &arguments)?.watched();
     let visitor = Visitor { cluster: &cluster, base: base.clone() };
     visitor.sees("/cluster/", "Largest roles").await.with_context(|| nginx.printed())?;
 

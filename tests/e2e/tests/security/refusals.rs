@@ -23,7 +23,7 @@ async fn recorded(site: &ManualCluster, principal: &str, action: &str, object: &
         .with_context(|| format!("{action} {object}"))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_refusal_names_what_is_enough_and_is_recorded_with_its_object() -> Result<()> {
     let cluster =
         Cluster::start(ManualCluster::new()?, &[Role::Agent, Role::Marathon, Role::Batch], |_| String::new()).await?;

@@ -59,7 +59,7 @@ fn contains(path: &Path, text: &str) -> bool {
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_label_gets_a_certificate_that_outlasts_failures_and_is_renewed() -> Result<()> {
     require!(Program("pebble"), Program("haproxy"));
     let ports = Ports::claim()?;

@@ -18,7 +18,7 @@ use nix::{
 use proffer_proto::v1::TaskState;
 use serde_json::{Value, json};
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn no_request_fails_while_everything_changes() -> Result<()> {
     let mut plan = Plan::agents(2, "cpus:4;mem:1024;ports:[0-0]");
     for (flags, ports) in plan.agents.iter_mut().zip(["31000-31499", "31500-31999"]) {
@@ -94,7 +94,7 @@ async fn no_request_fails_while_everything_changes() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn an_instance_gets_no_request_before_it_is_ready() -> Result<()> {
     let ports = Ports::claim()?;
     let resources = format!("cpus:4;mem:1024;ports:[{}]", ports.range());

@@ -8,7 +8,7 @@ use e2e::{
 };
 use serde_json::json;
 
-#[tokio::test]
+#[harness::test]
 async fn services_are_found_by_their_names() -> Result<()> {
     let ports = e2e::ports::Ports::claim()?;
     let mut plan = Plan::agents(1, &format!("cpus:2;mem:512;ports:[{}]", ports.range()));

@@ -33,7 +33,7 @@ async fn has_draining(balancer: &Balancer, draining: u64) -> Result<()> {
     balancer.shows(&format!("{draining} servers drain"), is_so).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn grpc_and_websockets_work_during_a_rolling_update() -> Result<()> {
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traffic/python");
     let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &scripts.join("requirements.txt"))?;

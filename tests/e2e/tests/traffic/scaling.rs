@@ -26,7 +26,7 @@ async fn runs(api: &Api, app: &str, expected: &[usize]) -> Result<()> {
     api.shows(&format!("{app} has {expected:?} tasks on its agents"), &format!("/v2/apps{app}/tasks"), is_so).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn apps_follow_their_load_and_spread_to_a_new_agent() -> Result<()> {
     let mut plan = Plan::agents(2, "");
     let ports = Ports::claim()?;

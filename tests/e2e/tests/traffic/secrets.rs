@@ -63,7 +63,7 @@ fn leaks(path: &Path) -> Vec<PathBuf> {
     entries.map(|entry| entry.path()).filter(|path| !path.is_symlink()).flat_map(|path| leaks(&path)).collect()
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn no_request_fails_while_a_secret_changes_and_is_rolled_back() -> Result<()> {
     e2e::require!(Root, Mounts);
     let mut services = Services::start(1, |_| {}).await?;

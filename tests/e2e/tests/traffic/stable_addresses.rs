@@ -1,6 +1,6 @@
 //! Stable addresses with `proffer up`, on a machine of a private network.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use e2e::{
     binary::{Profile, proffer},
     external::{
@@ -56,9 +56,9 @@ impl Shell<'_> {
     }
 
     async fn up(&self, prefix: &str) -> Result<Process> {
-        let up = self.start(&format!("exec {prefix} {UP}"))?;
+        let up = self.start(&format!("exec {prefix} {UP}"))?.watched();
         let is_up = until("the cluster is up", async || up.printed().contains("Ctrl-C").then_some(()));
-        is_up.await.with_context(|| up.printed())?;
+        is_up.await?;
         Ok(up)
     }
 
@@ -91,10 +91,10 @@ impl Shell<'_> {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn stable_addresses_serve_processes_and_containers_of_their_machine() -> Result<()> {
     require!(Root, Mounts, NetworkNamespaces, Program("haproxy"), Program("dockerd"), Program("iptables"));
-    let (network, directory) = (Network::enter()?, tempfile::tempdir()?);
+    let (network, directory) = (Network::enter()?, harness::directory("files")?);
     let home = directory.path();
     let _cleanup = KillOnDrop(home.to_owned());
     let (machine, other) = (network.add(1, home).await?, network.add(2, home).await?);
@@ -133,10 +133,10 @@ async fn stable_addresses_serve_processes_and_containers_of_their_machine() -> R
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn stable_addresses_are_on_loopback_without_the_capability() -> Result<()> {
     require!(Root, Mounts, NetworkNamespaces, Program("haproxy"));
-    let (network, directory) = (Network::enter()?, tempfile::tempdir()?);
+    let (network, directory) = (Network::enter()?, harness::directory("files")?);
     let home = directory.path();
     let _cleanup = KillOnDrop(home.to_owned());
     let machine = network.add(1, home).await?;

@@ -9,13 +9,13 @@ use crate::{
 use bollard::{models::ContainerCreateBody, query_parameters::CreateImageOptionsBuilder};
 use executor_core::{Adoption, Exit, Input};
 use futures::TryStreamExt;
+use harness::require;
 use proto_types::{
     FrameworkId, KillPolicy, TaskId, TaskInfo,
     container::{Container, Docker, Network},
     executor_messages::TaskLaunch,
     task::Command,
 };
-use requirements::require;
 use std::{
     path::{Path, PathBuf},
     process,
@@ -130,7 +130,7 @@ impl Drop for Bench {
     }
 }
 
-#[tokio::test]
+#[harness::test]
 async fn what_an_earlier_executor_left_and_nobody_asks_for_is_removed() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -148,7 +148,7 @@ async fn what_an_earlier_executor_left_and_nobody_asks_for_is_removed() {
     assert_eq!(bench.left().await, [of_another_agent]);
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_container_is_found_again_although_its_agent_has_another_id() {
     require!(Docker);
     let bench = Bench::new().await;
@@ -159,7 +159,7 @@ async fn a_container_is_found_again_although_its_agent_has_another_id() {
     assert_eq!(bench.adopt(&containers, &mut incoming, "t").await, expected);
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_container_is_removed_when_the_engine_can_again() {
     require!(Docker);
     let bench = Bench::new().await;

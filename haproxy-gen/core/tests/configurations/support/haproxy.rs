@@ -1,35 +1,28 @@
 //! A HAProxy that runs, and is brought from one model to the next.
 
-use super::wait::until;
 use haproxy_gen_core::{
     apply::{Applied, Batch, Drains, Plan, Running, answers, plan, state_question},
     model::Built,
     render::{Map, Params, Rendered, Renderer},
 };
+use harness::{process::Process, wait::block_until};
 use proto_types::time::Monotonic;
 use std::{
     collections::BTreeMap,
     io::{Read, Write},
     os::unix::net::UnixStream,
     path::Path,
-    process::{Child, Command},
+    process::Command,
     time::Duration,
 };
 
 /// HAProxy with a directory of its own.
 pub(crate) struct Haproxy {
-    process: Child,
+    _process: Process,
     directory: tempfile::TempDir,
     drains: Drains,
     /// What it was started with.
     started: Rendered,
-}
-
-impl Drop for Haproxy {
-    fn drop(&mut self) {
-        let _ = self.process.kill();
-        let _ = self.process.wait();
-    }
 }
 
 fn place(directory: &Path) -> String {
@@ -53,14 +46,14 @@ fn rendered(built: &Built, directory: &Path, port: u16) -> Rendered {
 impl Haproxy {
     /// Starts this version of HAProxy.
     pub(crate) fn start(program: &Path, built: &Built, port: u16) -> Self {
-        let directory = tempfile::tempdir().expect("a directory");
+        let directory = harness::directory("files").expect("a directory");
         let started = rendered(built, directory.path(), port);
         Self::run(program, directory, started)
     }
 
     /// Starts one with these sections, to stand in for an app's instances.
     pub(crate) fn start_as_server(program: &Path, sections: &str) -> Self {
-        let directory = tempfile::tempdir().expect("a directory");
+        let directory = harness::directory("files").expect("a directory");
         let mut started = rendered(&Built::default(), directory.path(), free_port());
         started.config.push_str(sections);
         Self::run(program, directory, started)
@@ -72,10 +65,11 @@ impl Haproxy {
         }
         let file = directory.path().join("haproxy.cfg");
         std::fs::write(&file, &started.config).expect("a file");
-        let process = Command::new(program).arg("-db").arg("-f").arg(file).spawn().expect("HAProxy runs");
-        let haproxy = Self { process, directory, drains: Drains::default(), started };
+        let process = Process::spawn("haproxy", directory.path(), Command::new(program).arg("-db").arg("-f").arg(file))
+            .expect("HAProxy runs");
+        let haproxy = Self { _process: process.watched(), directory, drains: Drains::default(), started };
         let socket = haproxy.directory.path().join("socket");
-        until("HAProxy answers", || UnixStream::connect(&socket).is_ok());
+        block_until("HAProxy answers", || UnixStream::connect(&socket).is_ok());
         haproxy
     }
 
@@ -135,5 +129,5 @@ impl Haproxy {
 
 /// A port that no other test uses.
 pub(crate) fn free_port() -> u16 {
-    super::ports::own_port().expect("a free port")
+    harness::ports::own_port().expect("a free port")
 }

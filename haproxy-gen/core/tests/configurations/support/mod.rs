@@ -1,14 +1,6 @@
 //! What tests of rendered configurations have in common.
-#![allow(dead_code, reason = "each test uses what it needs")]
 
-#[path = "../../../../../tests/e2e/src/external/haproxies.rs"]
-#[expect(unreachable_pub, reason = "tests of other crates use it too")]
-mod haproxies;
 pub(crate) mod haproxy;
-#[path = "../../../../../tests/e2e/src/ports.rs"]
-#[expect(unreachable_pub, clippy::disallowed_types, reason = "tests of other crates use it too")]
-mod ports;
-pub(crate) mod wait;
 
 use haproxy_gen_core::{
     labels::Policy,
@@ -22,7 +14,7 @@ use std::{
     process::Command,
 };
 
-pub(crate) use haproxies::haproxies;
+pub(crate) use harness::haproxies::haproxies;
 
 /// Where certificates lie in golden configurations; for HAProxy the text is replaced by a directory that is there.
 pub(crate) const CERTIFICATES: &str = "/etc/ssl/proffer-test";
@@ -88,7 +80,7 @@ pub(crate) struct CheckResult {
 
 /// The verdicts of all HAProxy versions.
 pub(crate) fn verdicts(rendered: &Rendered) -> Vec<CheckResult> {
-    let directory = tempfile::tempdir().expect("a directory");
+    let directory = harness::directory("files").expect("a directory");
     let place = directory.path().to_str().expect("a plain path").to_owned();
     let put = |name: &str, text: &str| {
         let text = text.replace(CERTIFICATES, &place).replace(MAPS, &place);

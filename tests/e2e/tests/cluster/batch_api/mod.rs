@@ -12,7 +12,7 @@ use tokio::process::Command;
 
 const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance";
 
-#[tokio::test]
+#[harness::test]
 async fn the_batch_api_matches_its_description() -> Result<()> {
     let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/batch_api");
     let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &files.join("requirements.txt"))?;

@@ -23,26 +23,26 @@ struct Limits {
     connections: f64,
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_element_of_a_job_is_cheap() -> Result<()> {
     require!(Strace);
     check(Array::JobSubmit, Limits { processes: 1.2, file_operations: 25.0, connections: 0.4 }).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_element_of_sbatch_is_cheap() -> Result<()> {
     require!(Strace);
     // A fork of the launcher waits for the script.
     check(Array::Sbatch, Limits { processes: 2.3, file_operations: 62.0, connections: 1.6 }).await
 }
 
-#[tokio::test]
+#[harness::test]
 async fn an_input_of_map_is_cheap() -> Result<()> {
     require!(Strace);
     check(Array::Map, Limits { processes: 1.2, file_operations: 36.0, connections: 0.4 }).await
 }
 
-#[test]
+#[harness::test]
 fn the_start_of_the_binary_is_cheap() -> Result<()> {
     require!(Strace);
     let log = tempfile::NamedTempFile::new()?;

@@ -112,7 +112,7 @@ fn name_by_use<'a>(name: &'a str, arguments: &str) -> &'a str {
     if matches!(name, "newfstatat" | "statx") && arguments.split(", ").nth(1) == Some("\"\"") { "fstat" } else { name }
 }
 
-#[test]
+#[harness::test]
 fn calls_are_counted_once_and_those_of_tasks_not_at_all() {
     let counts = Counts::of(
         r#"7     mkdir("/sandbox", 0700 <unfinished ...>

@@ -39,7 +39,7 @@ struct Crawl {
     faults: Vec<String>,
 }
 
-#[tokio::test]
+#[harness::test]
 async fn no_page_has_errors_or_faint_text_or_is_too_wide() -> Result<()> {
     let roles = AllRoles::start(2).await?;
     plant(&roles).await?;

@@ -26,7 +26,7 @@ struct Visit<'a> {
     browser: Browser,
 }
 
-#[tokio::test]
+#[harness::test]
 async fn one_login_is_enough_for_apps_files_terminals_and_jobs() -> Result<()> {
     let services = Services::start(1, |_| {}).await?;
     let _batch = Batch::start_without_links(&services.cluster).await?;

@@ -19,7 +19,7 @@ use std::{fs, path::Path};
 /// An instance's output.
 const REQUEST: &str = "GET /basket 200";
 
-#[tokio::test]
+#[harness::test]
 async fn the_pages_for_the_manual_have_content() -> Result<()> {
     let services = Services::start(3, name_agents).await?;
     let (cluster, batch) = (&services.cluster, Batch::start(&services.cluster).await?);

@@ -18,12 +18,12 @@ use std::{collections::BTreeSet, path::Path, time::Instant};
 /// Instances of the app that the clients ask.
 const INSTANCES: u32 = 4;
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_loaded_cluster_is_upgraded_and_rolled_back_masters_first() -> Result<()> {
     upgrades_and_rolls_back([Role::Masters, Role::Agents, Role::Marathon, Role::Batch, Role::HaproxyGen]).await
 }
 
-#[tokio::test(flavor = "multi_thread")]
+#[harness::test(multi_thread)]
 async fn a_loaded_cluster_is_upgraded_and_rolled_back_masters_last() -> Result<()> {
     upgrades_and_rolls_back([Role::HaproxyGen, Role::Batch, Role::Marathon, Role::Agents, Role::Masters]).await
 }

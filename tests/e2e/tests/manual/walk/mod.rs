@@ -87,7 +87,7 @@ async fn follow(steps: Vec<Step>) -> Result<()> {
     result.and(session.stop().await)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn every_page_can_be_followed() -> Result<()> {
     let mut walks = Vec::new();
     for page in Page::all()? {
@@ -108,7 +108,7 @@ async fn every_page_can_be_followed() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn wrong_exit_codes_are_found() -> Result<()> {
     let mut session = Session::start("").await?;
     session.run(&Line::parse("proffer run -- sh -c 'exit 3'  # exits with 3")).await?;

@@ -38,7 +38,7 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) async fn start(masters: &str) -> Result<Self> {
-        let (home, addresses, service_ports) = (tempfile::tempdir()?, Addresses::choose()?, Ports::claim()?);
+        let (home, addresses, service_ports) = (harness::directory("files")?, Addresses::choose()?, Ports::claim()?);
         for directory in ["bin", "work"] {
             fs::create_dir(home.path().join(directory))?;
         }

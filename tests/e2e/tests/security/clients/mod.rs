@@ -28,7 +28,7 @@ async fn start(roles: &[Role]) -> Result<Cluster> {
     Ok(cluster)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn marathons_clients_log_in() -> Result<()> {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
     let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &tests.join("marathon/python/requirements.txt"))?;
@@ -41,7 +41,7 @@ async fn marathons_clients_log_in() -> Result<()> {
     output(&mut command).await.map(drop)
 }
 
-#[tokio::test]
+#[harness::test]
 async fn prometheus_scrapes_with_a_token() -> Result<()> {
     let roles = [Role::Master, Role::Agent, Role::Marathon, Role::Batch];
     let (cluster, listen) = (start(&roles[1..]).await?, address()?);
@@ -56,7 +56,7 @@ async fn prometheus_scrapes_with_a_token() -> Result<()> {
     let settings = json!({"global": {"scrape_interval": "2s"}, "scrape_configs": [viewer, job("stranger")]});
     fs::write(home.join("prometheus.yml"), settings.to_string())?;
     let flags = format!("--config.file prometheus.yml --storage.tsdb.path samples --web.listen-address {listen}");
-    let prometheus = Process::start("prometheus", home, Path::new("prometheus"), &words(&flags))?;
+    let prometheus = Process::start("prometheus", home, Path::new("prometheus"), &words(&flags))?.watched();
 
     let web = reqwest::Client::builder().no_proxy().tls_certs_only([]).build()?;
     let is_as_expected = |target: &&Value| match target["scrapePool"].as_str() {
@@ -73,7 +73,7 @@ async fn prometheus_scrapes_with_a_token() -> Result<()> {
     settled.map(drop).with_context(|| format!("{last:?}\n{}", prometheus.printed()))
 }
 
-#[tokio::test]
+#[harness::test]
 async fn a_browser_needs_a_token_and_no_certificate() -> Result<()> {
     let cluster = start(&[Role::Marathon]).await?;
     let app = json!({"id": "/shop/web", "cmd": "true", "instances": 0});

@@ -34,7 +34,7 @@ const PROBE: &str = "/usr/bin/python3 -I probe.py";
 /// Runs a program as a Unix user who has nothing to do with the cluster.
 const AS_ANOTHER_USER: &str = "setpriv --reuid 4242 --regid 4242 --clear-groups";
 
-#[tokio::test]
+#[harness::test]
 async fn strangers_tasks_and_other_users_get_nothing_from_any_listener() -> Result<()> {
     e2e::require!(Root, NetworkNamespaces);
     let site = ManualCluster::new()?;

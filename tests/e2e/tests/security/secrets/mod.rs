@@ -31,7 +31,7 @@ const JOB_VARIABLE: &str = "planted-in-a-job";
 /// A user who owns nothing, so that only the directory of users has the name.
 const VIEWER: &str = "idle-onlooker";
 
-#[tokio::test]
+#[harness::test]
 async fn planted_secrets_turn_up_nowhere() -> Result<()> {
     let (ensemble, postgres) =
         tokio::try_join!(Ensemble::start_with(1, "preAllocSize=64"), Postgres::start(DATABASE_PASSWORD))?;
@@ -92,7 +92,8 @@ async fn start(ensemble: &Ensemble, postgres: &Postgres) -> Result<Cluster> {
 async fn serve_file(site: &ManualCluster) -> Result<(Process, String)> {
     let (directory, listen) = (mailbox(site)?, address()?);
     fs::write(directory.join("file"), "content")?;
-    let server = Process::start("httpd", &directory, Path::new("busybox"), &words(&format!("httpd -f -p {listen}")))?;
+    let server =
+        Process::start("httpd", &directory, Path::new("busybox"), &words(&format!("httpd -f -p {listen}")))?.watched();
     until("the web server listens", async || tokio::net::TcpStream::connect(&listen).await.ok()).await?;
     Ok((server, format!("http://joe:{FETCH_PASSWORD}@{listen}/file")))
 }

@@ -67,7 +67,7 @@ fn every_call_of_the_protocol_has_an_entry() -> Result<()> {
     Ok(())
 }
 
-#[tokio::test]
+#[harness::test]
 async fn each_route_admits_those_whom_the_table_names() -> Result<()> {
     let flags = |role| match role {
         Role::Agent => format!("--attributes owner:{OWNER}"),

@@ -63,12 +63,12 @@ impl Server {
         let (address, directory) = (format!("127.0.0.1:{}", own_port()?), home.join(name).display().to_string());
         let own = ["--listen", &address, "--dir", &directory];
         let arguments: Vec<String> = words.iter().chain(&own).map(|&word| word.to_owned()).collect();
-        let process = Process::start(name, home, &installed(home), &arguments)?;
+        let process = Process::start(name, home, &installed(home), &arguments)?.watched();
         Ok(Self { process, name: name.to_owned(), address, arguments })
     }
 
     async fn start_again(&mut self, home: &Path) -> Result<()> {
-        self.process = Process::start(&self.name, home, &installed(home), &self.arguments)?;
+        self.process = Process::start(&self.name, home, &installed(home), &self.arguments)?.watched();
         self.answers().await
     }
 
@@ -109,7 +109,7 @@ impl Running for Installation {
 impl Installation {
     /// Starts all roles from this binary. marathon-lite keeps its state in ZooKeeper, the batch framework in a directory.
     pub(super) async fn start(binary: &Path) -> Result<Self> {
-        let directory = tempfile::Builder::new().prefix("proffer-e2e-").tempdir().context("make a directory")?;
+        let directory = harness::directory("cluster").context("make a directory")?;
         let (home, ensemble) = (directory.path(), Ensemble::start(1).await?);
         let (cleanup, ports) = (KillOnDrop(home.to_owned()), Ports::claim()?);
         let (zk, store) = (ensemble.address("/proffer"), ensemble.address("/marathon"));

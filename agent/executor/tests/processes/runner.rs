@@ -3,23 +3,17 @@
 
 use std::process::ExitCode;
 
-/// A test and its name.
-pub(crate) type Test = (&'static str, fn());
+/// A test's name and body.
+pub(crate) type Test = (&'static str, fn() -> anyhow::Result<()>);
 
 /// Names tests that are asynchronous functions.
 macro_rules! tests {
     ($($name:ident),* $(,)?) => {
-        pub(crate) const TESTS: &[crate::harness::Test] =
-            &[$((stringify!($name), || crate::harness::block_on($name()))),*];
+        pub(crate) const TESTS: &[crate::runner::Test] =
+            &[$((stringify!($name), || harness::body::multi_thread($name()))),*];
     };
 }
 pub(crate) use tests;
-
-/// Runs a test's future on a runtime of its own.
-pub(crate) fn block_on(test: impl Future<Output = ()>) {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build();
-    runtime.expect("a runtime can be made").block_on(test);
-}
 
 /// Options that are followed by a word of their own.
 const WITH_VALUE: [&str; 5] = ["--format", "--test-threads", "--skip", "--color", "--logfile"];
@@ -46,7 +40,7 @@ pub(crate) fn run(arguments: &[&str], tests: &[Test]) -> ExitCode {
             println!("{name}: test");
             continue;
         }
-        let passed = std::panic::catch_unwind(test).is_ok();
+        let passed = std::panic::catch_unwind(|| harness::supervise(env!("CARGO_CRATE_NAME"), name, *test)).is_ok();
         println!("test {name} ... {}", if passed { "ok" } else { "FAILED" });
         failed += u8::from(!passed);
     }

@@ -1,8 +1,7 @@
 //! What a test needs from its machine, such as root or a Docker engine.
 //!
-//! A test names its requirements in its first line, with [`require!`]. If one is missing, the test fails under `.ci/run`.
-//! Elsewhere it ends at once and is reported as skipped. Test runners count it as passed, so `tests/run.sh` lists the
-//! skipped tests after their summary.
+//! A test or one of its helpers names them with [`require!`](crate::require). If one is missing, the test ends at once
+//! and is reported as skipped. Test runners count it as passed, so `tests/run.sh` corrects their count.
 
 use std::{
     env,
@@ -11,37 +10,39 @@ use std::{
     os::unix::fs::MetadataExt,
     path::Path,
     process::{self, Command, Stdio},
-    thread,
 };
 
 /// If this variable is set, a missing requirement fails the test.
 const REQUIRE_ALL: &str = "PROFFER_TEST_REQUIRE_ALL";
+
+/// If this variable is set, every test with a requirement is skipped, so that all machines run the same tests.
+const BASIC: &str = "PROFFER_TEST_BASIC";
 
 /// Names a file that gets one line for each skipped test.
 const SKIP_LIST: &str = "PROFFER_TEST_SKIP_LIST";
 
 const CGROUPS: &str = "/sys/fs/cgroup";
 
-/// Ends the test as skipped, or fails it under `.ci/run`, unless the machine meets every [`Requirement`].
+/// Skips the running test unless the machine meets every [`Requirement`].
 ///
 /// ```no_run
-/// fn a_container_runs_as_another_user() {
-///     requirements::require!(Root, Docker, Program("dockerd"));
+/// fn start_engine() {
+///     harness::require!(Root, Program("dockerd"));
 /// }
 /// ```
 #[macro_export]
 macro_rules! require {
     ($($requirement:ident $(($argument:expr))?),+ $(,)?) => {
-        let requirements = [$($crate::Requirement::$requirement $(($argument))?),+];
-        if $crate::must_skip(::std::any::type_name_of_val(&|| ()), &requirements) {
-            return $crate::TestResult::skipped();
-        }
+        $crate::requirements::require(&[$($crate::requirements::Requirement::$requirement $(($argument))?),+])
     };
 }
 
+/// A skipped test unwinds with this description of what it needs.
+pub(crate) struct Missing(pub(crate) String);
+
 /// Something that not every machine has.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Requirement {
+pub enum Requirement<'a> {
     /// The test runs as root.
     Root,
     /// A Docker engine answers.
@@ -59,10 +60,12 @@ pub enum Requirement {
     /// strace is installed, and the test may attach it to running processes.
     Strace,
     /// A program is installed: a name in `PATH` or `/usr/sbin`, or an absolute path.
-    Program(&'static str),
+    Program(&'a str),
+    /// A file or directory exists, such as a library or a download.
+    File(&'a str),
 }
 
-impl Requirement {
+impl Requirement<'_> {
     fn is_met(self) -> bool {
         let cgroups = Path::new(CGROUPS);
         match self {
@@ -78,6 +81,7 @@ impl Requirement {
             Self::Mounts => succeeds("unshare --mount mount -t tmpfs tmpfs /tmp"),
             Self::NetworkNamespaces => succeeds("unshare --net ip link add one type veth peer name other"),
             Self::Strace => Self::Root.is_met() && succeeds("strace -o /dev/null true"),
+            Self::File(path) => Path::new(path).exists(),
             Self::Program(name) => {
                 let path = env::var_os("PATH").unwrap_or_default();
                 env::split_paths(&path).chain(["/usr/sbin".into()]).any(|directory| directory.join(name).is_file())
@@ -96,6 +100,7 @@ impl Requirement {
             Self::NetworkNamespaces => "permission to create network namespaces".to_owned(),
             Self::Strace => "strace, and permission to trace processes as root".to_owned(),
             Self::Program(name) => format!("the program {name}"),
+            Self::File(path) => path.to_owned(),
         }
     }
 }
@@ -107,7 +112,7 @@ fn succeeds(line: &str) -> bool {
 }
 
 fn can_create_in(tree: &Path) -> bool {
-    let probe = tree.join(format!("proffer-test-{}-{:?}", process::id(), thread::current().id()));
+    let probe = tree.join(format!("proffer-test-{}", process::id()));
     tree.join("cgroup.procs").exists() && fs::create_dir(&probe).is_ok() && fs::remove_dir(&probe).is_ok()
 }
 
@@ -117,70 +122,28 @@ fn has_controller(name: &str) -> bool {
     controllers.split_whitespace().any(|controller| controller == name)
 }
 
-/// Checks the requirements of a test for [`require!`], and reports a skip.
+/// The function behind [`require!`](crate::require).
 ///
 /// # Panics
-/// If a requirement is missing under `.ci/run`.
-#[doc(hidden)]
-#[must_use]
-pub fn must_skip(closure: &str, requirements: &[Requirement]) -> bool {
-    let Some(missing) = requirements.iter().find(|requirement| !requirement.is_met()) else { return false };
-    let message = format!("{} needs {}", closure.trim_end_matches("::{{closure}}"), missing.describe());
+/// If a requirement is missing outside a `#[harness::test]`.
+pub fn require(requirements: &[Requirement<'_>]) {
+    let is_basic = env::var_os(BASIC).is_some();
+    let Some(missing) = requirements.iter().find(|requirement| is_basic || !requirement.is_met()) else { return };
+    assert!(crate::test_directory().is_some(), "this needs {}", missing.describe());
+    std::panic::resume_unwind(Box::new(Missing(missing.describe())));
+}
+
+/// Prints and lists a skipped test, or fails it if no test may be skipped.
+pub(crate) fn report_skip(test: &str, missing: &str) {
+    let message = format!("{test} needs {missing}");
     assert!(env::var_os(REQUIRE_ALL).is_none(), "{message}, and {REQUIRE_ALL} forbids skipping it");
-    // Unlike `eprintln!`, this is not hidden by `cargo test`.
-    io::stderr().write_all(format!("skipped: {message}\n").as_bytes()).expect("report a skipped test");
-    if let Some(list) = env::var_os(SKIP_LIST) {
-        let list = File::options().create(true).append(true).open(list);
-        list.and_then(|mut list| list.write_all(format!("{message}\n").as_bytes())).expect("list a skipped test");
-    }
-    true
-}
-
-/// What a test function returns.
-#[doc(hidden)]
-pub trait TestResult {
-    /// The result of a skipped test.
-    fn skipped() -> Self;
-}
-
-impl TestResult for () {
-    fn skipped() -> Self {}
-}
-
-impl<E> TestResult for Result<(), E> {
-    fn skipped() -> Self {
-        Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Tells a second run of the test to act as a test with a missing requirement.
-    const INNER: &str = "PROFFER_TEST_INNER";
-
-    fn needs_a_missing_program() {
-        require!(Program("sh"), Program("no-such-program"));
-        panic!("the test continued");
-    }
-
-    #[test]
-    fn a_missing_requirement_is_a_listed_skip_or_a_failure() {
-        if env::var_os(INNER).is_some() {
-            return needs_a_missing_program();
+    let written = match env::var_os(SKIP_LIST) {
+        Some(list) => {
+            let list = File::options().create(true).append(true).open(list);
+            list.and_then(|mut list| list.write_all(format!("{message}\n").as_bytes()))
         }
-        let list = env::temp_dir().join(format!("proffer-skipped-{}", process::id()));
-        let mut inner = Command::new(env::current_exe().unwrap());
-        inner.arg("a_missing_requirement").env(INNER, "1").env(SKIP_LIST, &list);
-        let skipped = inner.env_remove(REQUIRE_ALL).output().unwrap();
-        let failed = inner.env(REQUIRE_ALL, "1").output().unwrap();
-        let listed = fs::read_to_string(&list).unwrap();
-        fs::remove_file(list).unwrap();
-
-        let message = "requirements::tests::needs_a_missing_program needs the program no-such-program";
-        assert_eq!(listed, format!("{message}\n"));
-        assert!(skipped.status.success() && String::from_utf8_lossy(&skipped.stderr).contains(message), "{skipped:?}");
-        assert!(!failed.status.success() && String::from_utf8_lossy(&failed.stdout).contains(message), "{failed:?}");
-    }
+        // Unlike `eprintln!`, this is not hidden by `cargo test`.
+        None => io::stderr().write_all(format!("skipped: {message}\n").as_bytes()),
+    };
+    written.expect("report a skipped test");
 }

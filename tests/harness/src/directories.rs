@@ -1,0 +1,24 @@
+//! Temporary directories that a failed test keeps.
+
+use std::{env, io, path::PathBuf};
+use tempfile::{Builder, TempDir};
+
+/// Gives the process of a test its directory.
+pub(crate) const TEST_DIRECTORY: &str = "PROFFER_TEST_DIRECTORY";
+
+/// The directory of the running test. None in a benchmark, or in a test without `#[harness::test]`.
+#[must_use]
+pub fn test_directory() -> Option<PathBuf> {
+    env::var_os(TEST_DIRECTORY).map(PathBuf::from)
+}
+
+/// Creates a directory that stays until the test has passed. Outside a test, it is removed when it is dropped.
+pub fn directory(name: &str) -> io::Result<TempDir> {
+    match test_directory() {
+        // The name is short, because the path of a Unix socket has at most 107 bytes.
+        Some(parent) => {
+            Builder::new().prefix(&format!("{name}-")).rand_bytes(2).disable_cleanup(true).tempdir_in(parent)
+        }
+        None => Builder::new().prefix(&format!("proffer-{name}-")).tempdir(),
+    }
+}
