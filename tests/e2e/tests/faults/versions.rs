@@ -1,4 +1,4 @@
-//! Masters, agents, executors and schedulers of the release of 2026-12-26 work with today's in every combination.
+//! Masters, agents, executors and schedulers of the release of 2026-12-28 work with today's in every combination.
 
 mod rolling;
 
@@ -20,7 +20,7 @@ use std::{
 use tokio::process::Command;
 
 /// The commit of the release.
-const RELEASE: &str = "b906483";
+const RELEASE: &str = "91698004";
 
 /// Both versions, and the file from which masters and agents are started.
 struct Versions {
