@@ -62,7 +62,6 @@ impl Cluster {
             fs::create_dir_all(path)?;
             fs::set_permissions(path, PermissionsExt::from_mode(mode))?;
         }
-        crate::operations::machine::create_network(&user).await?;
         let machines = setup::follow_the_manual(&user).await?;
         let balancer = machines.iter().find(|machine| machine.runs("haproxy-gen")).context("no load balancer")?;
         let mut cluster = Self {

@@ -71,7 +71,7 @@ impl Cluster {
             println!("  {} becomes {address}", machine.address);
             machine.stop("agent").await?;
             machine.set_address(address).await?;
-            machine.start("agent").await?;
+            machine.start("agent")?;
         }
         self.wait_for_recovery().await?;
         self.record.borrow_mut().faults[fault].end = now();

@@ -1,28 +1,21 @@
-//! Machines with their own network, processes, host name and data directories. A bridge in the test's own network
-//! namespace connects them.
+//! A machine with its own data directories, and the servers that start when it boots.
 
 use crate::operations::shell::Shell;
 use anyhow::{Context, Result};
-use e2e::{process::Process, wait::until};
-use nix::{
-    sched::{CloneFlags, unshare},
-    sys::signal::{Signal, kill},
-    unistd::Pid,
+use e2e::process::{
+    Process,
+    machine::{MachinePlan, Network, TEST_HOST},
 };
-use std::{
-    fs,
-    path::{Path, PathBuf},
-};
+use nix::sys::signal::Signal;
+use std::{cell::RefCell, collections::BTreeMap, fs};
 
-/// The user's address, at the bridge.
-const USER: &str = "10.0.0.1";
-
-/// Moves this thread, and all that it starts from now on, to a new network.
-pub(crate) async fn create_network(user: &Shell) -> Result<()> {
-    unshare(CloneFlags::CLONE_NEWNET).context("create a network namespace")?;
-    let bridge = format!("ip link add br0 address 02:00:00:00:00:01 type bridge && ip address add {USER}/24 dev br0");
-    user.run(&format!("ip link set lo up && {bridge} && ip link set br0 up")).await.map(drop)
-}
+const MOUNTS: &str = "
+    mkdir -p var-lib etc-zookeeper certificates
+    mount --bind var-lib /var/lib
+    mount --bind etc-zookeeper /etc/zookeeper
+    mount --bind certificates /etc/ssl/private
+    # No name server is in reach, and waiting for one would slow ZooKeeper down.
+    [ ! -e /etc/resolv.conf ] || mount --bind /dev/null /etc/resolv.conf";
 
 /// A machine. All its processes end when this is dropped.
 pub(crate) struct Machine {
@@ -34,20 +27,19 @@ pub(crate) struct Machine {
     /// The lines that start its servers, by role.
     pub(crate) servers: Vec<(String, String)>,
     pub(crate) has_zookeeper: bool,
-    /// The shell at the bridge.
-    user: Shell,
-    /// The parent of its first process.
-    holder: Option<Process>,
+    network: Network,
+    /// For each role, the `nsenter` that waits outside the machine for the server, and exits with it.
+    running: RefCell<BTreeMap<String, Process>>,
 }
 
 impl Machine {
     /// A machine that is switched off, with its files in a new directory next to the user's.
-    pub(crate) fn new(address: &str, user: &Shell) -> Result<Self> {
+    pub(crate) fn new(address: &str, user: &Shell, network: Network) -> Result<Self> {
         let number = address.strip_prefix("10.0.0.").context("an address outside the network")?.parse()?;
         let shell = Shell { home: user.home.with_file_name(address), ..user.clone() };
         fs::create_dir(&shell.home)?;
-        let (address, user) = (address.to_owned(), user.clone());
-        Ok(Self { number, address, shell, servers: Vec::new(), has_zookeeper: false, user, holder: None })
+        let (address, running) = (address.to_owned(), RefCell::default());
+        Ok(Self { number, address, shell, servers: Vec::new(), has_zookeeper: false, network, running })
     }
 
     pub(crate) fn runs(&self, role: &str) -> bool {
@@ -65,95 +57,57 @@ impl Machine {
 
     /// Switches it on, and starts its servers.
     pub(crate) async fn boot(&mut self) -> Result<()> {
-        let (home, number) = (self.shell.home.clone(), self.number);
-        let flags = "--net --mount --uts --pid --fork --kill-child --mount-proc".split(' ').map(str::to_owned);
-        let init = [self.shell.programs.join("init"), number.to_string().into(), home.clone()];
-        let arguments: Vec<String> = flags.chain(init.map(|word| word.display().to_string())).collect();
-        let holder = self.holder.insert(Process::start("init", &home, Path::new("unshare"), &arguments)?);
-        // Until then, commands could change the real machine.
-        let booted = until("the machine has booted", async || fs::remove_file(home.join("booted")).ok());
-        booted.await.with_context(|| holder.printed())?;
-        let pid = holder.pid();
-        self.shell.machine = Some(pid.as_raw());
-        let peer = format!("peer name eth0 address 02:00:00:00:01:{number:02x} netns {pid}");
-        self.user.run(&format!("ip link add to{number} master br0 up type veth {peer}")).await?;
+        let (name, setup) =
+            (&format!("machine{}", self.number), &format!("{MOUNTS}\necho {} >/run/machine", self.number));
+        let plan = MachinePlan { name, host: self.number, has_own_pids: true, setup };
+        self.shell.machine = Some(self.network.boot(plan, &self.shell.home).await?);
         self.set_address(self.address.clone()).await?;
         if self.has_zookeeper {
             self.shell.run("service zookeeper restart").await?;
         }
         for (role, _) in &self.servers {
-            self.start(role).await?;
+            self.start(role)?;
         }
         Ok(())
     }
 
     pub(crate) async fn set_address(&mut self, address: String) -> Result<()> {
         let steps = [
-            "ip link set eth0 up && ip address flush dev eth0".to_owned(),
-            format!("ip address add {address}/24 dev eth0 && ip route replace default via {USER}"),
+            "ip address flush dev eth0".to_owned(),
+            format!("ip address add {address}/24 dev eth0 && ip route replace default via {TEST_HOST}"),
             format!("echo {address} >/proc/sys/kernel/hostname"),
         ];
         self.address = address;
         self.shell.run(&steps.join(" && ")).await.map(drop)
     }
 
-    pub(crate) async fn start(&self, role: &str) -> Result<()> {
+    pub(crate) fn start(&self, role: &str) -> Result<()> {
         let line = self.line(role).context("no such server")?;
-        self.shell.run(&format!("{line} >>{role}.log 2>&1 & echo $! >/run/{role}.pid")).await.map(drop)
+        let mut command = self.shell.command(&format!("echo $$ >/run/{role}.pid; exec {line}"));
+        let server = Process::spawn(role, &self.shell.home, &mut command)?.watched();
+        self.running.borrow_mut().insert(role.to_owned(), server);
+        Ok(())
     }
 
     /// Sends a server SIGTERM, and waits for its end.
     pub(crate) async fn stop(&self, role: &str) -> Result<()> {
-        let wait = "tail --pid $pid --sleep-interval 0.1 --follow /dev/null";
-        self.shell.run(&format!("pid=$(cat /run/{role}.pid) && kill $pid && {wait}")).await.map(drop)
+        let mut server = self.running.borrow_mut().remove(role).context("the server does not run")?;
+        server.expect_exit();
+        self.shell.run(&format!("kill $(cat /run/{role}.pid)")).await?;
+        server.ended().await.map(drop)
     }
 
-    /// Cuts its power. The link goes first, so that no peer hears that its connections have ended.
     pub(crate) async fn power_off(&mut self) -> Result<()> {
-        self.user.run(&format!("ip link delete to{}", self.number)).await?;
-        let namespace = self.namespace()?;
-        self.kill();
-        until("the machine's processes have ended", async || processes(&namespace).is_empty().then_some(())).await
+        let servers = self.running.take();
+        servers.values().for_each(Process::expect_exit);
+        // The shell keeps its clone, so that a later command fails instead of running on the real machine.
+        self.shell.machine.clone().context("the machine is off")?.power_off().await
     }
 
-    /// Sends all its processes a signal, also those that start meanwhile.
+    /// Stops or continues all its processes.
     pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
-        let (namespace, mut done) = (self.namespace()?, Vec::new());
-        loop {
-            let new: Vec<Pid> = processes(&namespace).into_iter().filter(|pid| !done.contains(pid)).collect();
-            if new.is_empty() {
-                return Ok(());
-            }
-            for pid in new {
-                // It may have ended meanwhile.
-                let _ = kill(pid, signal);
-                done.push(pid);
-            }
-        }
+        self.shell.machine.as_ref().context("the machine is off")?.signal(signal)?;
+        // `nsenter` stops with its child, but does not continue with it.
+        self.running.borrow().values().try_for_each(|server| server.signal(signal))
     }
-
-    fn namespace(&self) -> Result<PathBuf> {
-        let holder = self.holder.as_ref().context("the machine is off")?;
-        Ok(fs::read_link(format!("/proc/{}/ns/pid_for_children", holder.pid()))?)
-    }
-
-    fn kill(&mut self) {
-        if let Some(holder) = self.holder.take() {
-            let _ = holder.signal(Signal::SIGKILL);
-        }
-    }
-}
-
-impl Drop for Machine {
-    fn drop(&mut self) {
-        self.kill();
-    }
-}
-
-/// The living processes of a process namespace.
-fn processes(namespace: &Path) -> Vec<Pid> {
-    let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
-    let inside = entries.filter(|entry| fs::read_link(entry.path().join("ns/pid")).is_ok_and(|own| own == namespace));
-    let pids = inside.filter_map(|entry| entry.file_name().to_str()?.parse().ok()).map(Pid::from_raw);
-    pids.filter(|pid| e2e::process::descendants::is_alive(*pid)).collect()
 }

@@ -83,7 +83,7 @@ impl Cluster {
         for machine in &self.machines {
             if machine.runs(role) {
                 machine.stop(role).await?;
-                machine.start(role).await?;
+                machine.start(role)?;
             } else if role == "zookeeper" && machine.has_zookeeper {
                 machine.shell.run("service zookeeper restart").await?;
                 let serves = "echo srvr | busybox nc 127.0.0.1 2181 | grep Mode";
@@ -115,7 +115,7 @@ impl Cluster {
         let restore = format!("proffer backup restore {} --master-dir /var/lib/proffer/master", file.display());
         first.shell.run(&format!("{restore} {stores}")).await?;
         for (machine, role) in servers {
-            machine.start(role).await?;
+            machine.start(role)?;
         }
         self.wait_for_problem("proffer backup release").await?;
         eventually(async || self.expect_all_servers().await).await?;

@@ -2,7 +2,7 @@
 
 use crate::operations::{machine::Machine, shell::Shell};
 use anyhow::{Context, Result, ensure};
-use harness::wait::eventually;
+use harness::{process::machine::Network, wait::eventually};
 use std::collections::BTreeMap;
 
 const PAGE: &str = include_str!("../../../../docs/cluster.md");
@@ -31,13 +31,13 @@ fn is_shown_by(printed: &str, shown: &str) -> bool {
 
 /// Returns the machines with their servers started, in the order of their addresses.
 pub(crate) async fn follow_the_manual(user: &Shell) -> Result<Vec<Machine>> {
-    let steps = steps();
+    let (network, steps) = (Network::enter()?, steps());
     ensure!(PAGE.contains(&format!("take {} commands", steps.len())), "the manual has {} commands", steps.len());
     let (mut machines, mut printed) = (BTreeMap::new(), Vec::<String>::new());
     let (first, _) = steps[0];
     for (address, line) in steps {
         if !machines.contains_key(address) {
-            machines.entry(address).or_insert(Machine::new(address, user)?).boot().await?;
+            machines.entry(address).or_insert(Machine::new(address, user, network)?).boot().await?;
         }
         let machine = machines.get_mut(address).context("no machine")?;
         if !line.contains(SECRET) {
@@ -49,7 +49,7 @@ pub(crate) async fn follow_the_manual(user: &Shell) -> Result<Vec<Machine>> {
         let pasted = pasted.with_context(|| format!("`{line}` is not among the printed commands {printed:#?}"))?;
         let role = line.split(' ').nth(1).context("no role")?;
         machine.servers.push((role.to_owned(), pasted.clone()));
-        machine.start(role).await?;
+        machine.start(role)?;
         // The first machine is to lead in every role, so that its loss is the worst case.
         let leads = match role {
             "master" => "grep 'You are logged in' master.log".to_owned(),

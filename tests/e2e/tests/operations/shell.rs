@@ -1,9 +1,11 @@
 //! Runs command lines as a person at a machine would type them.
 
 use anyhow::{Context, Result, ensure};
-use e2e::{cluster::manual::CommandOutput, wait::WAIT_TIMEOUT};
-use std::{path::PathBuf, process::Stdio};
-use tokio::process::Command;
+use e2e::{cluster::manual::CommandOutput, process::machine::Machine, wait::WAIT_TIMEOUT};
+use std::{
+    path::PathBuf,
+    process::{Command, Stdio},
+};
 
 /// A shell with a home directory and no settings of Proffer's commands.
 #[derive(Clone)]
@@ -11,28 +13,26 @@ pub(crate) struct Shell {
     pub(crate) home: PathBuf,
     /// The directory with `proffer` and the suite's programs.
     pub(crate) programs: PathBuf,
-    /// The process whose namespaces it enters. None: it stays in the test's network namespace.
-    pub(crate) machine: Option<i32>,
+    /// None: it runs at the bridge, like the test.
+    pub(crate) machine: Option<Machine>,
 }
 
 impl Shell {
-    fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(if self.machine.is_some() { "nsenter" } else { "env" });
-        if let Some(pid) = self.machine {
-            command.args([format!("--target={pid}"), format!("--pid=/proc/{pid}/ns/pid_for_children")]);
-            command.args(["--net", "--mount", "--uts"]);
-        }
-        command.args(["sh", "-c", &format!("cd; {line}")]).env_clear().env("HOME", &self.home);
+    pub(crate) fn command(&self, line: &str) -> Command {
+        let mut command =
+            self.machine.as_ref().map_or_else(|| Command::new("env"), |machine| machine.command(&self.home));
+        command.args(["sh", "-c", line]).current_dir(&self.home).env_clear().env("HOME", &self.home);
         command.env("PATH", format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", self.programs.display()));
         // The engine and the control groups belong to the real machine, and would outlast a lost one.
         command.env("PROFFER_DOCKER_SOCKET", self.home.join("no-engine")).env("PROFFER_AGENT_ISOLATION", "posix");
-        command.stdin(Stdio::null()).kill_on_drop(true);
+        command.stdin(Stdio::null());
         command
     }
 
     /// What a line printed, whether it failed or not.
     pub(crate) async fn attempt(&self, line: &str) -> Result<CommandOutput> {
-        let ended = tokio::time::timeout(2 * WAIT_TIMEOUT, self.command(line).output()).await;
+        let mut command = tokio::process::Command::from(self.command(line));
+        let ended = tokio::time::timeout(2 * WAIT_TIMEOUT, command.kill_on_drop(true).output()).await;
         let ended = ended.with_context(|| format!("`{line}` does not end"))??;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
         Ok(CommandOutput { code: ended.status.code(), output: text(&ended.stdout), errors: text(&ended.stderr) })

@@ -29,6 +29,12 @@ pub fn of_task(sandbox: &Path) -> Vec<Pid> {
     all().iter().filter(|process| told(process)).filter_map(|process| pid(process)).collect()
 }
 
+/// The living processes of a namespace of process ids.
+pub(super) fn in_namespace(namespace: &Path) -> Vec<Pid> {
+    let is_inside = |process: &&PathBuf| fs::read_link(process.join("ns/pid")).is_ok_and(|own| own == namespace);
+    all().iter().filter(is_inside).filter_map(|process| pid(process)).filter(|pid| is_alive(*pid)).collect()
+}
+
 /// Whether there is such a process, and it has not ended.
 #[must_use]
 pub fn is_alive(pid: Pid) -> bool {

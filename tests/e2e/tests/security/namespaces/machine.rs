@@ -1,8 +1,12 @@
-//! Machines that are network namespaces. Each vanishes with its last process.
+//! Runs commands on a machine, and lists its sockets.
 
 use crate::security::support::{entries_below, output, words};
-use anyhow::{Context, Result};
-use e2e::{cluster::manual::ManualCluster, process::Process, wait::until};
+use anyhow::{Context, Result, ensure};
+use e2e::{
+    cluster::manual::ManualCluster,
+    process::{Process, machine},
+    wait::eventually,
+};
 use serde_json::{Value, json};
 use std::{
     fs,
@@ -11,70 +15,48 @@ use std::{
 };
 use tokio::process::Command;
 
-/// A machine with one address besides loopback.
+/// A machine of the site, with the variables of its programs.
 pub(super) struct Machine<'a> {
-    pub(super) address: &'static str,
-    name: &'static str,
     site: &'a ManualCluster,
-    holder: Process,
+    node: machine::Machine,
     environment: Vec<(String, String)>,
 }
 
 impl<'a> Machine<'a> {
     /// Its programs have the site's variables and these.
-    pub(super) async fn new(
-        site: &'a ManualCluster,
-        (name, address): (&'static str, &'static str),
-        variables: &[(&str, String)],
-    ) -> Result<Self> {
-        let arguments = words("--net sleep infinity");
-        let holder = Process::start(&format!("machine-{name}"), site.home(), Path::new("unshare"), &arguments)?;
-        // Until then, commands would configure the network of the real machine.
-        let (own, new) = (fs::read_link("/proc/self/ns/net")?, format!("/proc/{}/ns/net", holder.pid()));
-        until("the namespace exists", async || fs::read_link(&new).ok().filter(|new| *new != own)).await?;
+    pub(super) fn new(site: &'a ManualCluster, node: machine::Machine, variables: &[(&str, String)]) -> Self {
         let mut environment = site.environment();
         environment.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), value.clone())));
-        let machine = Self { address, name, site, holder, environment };
-        machine.run("ip link set lo up").await?;
-        Ok(machine)
-    }
-
-    /// Joins two machines by a pair of veth devices, each named after the machine that it leads to.
-    pub(super) async fn link(&self, other: &Self) -> Result<()> {
-        let (here, there) = (self.name, other.name);
-        self.run(&format!("ip link add to-{there} type veth peer name to-{here} netns {}", other.holder.pid())).await?;
-        for (one, peer) in [(self, other), (other, self)] {
-            one.run(&format!("ip address add {} peer {} dev to-{}", one.address, peer.address, peer.name)).await?;
-            one.run(&format!("ip link set to-{} up", peer.name)).await?;
-        }
-        Ok(())
-    }
-
-    fn arguments(&self, line: &str) -> Vec<String> {
-        words(&format!("--net --target {} {line}", self.holder.pid()))
+        Self { site, node, environment }
     }
 
     /// A command on this machine, to which arguments can be added.
     pub(super) fn command(&self, line: &str) -> Command {
-        let mut command = Command::new("nsenter");
-        command.args(self.arguments(line)).env_clear().envs(self.environment.clone()).current_dir(self.site.home());
+        self.command_in(self.site.home(), line)
+    }
+
+    pub(super) fn command_in(&self, directory: &Path, line: &str) -> Command {
+        let mut command = Command::from(self.node.command(directory));
+        command.args(words(line)).env_clear().envs(self.environment.clone());
         command
     }
 
     pub(super) async fn run(&self, line: &str) -> Result<String> {
-        output(&mut self.command(line)).await.with_context(|| format!("on {}: {line}", self.name))
+        output(&mut self.command(line)).await.with_context(|| format!("on {}: {line}", self.node.name))
     }
 
     /// Runs a command until it succeeds and prints this text.
     pub(super) async fn eventually(&self, line: &str, text: &str) -> Result<()> {
-        match until(line, async || self.run(line).await.ok().filter(|printed| printed.contains(text))).await {
-            Ok(_) => Ok(()),
-            Err(error) => Err(error.context(format!("{:?}", self.run(line).await))),
-        }
+        eventually(async || {
+            let printed = self.run(line).await?;
+            ensure!(printed.contains(text), "{line} prints no {text:?}: {printed}");
+            Ok(())
+        })
+        .await
     }
 
     pub(super) fn start(&self, name: &str, line: &str) -> Result<Process> {
-        Process::start_with(name, self.site.home(), Path::new("nsenter"), &self.arguments(line), &self.environment)
+        self.node.start(name, self.site.home(), Path::new("env"), &words(line), &self.environment).map(Process::watched)
     }
 
     /// All sockets that listen on this machine, as the kernel lists them.
@@ -97,7 +79,7 @@ impl<'a> Machine<'a> {
             let is_it = |file: &PathBuf| fs::symlink_metadata(file).is_ok_and(|found| found.ino() == inode);
             local = entries_below(self.site.home()).into_iter().find(is_it)?.display().to_string();
         }
-        Some(Listener { kind: kind.clone(), local, machine: self.address })
+        Some(Listener { kind: kind.clone(), local, machine: self.node.address.clone() })
     }
 }
 
@@ -108,13 +90,13 @@ pub(super) struct Listener {
     pub(super) kind: String,
     /// Its address and port, its path, or `@` and its abstract name.
     pub(super) local: String,
-    machine: &'static str,
+    machine: String,
 }
 
 impl Listener {
     /// How the probe reaches it from a machine, if it can at all.
     pub(super) fn seen_from(&self, machine: &Machine<'_>) -> Option<Value> {
-        let is_here = machine.address == self.machine;
+        let is_here = machine.node.address == self.machine;
         if self.kind.starts_with("u_") {
             return is_here.then(|| json!({"kind": self.kind, "address": self.local}));
         }

@@ -7,15 +7,18 @@ use crate::security::{
     cluster::Role,
     support::{delivered, files_below, mailbox, output},
 };
-use anyhow::{Context, Result, ensure};
-use e2e::{cluster::manual::ManualCluster, process::Process};
+use anyhow::{Result, ensure};
+use e2e::{
+    cluster::manual::ManualCluster,
+    process::{Process, machine::Network},
+};
 use machine::{Listener, Machine};
 use report::Report;
 use serde_json::json;
 use std::{collections::BTreeSet, fs};
 
-const MASTERS: &str = "10.0.0.1";
-const AGENT: &str = "10.0.0.2";
+const MASTERS: &str = "10.0.0.11";
+const AGENT: &str = "10.0.0.12";
 
 /// The ports of the roles on the masters' machine.
 const PORTS: [u16; 5] = [5050, 8080, 8081, 9092, 8123];
@@ -76,7 +79,7 @@ async fn strangers_tasks_and_other_users_get_nothing_from_any_listener() -> Resu
     Ok(())
 }
 
-/// The masters' machine, the agent's and a stranger's, each linked to the others.
+/// The masters' machine, the agent's and a stranger's.
 async fn machines(site: &ManualCluster) -> Result<[Machine<'_>; 3]> {
     let at = |name: &str| site.home().join(name).display().to_string();
     site.run("slurm link bin").await?;
@@ -99,19 +102,17 @@ async fn machines(site: &ManualCluster) -> Result<[Machine<'_>; 3]> {
         ("PROFFER_AGENT_STOP_TASKS", "true".to_owned()),
         ("PROFFER_DOCKER_SOCKET", at("no-engine")),
     ];
-    let masters = Machine::new(site, ("masters", MASTERS), &variables).await?;
-    let agent = Machine::new(site, ("agent", AGENT), &of_agent).await?;
-    let stranger = Machine::new(site, ("stranger", "10.0.0.3"), &variables).await?;
-    for (one, other) in [(&masters, &agent), (&masters, &stranger), (&agent, &stranger)] {
-        one.link(other).await?;
-    }
+    let network = Network::enter()?;
+    let masters = Machine::new(site, network.add(1, site.home()).await?, &variables);
+    let agent = Machine::new(site, network.add(2, site.home()).await?, &of_agent);
+    let stranger = Machine::new(site, network.add(3, site.home()).await?, &variables);
     Ok([masters, agent, stranger])
 }
 
 /// Returns the processes in the order in which they are to end.
 async fn start_roles(masters: &Machine<'_>, agent: &Machine<'_>) -> Result<Vec<Process>> {
     let mut roles = vec![masters.start("master", &format!("proffer master --listen {MASTERS}:5050 --dir master"))?];
-    masters.eventually("proffer whoami", "administrator").await.with_context(|| roles[0].printed())?;
+    masters.eventually("proffer whoami", "administrator").await?;
     roles.push(agent.start("agent", &masters.run("proffer token create agent").await?)?);
     for (role, flags) in [
         (Role::Marathon, "8080"),
@@ -125,7 +126,7 @@ async fn start_roles(masters: &Machine<'_>, agent: &Machine<'_>) -> Result<Vec<P
         );
     }
     for (line, text) in [("proffer agents", AGENT), ("proffer app list", ""), ("sinfo", AGENT)] {
-        masters.eventually(line, text).await.with_context(|| roles.iter().map(Process::printed).collect::<String>())?;
+        masters.eventually(line, text).await?;
     }
     roles.reverse();
     Ok(roles)
@@ -143,8 +144,8 @@ async fn start_work(site: &ManualCluster, masters: &Machine<'_>) -> Result<()> {
     fs::write(site.home().join("app.json"), app.to_string())?;
     output(masters.command("proffer apply -f app.json").env("PROFFER_TOKEN", &token)).await?;
     let script = "srun true; srun sh -c 'echo second > step; exec sleep 1000'";
-    let mut sbatch = masters.command(&format!("sbatch -J {OWNER} --wrap"));
-    output(sbatch.arg(script).env("PROFFER_TOKEN", &token).current_dir(mailbox(site)?)).await?;
+    let mut sbatch = masters.command_in(&mailbox(site)?, &format!("sbatch -J {OWNER} --wrap"));
+    output(sbatch.arg(script).env("PROFFER_TOKEN", &token)).await?;
     delivered(&mailbox(site)?.join("step")).await?;
     masters.eventually(&format!("curl --silent --max-time 5 http://{MASTERS}:10000/"), GREETING).await?;
     masters.eventually(&format!("dig +short @{MASTERS} leader.proffer"), MASTERS).await
