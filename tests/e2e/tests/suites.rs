@@ -2,6 +2,7 @@
 
 mod certificates;
 mod cluster;
+mod commands;
 mod console;
 mod coordination;
 mod docker;

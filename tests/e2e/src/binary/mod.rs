@@ -39,6 +39,12 @@ pub fn proffer(profile: Profile) -> Result<PathBuf> {
     Ok(built.get_or_init(|| path).clone())
 }
 
+/// The binary for a test that fails by panics.
+#[must_use]
+pub fn program() -> PathBuf {
+    proffer(Profile::Dev).unwrap()
+}
+
 /// The path of a sample framework's binary: beside the one that the environment names, or built as the tests themselves.
 pub fn sample(package: &str) -> Result<PathBuf> {
     let beside = std::env::var_os(BUILT).map(|built| PathBuf::from(built).with_file_name(package));

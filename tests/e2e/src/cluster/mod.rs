@@ -6,6 +6,7 @@ pub mod elected;
 pub mod manual;
 pub mod running;
 pub mod services;
+pub mod up;
 pub mod world;
 
 use crate::{

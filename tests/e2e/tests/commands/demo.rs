@@ -1,7 +1,6 @@
 //! `proffer demo`, the first command of the README.
 
-use crate::service_ports;
-use e2e::ports::Ports;
+use e2e::{binary::program, cluster::up::service_ports, ports::Ports};
 use serde_json::Value;
 use std::{
     fs::{self, Permissions},
@@ -32,10 +31,10 @@ fn the_demo_passes_with_and_without_root_docker_and_haproxy() {
     let has = |parts: &[String]| {
         ["map-docker", "docker-api", "service-traffic"].map(|name| parts.iter().any(|part| part == name))
     };
-    assert_eq!(has(&demo(Command::new(env!("CARGO_BIN_EXE_proffer")), empty.path())), [true; 3]);
+    assert_eq!(has(&demo(Command::new(program()), empty.path())), [true; 3]);
 
     // The build's directory may be closed to other users.
-    fs::copy(env!("CARGO_BIN_EXE_proffer"), home.path().join("proffer")).unwrap();
+    fs::copy(program(), home.path().join("proffer")).unwrap();
     fs::set_permissions(&home, Permissions::from_mode(0o555)).unwrap();
     fs::write(home.path().join("unreadable"), "").unwrap();
     fs::set_permissions(home.path().join("unreadable"), Permissions::from_mode(0o600)).unwrap();

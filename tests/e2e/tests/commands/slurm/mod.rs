@@ -57,8 +57,6 @@ impl Site {
         let ports = Ports::claim().unwrap();
         let resources = format!("cpus:8;mem:16000;ports:[{}]", ports.range());
         let mut plan = Plan { security, ..Plan::agents(3, &resources) };
-        // That of the harness is in a place that other Unix users can reach.
-        plan.binary = matches!(security, Security::Open).then(|| env!("CARGO_BIN_EXE_proffer").into());
         for (number, flags) in (1_usize..).zip(&mut plan.agents) {
             flags.extend(further[number - 1].iter().map(|flag| (*flag).to_owned()));
             flags.push(format!("--hostname=127.0.0.{number}"));

@@ -1,6 +1,7 @@
 //! Services by the commands that people use.
 
-use super::{Cluster, failure};
+use super::failure;
+use e2e::{binary::program, cluster::up::LocalCluster, wait::block_until};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
@@ -13,7 +14,7 @@ use std::{
 
 /// A web server of this binary with a health check, and something that waits for it.
 fn documents(version: &str, instances: u32) -> String {
-    let program = env!("CARGO_BIN_EXE_proffer");
+    let program = program().display().to_string();
     format!(
         "id: /shop/web\nargs: [{program}, demo-service]\ncpus: 0.1\nmem: 16\ninstances: {instances}\n\
          env: {{VERSION: \"{version}\"}}\nhealthChecks: [{{protocol: HTTP, path: /health, intervalSeconds: 1}}]\n\
@@ -23,7 +24,7 @@ fn documents(version: &str, instances: u32) -> String {
 
 #[harness::test]
 fn services_are_as_files_say() {
-    let cluster = Cluster::up(2);
+    let cluster = LocalCluster::up(2);
     let files = harness::directory("files").unwrap();
     let file = files.path().join("shop.yaml");
     let apply = |text: &str, more: &[&str]| {
@@ -57,7 +58,7 @@ fn services_are_as_files_say() {
 
 #[harness::test]
 fn a_deployment_that_fails_says_why_and_is_taken_back() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let said =
         failure(&cluster.proffer(&["app", "add", "/broken", "cmd=exit 3", "cpus=0.1", "mem=16"]).code(1).stdout(""));
     assert!(said.lines().last().unwrap().ends_with("exited with code 3"), "{said}");
@@ -80,7 +81,7 @@ fn a_deployment_that_fails_says_why_and_is_taken_back() {
 
 #[harness::test]
 fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let checks = r#"healthChecks=[{"protocol": "TCP", "intervalSeconds": 1}]"#;
     let said =
         failure(&cluster.proffer(&["app", "add", "/broken", "cmd=exit 3", "cpus=0.1", "mem=16", checks]).code(1));
@@ -94,7 +95,7 @@ fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
 
 #[harness::test]
 fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let mut adding = cluster.start(&["app", "add", "/big", "cmd=sleep 1000", "cpus=1000", "mem=16"]);
     let mut said = BufReader::new(adding.stderr.take().unwrap()).lines();
     assert_eq!(said.next().unwrap().unwrap(), "/big: 0 of 1 running");
@@ -102,11 +103,10 @@ fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
     assert_eq!(adding.wait().unwrap().code(), Some(130));
     assert!(said.any(|line| line.unwrap().contains("continues")));
 
-    let begun = std::time::Instant::now();
     let needs = "its instance is waiting: each instance needs 1000 cpus, but the largest free amount is ";
-    while !cluster.json(&["app", "why", "/big", "--json"])["summary"].as_str().unwrap().starts_with(needs) {
-        assert!(begun.elapsed() < super::PATIENCE, "{}", cluster.json(&["app", "why", "/big", "--json"]));
-    }
+    block_until(needs, || {
+        cluster.json(&["app", "why", "/big", "--json"])["summary"].as_str().unwrap().starts_with(needs)
+    });
     let deployment = cluster.json(&["deployment", "list", "--json"])[0]["id"].as_str().unwrap().to_owned();
     let locked = failure(&cluster.proffer(&["app", "scale", "/big", "2"]).code(1));
     assert!(locked.contains(&deployment) && locked.contains("--force"), "{locked}");
@@ -117,28 +117,23 @@ fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
 
 #[harness::test]
 fn services_are_reached_and_found_by_their_names() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let cmd = "cmd=echo hello > index.html; exec /bin/busybox httpd -f -p 127.0.0.1:$PORT0";
     let add = ["app", "add", "/shop/web", cmd, "cpus=0.1", "mem=16", "labels.HAPROXY_0_VHOST=web.localhost"];
     cluster.proffer(&add).success();
-    let begun = std::time::Instant::now();
     let named = || {
-        let question = ["@127.0.0.1", "-p", &cluster.dns, "+short", "web.shop.marathon.proffer"];
+        let question = ["@127.0.0.1", "-p", &cluster.dns_port(), "+short", "web.shop.marathon.proffer"];
         Command::new("dig").args(question).output().expect("dig").stdout == b"127.0.0.1\n"
     };
-    while !named() {
-        assert!(begun.elapsed() < super::PATIENCE, "it has no name");
-    }
+    block_until("the app has a name", named);
     let answer = || {
-        let mut stream = TcpStream::connect(format!("127.0.0.1:{}", cluster.http)).ok()?;
+        let mut stream = TcpStream::connect(format!("127.0.0.1:{}", cluster.http_port())).ok()?;
         stream.write_all(b"GET / HTTP/1.0\r\nhost: web.localhost\r\n\r\n").ok()?;
         let mut answer = String::new();
         stream.read_to_string(&mut answer).ok()?;
         answer.ends_with("\r\n\r\nhello\n").then_some(())
     };
-    while answer().is_none() {
-        assert!(begun.elapsed() < super::PATIENCE, "HAProxy does not lead there");
-    }
+    block_until("HAProxy leads to the app", || answer().is_some());
     let haproxy = std::fs::read_to_string(cluster.directory.join("haproxy-gen/haproxy.pid")).expect("its process id");
     cluster.down();
     assert!(!std::path::Path::new("/proc").join(haproxy.trim()).exists(), "Ctrl-C ends HAProxy too");

@@ -32,7 +32,6 @@ fn site() -> Site {
     let place = directory.path().display();
     let mut plan =
         Plan { security: Security::Open, ..Plan::agents(2, &format!("cpus:2;mem:4000;ports:[{}]", ports.range())) };
-    plan.binary = Some(env!("CARGO_BIN_EXE_proffer").into());
     for (number, flags) in (1..).zip(&mut plan.agents) {
         flags.push(format!("--hostname=127.0.0.{number}"));
         flags.extend(["prolog", "epilog"].map(|flag| format!("--{flag}={place}/script")));

@@ -1,26 +1,25 @@
 //! The state of the release of 2026-12-23.
 
 use super::{files, unpack};
-use crate::{Cluster, PATIENCE};
+use e2e::{
+    cluster::up::LocalCluster,
+    wait::{WAIT_TIMEOUT, block_for},
+};
 use serde_json::{Value, json};
 use std::{
     io::{Read, Write},
     net::TcpStream,
     path::Path,
-    time::Instant,
 };
 
 /// Asks with `GET` until the answer is as expected.
 fn shows(address: &str, path: &str, is_so: impl Fn(&Value) -> bool) -> Value {
-    let begun = Instant::now();
-    loop {
+    let check = || {
         let answer = get(address, path).unwrap_or(Value::Null);
-        if is_so(&answer) {
-            return answer;
-        }
-        assert!(begun.elapsed() < PATIENCE, "{path}: {answer}");
-        std::thread::sleep(std::time::Duration::from_millis(50));
-    }
+        anyhow::ensure!(is_so(&answer), "{path}: {answer}");
+        Ok(answer)
+    };
+    block_for(WAIT_TIMEOUT, check).unwrap()
 }
 
 fn get(address: &str, path: &str) -> Option<Value> {
@@ -37,7 +36,7 @@ fn the_state_of_the_release_of_2026_12_23_opens() {
     let state = home.path().join("state");
     // By default, jobs and sandboxes are kept for a week after their end.
     let keep = [("PROFFER_BATCH_KEEP", "36500days"), ("PROFFER_AGENT_GC_DELAY", "36500days")];
-    let cluster = Cluster::up_with(2, &["--dir", state.to_str().unwrap()], &keep);
+    let cluster = LocalCluster::up_with(2, &["--dir", state.to_str().unwrap()], &keep);
     services(&cluster.marathon, &state);
     jobs(&cluster);
     roles(&cluster);
@@ -61,7 +60,7 @@ fn services(marathon: &str, state: &Path) {
     assert_eq!(logs.iter().map(|log| log.lines().count()).collect::<Vec<_>>(), [3], "a line for each start: {logs:?}");
 }
 
-fn jobs(cluster: &Cluster) {
+fn jobs(cluster: &LocalCluster) {
     let job = |id: u32| cluster.json(&["job", "show", &id.to_string(), "--json"]);
     assert_eq!(job(1)["state"], "COMPLETED");
     cluster.proffer(&["job", "logs", "1"]).success().stdout("out\n");
@@ -75,7 +74,7 @@ fn jobs(cluster: &Cluster) {
     assert_eq!((&scheduled["state"], &scheduled["spec"]["schedule"]), (&json!("SCHEDULED"), &json!("0 3 * * *")));
 }
 
-fn roles(cluster: &Cluster) {
+fn roles(cluster: &LocalCluster) {
     let roles = cluster.json(&["roles", "--json"]);
     let research = roles.as_array().unwrap().iter().find(|role| role["role"] == "research").expect("the role is there");
     let set = (&research["weight"], &research["limit"], &research["guarantee"]);

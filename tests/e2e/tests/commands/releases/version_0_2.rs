@@ -1,7 +1,7 @@
 //! The state of the release of 2026-12-26, which is a secured cluster.
 
 use super::{files, unpack};
-use crate::{Cluster, wait_until};
+use e2e::{binary::program, cluster::up::LocalCluster, wait::block_until};
 use serde_json::{Value, json};
 use std::{
     path::Path,
@@ -43,7 +43,7 @@ fn opens_at(time: i64) {
         ("FAKETIME", &offset),
         ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
     ];
-    let cluster = Cluster::up_with(1, &["--dir", state.to_str().unwrap()], &environment);
+    let cluster = LocalCluster::up_with(1, &["--dir", state.to_str().unwrap()], &environment);
     apps(&cluster, &state);
     jobs(&cluster, &state);
     roles(&cluster);
@@ -51,23 +51,23 @@ fn opens_at(time: i64) {
     history(&cluster);
 }
 
-fn text(cluster: &Cluster, arguments: &[&str]) -> String {
+fn text(cluster: &LocalCluster, arguments: &[&str]) -> String {
     String::from_utf8(cluster.proffer(arguments).success().get_output().stdout.clone()).unwrap()
 }
 
-fn apps(cluster: &Cluster, state: &Path) {
+fn apps(cluster: &LocalCluster, state: &Path) {
     let app = |id| cluster.json(&["app", "show", id, "--json"]);
-    wait_until("/shop/web is healthy", || app("/shop/web")["tasksHealthy"] == 1);
+    block_until("/shop/web is healthy", || app("/shop/web")["tasksHealthy"] == 1);
     let web = app("/shop/web");
     assert_eq!((&web["instances"], &web["env"]["NAME"]), (&json!(1), &json!("Zoë ✓")), "{web}");
     let logs = || files(&state.join("agent1/volume-files"), "log");
-    wait_until("/db has written its line", || app("/db")["tasksRunning"] == 1 && logs().concat().lines().count() > 1);
+    block_until("/db has written its line", || app("/db")["tasksRunning"] == 1 && logs().concat().lines().count() > 1);
     assert_eq!(logs(), ["start\nstart\n"], "a line for each start");
 }
 
-fn jobs(cluster: &Cluster, state: &Path) {
+fn jobs(cluster: &LocalCluster, state: &Path) {
     let job = |id| cluster.json(&["job", "show", id, "--json"]);
-    wait_until("the batch framework serves", || cluster.proffer(&["job", "list"]).try_success().is_ok());
+    block_until("the batch framework serves", || cluster.proffer(&["job", "list"]).try_success().is_ok());
     let sacct =
         cluster.command(&state.join("bin/sacct")).args(["-nP", "-j1", "-oJobID,JobName,State,Account"]).assert();
     let rows = String::from_utf8(sacct.success().get_output().stdout.clone()).unwrap();
@@ -86,24 +86,24 @@ fn find<'a>(list: &'a Value, field: &str, value: &str) -> &'a Value {
     found.unwrap_or_else(|| panic!("{value} is missing in {list}"))
 }
 
-fn roles(cluster: &Cluster) {
+fn roles(cluster: &LocalCluster) {
     let roles = cluster.json(&["roles", "--json"]);
     let research = find(&roles, "role", "research");
     assert_eq!((&research["weight"], &research["limit"]), (&json!(2.0), &json!("cpus:1.5")));
 }
 
-fn users(cluster: &Cluster, home: &Path) {
+fn users(cluster: &LocalCluster, home: &Path) {
     let users = cluster.json(&["user", "list", "--json"]);
     for (name, permissions) in [("alice", json!(["deploy:/shop", "jobs"])), ("bob", json!(["view"]))] {
         assert_eq!(find(&users, "principal", &format!("user:{name}"))["permissions"], permissions);
-        let mut whoami = cluster.command(Path::new(env!("CARGO_BIN_EXE_proffer")));
+        let mut whoami = cluster.command(&program());
         let token = home.join(format!("{name}.token"));
         let said = whoami.arg("whoami").env("PROFFER_TOKEN_FILE", token).assert().success();
         assert!(String::from_utf8_lossy(&said.get_output().stdout).contains(name), "{said}");
     }
 }
 
-fn history(cluster: &Cluster) {
+fn history(cluster: &LocalCluster) {
     let audit = text(cluster, &["audit", "--json", "--by", "alice", "--since", "9000days"]);
     let entries: Vec<Value> = audit.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     let entries: Vec<Value> =

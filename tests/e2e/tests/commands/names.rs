@@ -1,11 +1,11 @@
 //! Every command with every form of name.
 
-use super::{Cluster, failure, wait_until};
+use super::failure;
 use assert_cmd::assert::Assert;
+use e2e::{binary::program, cluster::up::LocalCluster, wait::block_until};
 use std::{
     io::{BufRead, BufReader, Write},
     net::TcpStream,
-    path::Path,
 };
 
 fn printed(assert: &Assert) -> String {
@@ -18,9 +18,9 @@ fn saying(word: &str) -> String {
 }
 
 /// The id of the running task of this name, and that of its framework.
-fn running(cluster: &Cluster, name: &str) -> (String, String) {
+fn running(cluster: &LocalCluster, name: &str) -> (String, String) {
     let mut found = None;
-    wait_until(name, || {
+    block_until(name, || {
         let tasks = cluster.json(&["tasks", "--json"]);
         let is_meant = |task: &&serde_json::Value| task["name"] == name && task["state"] == "RUNNING";
         found = tasks.as_array().unwrap().iter().find(is_meant).cloned();
@@ -32,9 +32,9 @@ fn running(cluster: &Cluster, name: &str) -> (String, String) {
 
 #[harness::test]
 fn every_command_takes_every_form_of_a_tasks_name() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let apply = |text: &str| {
-        let mut command = cluster.command(Path::new(env!("CARGO_BIN_EXE_proffer")));
+        let mut command = cluster.command(&program());
         command.args(["apply", "-f", "-"]).write_stdin(text).assert().success();
     };
     let small = "cpus: 0.1, mem: 16";
@@ -57,7 +57,7 @@ fn every_command_takes_every_form_of_a_tasks_name() {
     ];
     for (word, _, names) in &table {
         let (first, line) = (names.split(' ').next().unwrap(), format!("{word}\n"));
-        wait_until(word, || printed(&cluster.proffer(&["files", first, "note", "--cat"])) == line);
+        block_until(word, || printed(&cluster.proffer(&["files", first, "note", "--cat"])) == line);
         for name in names.split(' ') {
             let note = format!("{name}:note");
             for command in [
@@ -78,11 +78,11 @@ fn every_command_takes_every_form_of_a_tasks_name() {
     // Their frameworks replace killed tasks.
     cluster.proffer(&["job", "cancel", "train"]).success();
     cluster.proffer(&["group", "rm", "/shop", "--force"]).success();
-    wait_until("all have ended", || cluster.json(&["tasks", "--active", "--json"]) == serde_json::json!([]));
+    block_until("all have ended", || cluster.json(&["tasks", "--active", "--json"]) == serde_json::json!([]));
     for (_, mention, names) in &table {
         for name in names.split(' ') {
             assert!(failure(&cluster.proffer(&["kill", name]).success()).contains("has already ended"), "{name}");
-            wait_until(name, || {
+            block_until(name, || {
                 let events = printed(&cluster.proffer(&["history", name, "--kind", "task_ended"]).success());
                 events.contains(mention)
             });
@@ -96,15 +96,10 @@ fn every_command_takes_every_form_of_a_tasks_name() {
 
 #[harness::test]
 fn every_command_takes_every_form_of_an_agents_name() {
-    let cluster = Cluster::up(1);
-    let home = harness::directory("files").unwrap();
-    let (directory, resources) = (home.path().to_str().unwrap(), "cpus:1;mem:64");
-    let mut agent = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"));
-    agent.args(["agent", "--master", &cluster.address, "--listen", "127.0.0.1:0", "--dir", directory]);
-    agent.args(["--hostname", "node1.lab.test", "--resources", resources]);
-    let agent = Stopped(agent.env("PROFFER_DOCKER_SOCKET", "/no/such/engine").spawn().unwrap());
+    let cluster = LocalCluster::up(1);
+    let agent = cluster.add_agent("node1.lab.test", &["--resources", "cpus:1;mem:64"]);
     let mut id = None;
-    wait_until("the agent has joined", || {
+    block_until("the agent has joined", || {
         let agents = cluster.json(&["agents", "--json"]);
         let joined = agents.as_array().unwrap().iter().find(|agent| agent["hostname"] == "node1.lab.test");
         id = joined.map(|agent| agent["id"].as_str().unwrap().to_owned());
@@ -146,28 +141,18 @@ fn every_command_takes_every_form_of_an_agents_name() {
     cluster.down();
 }
 
-/// A process that is killed when it is dropped.
-struct Stopped(std::process::Child);
-
-impl Drop for Stopped {
-    fn drop(&mut self) {
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
 #[harness::test]
 fn logs_follow_all_instances_through_a_deployment() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let fields = ["cmd=echo $WORD; exec sleep 600", "env.WORD=old", "cpus=0.1", "mem=16", "instances=2"];
     cluster.proffer(&[&["app", "add", "/shop/web"][..], &fields].concat()).success();
-    wait_until("both have printed", || {
+    block_until("both have printed", || {
         printed(&cluster.proffer(&["logs", "/shop/web"])).matches(" | old\n").count() == 2
     });
     assert!(failure(&cluster.proffer(&["kill", "/shop/web"]).code(1)).contains("has 2 running tasks: name one of"));
 
-    let mut following = Stopped(cluster.start(&["logs", "-f", "/shop/web"]));
-    let mut lines = BufReader::new(following.0.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let mut following = cluster.start(&["logs", "-f", "/shop/web"]);
+    let mut lines = BufReader::new(following.stdout.take().unwrap()).lines().map(Result::unwrap);
     let mut expect_two = |word: &str| {
         let [one, other] = [(); 2].map(|()| lines.next().expect("it keeps following"));
         let is_right = |line: &str| line.starts_with("shop_web.") && line.ends_with(&format!(" | {word}"));
@@ -178,6 +163,6 @@ fn logs_follow_all_instances_through_a_deployment() {
     expect_two("new");
     cluster.proffer(&["app", "rm", "/shop/web"]).success();
     assert_eq!(lines.next(), None);
-    assert!(following.0.wait().unwrap().success());
+    assert!(following.wait().unwrap().success());
     cluster.down();
 }

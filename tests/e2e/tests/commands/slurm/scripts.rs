@@ -7,7 +7,7 @@ use super::Site;
 use std::path::{Path, PathBuf};
 
 fn file(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/slurm").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/commands/slurm").join(name)
 }
 
 fn check(name: &str) {

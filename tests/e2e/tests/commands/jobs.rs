@@ -1,14 +1,12 @@
 //! Batch jobs by the commands that people use.
 
-use super::{Cluster, failure, wait_until};
-use nix::{
-    sys::signal::{Signal, kill},
-    unistd::Pid,
-};
+use super::failure;
+use e2e::{cluster::up::LocalCluster, wait::block_until};
+use nix::sys::signal::{Signal, kill};
 use std::{collections::BTreeMap, fs, os::unix::fs::PermissionsExt, path::Path};
 
 /// Submits a job; its number.
-fn submit(cluster: &Cluster, arguments: &[&str]) -> String {
+fn submit(cluster: &LocalCluster, arguments: &[&str]) -> String {
     let assert = cluster.proffer(&[&["job", "submit"], arguments].concat()).success();
     String::from_utf8_lossy(&assert.get_output().stdout).trim().to_owned()
 }
@@ -23,7 +21,7 @@ fn script(directory: &Path, text: &str) -> String {
 
 #[harness::test]
 fn jobs_are_submitted_followed_and_ended() {
-    let cluster = Cluster::up(2);
+    let cluster = LocalCluster::up(2);
     let first = submit(&cluster, &["-c", "0.1", "--array", "1-3", "--", "sh", "-c", "echo $PROFFER_ARRAY_TASK_ID"]);
     assert_eq!(first, "1");
     cluster.proffer(&["job", "wait", &first]).success();
@@ -48,19 +46,19 @@ fn jobs_are_submitted_followed_and_ended() {
     let sleeping = submit(&cluster, &["-c", "0.1", "--job-name", "nap", "--", "sleep", "600"]);
     let large = submit(&cluster, &["-c", "100000", "--", "true"]);
     let running = |id: &str| cluster.json(&["job", "show", id, "--json"])["runs"][0]["state"] == "RUNNING";
-    wait_until("it runs", || running(&sleeping));
+    block_until("it runs", || running(&sleeping));
     let list = cluster.json(&["job", "list", "--json"]);
     let names: Vec<&str> = list.as_array().unwrap().iter().map(|job| job["name"].as_str().unwrap()).collect();
     assert_eq!(names, ["nap", "true"]);
     let why = cluster.json(&["job", "show", &large, "--json"])["why"].as_str().unwrap().to_owned();
     assert!(why.starts_with("waiting for an agent with 100000 cpus and 512 MiB of memory free: "), "{why}");
     assert!(why.ends_with(", so it will never start"), "{why}");
-    wait_until("the list says so too", || cluster.json(&["job", "list", "--json"])[1]["why"] == why);
+    block_until("the list says so too", || cluster.json(&["job", "list", "--json"])[1]["why"] == why);
     let cancel = cluster.proffer(&["job", "cancel", &sleeping, &large]).success();
     let said = String::from_utf8_lossy(&cancel.get_output().stderr);
     assert!(said.contains(&format!("job {sleeping} is cancelled\n")), "{said}");
     cluster.proffer(&["job", "wait", &sleeping]).code(1);
-    wait_until("nothing runs", || cluster.json(&["tasks", "--active", "--json"]).as_array().unwrap().is_empty());
+    block_until("nothing runs", || cluster.json(&["tasks", "--active", "--json"]).as_array().unwrap().is_empty());
 
     let said =
         failure(&cluster.proffer(&["job", "submit", "--cpus-per-task", "0", "--mem", "0", "--", "true"]).code(2));
@@ -71,7 +69,7 @@ fn jobs_are_submitted_followed_and_ended() {
 
 #[harness::test]
 fn scripts_say_what_they_need() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let directory = harness::directory("files").unwrap();
     let output = directory.path().join("out/%x-%j");
     let text = format!(
@@ -114,7 +112,7 @@ mpi.MPI_Finalize()
 
 #[harness::test]
 fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
-    let cluster = Cluster::up(2);
+    let cluster = LocalCluster::up(2);
     let directory = harness::directory("files").unwrap();
     // All agents are this machine, whose own processes MPICH would start without asking anybody. Open MPI refuses to run
     // as root unless it is told twice.
@@ -144,7 +142,7 @@ fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
 
 #[harness::test]
 fn logs_prints_the_file_that_a_job_writes_to_or_fails() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let directory = harness::directory("files").unwrap();
     let (place, line) = (directory.path().display().to_string(), "echo out $PROFFER_PROCID; echo error >&2");
     let run = |options: &[&str]| submit(&cluster, &[options, &["-W", "-c", "0.1", "--", "sh", "-c", line]].concat());
@@ -166,7 +164,7 @@ fn logs_prints_the_file_that_a_job_writes_to_or_fails() {
 
 #[harness::test]
 fn a_script_starts_steps_on_all_its_agents() {
-    let cluster = Cluster::up(2);
+    let cluster = LocalCluster::up(2);
     let directory = harness::directory("files").unwrap();
     let line = "#!/bin/sh\nproffer=$PROFFER_PROGRAM\n\
                 \"$proffer\" job step echo 'step $PROFFER_PROCID of $PROFFER_NTASKS on $PROFFER_HOSTNAME' | sort\n";
@@ -181,34 +179,15 @@ fn a_script_starts_steps_on_all_its_agents() {
     cluster.down();
 }
 
-/// An agent beside those of the cluster. It ends when this is dropped.
-struct Agent(std::process::Child);
-
-impl Agent {
-    fn start(cluster: &Cluster, directory: &Path, name: &str, gpus: &str) -> Self {
-        let home = directory.join(name).display().to_string();
-        let resources = "cpus:1;mem:1024;ports:[20900-20999]";
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"));
-        command.args(["agent", "--master", &cluster.address, "--listen", "127.0.0.1:0", "--stop-tasks"]);
-        command.args(["--dir", &home, "--hostname", name, "--resources", resources, "--gpu-devices", gpus]);
-        Self(command.stderr(std::process::Stdio::null()).spawn().unwrap())
-    }
-}
-
-impl Drop for Agent {
-    fn drop(&mut self) {
-        let _ = kill(Pid::from_raw(self.0.id().cast_signed()), Signal::SIGTERM);
-        let _ = self.0.wait();
-    }
-}
-
 #[harness::test]
 fn tasks_on_several_agents_have_gpus_of_their_own() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let directory = harness::directory("files").unwrap();
     let agents = [("127.0.0.2", "GPU-a,GPU-b"), ("127.0.0.3", "GPU-c,GPU-d")];
-    let _agents = agents.map(|(name, gpus)| Agent::start(&cluster, directory.path(), name, gpus));
-    wait_until("all agents are there", || cluster.json(&["agents", "--json"]).as_array().unwrap().len() == 3);
+    let resources = "cpus:1;mem:1024;ports:[20900-20999]";
+    let _agents =
+        agents.map(|(name, gpus)| cluster.add_agent(name, &["--resources", resources, "--gpu-devices", gpus]));
+    block_until("all agents are there", || cluster.json(&["agents", "--json"]).as_array().unwrap().len() == 3);
     let text = "#!/bin/sh\n\"$PROFFER_PROGRAM\" job step echo 'step $CUDA_VISIBLE_DEVICES' | sort\n\
                 mpirun.mpich sh -c 'echo \"mpi $CUDA_VISIBLE_DEVICES\"' | sort\n";
     let path = script(directory.path(), text);
@@ -230,17 +209,17 @@ fn tasks_on_several_agents_have_gpus_of_their_own() {
 
 #[harness::test]
 fn the_death_of_the_framework_loses_no_job_and_runs_none_twice() {
-    let cluster = Cluster::up(2);
+    let cluster = LocalCluster::up(2);
     let directory = harness::directory("files").unwrap();
     let book = directory.path().join("book");
     let line = format!("echo $PROFFER_ARRAY_TASK_ID >>{}; sleep 0.2", book.display());
     let id = submit(&cluster, &["-c", "0.1", "--array", "1-60%10", "--", "sh", "-c", &line]);
     let lines = || fs::read_to_string(&book).unwrap_or_default().lines().count();
     for done in [5, 25, 45] {
-        wait_until("some have begun", || lines() >= done);
-        kill(process(&cluster, "batch"), Signal::SIGKILL).unwrap();
+        block_until("some have begun", || lines() >= done);
+        kill(cluster.process("batch"), Signal::SIGKILL).unwrap();
     }
-    wait_until("it answers again", || {
+    block_until("it answers again", || {
         let assert = cluster.proffer(&["job", "list"]);
         assert.get_output().status.success()
     });
@@ -251,21 +230,4 @@ fn the_death_of_the_framework_loses_no_job_and_runs_none_twice() {
     }
     assert_eq!((counts.len(), counts.values().copied().max()), (60, Some(1)), "{counts:?}");
     cluster.down();
-}
-
-/// The process of a role of this cluster.
-fn process(cluster: &Cluster, role: &str) -> Pid {
-    let home = cluster.directory.join(role).display().to_string();
-    let is_it = |pid: &i32| {
-        let command = fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-        command.contains(&format!("\0{role}\0--listen\0")) && command.contains(&home)
-    };
-    let mut found = None;
-    // It is started again a moment after its death.
-    wait_until("it runs", || {
-        let pids = fs::read_dir("/proc").unwrap().filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-        found = pids.into_iter().find(is_it);
-        found.is_some()
-    });
-    Pid::from_raw(found.unwrap())
 }

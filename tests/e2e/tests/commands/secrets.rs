@@ -1,16 +1,17 @@
 //! Jobs with stored secrets, and a canary that a new value starts.
 
-use super::{Cluster, failure, wait_until};
+use super::failure;
+use e2e::{binary::program, cluster::up::LocalCluster, wait::block_until};
 use serde_json::json;
 use std::fs;
 
-fn printed(cluster: &Cluster, arguments: &[&str]) -> String {
+fn printed(cluster: &LocalCluster, arguments: &[&str]) -> String {
     String::from_utf8_lossy(&cluster.proffer(arguments).success().get_output().stdout).trim().to_owned()
 }
 
 #[harness::test]
 fn a_job_keeps_its_version_of_a_secret_and_a_canary_waits_for_promotion() {
-    let (cluster, directory) = (Cluster::up(1), harness::directory("files").unwrap());
+    let (cluster, directory) = (LocalCluster::up(1), harness::directory("files").unwrap());
     let write = |name: &str, text: &str| {
         fs::write(directory.path().join(name), text).unwrap();
         directory.path().join(name).display().to_string()
@@ -36,7 +37,7 @@ fn a_job_keeps_its_version_of_a_secret_and_a_canary_waits_for_promotion() {
     assert!(shown.contains("secret:/shop/pw@1") && !shown.contains("-value"), "{shown}");
 
     // A job of Slurm's kind gets the variable, and does not pass it on to a job that it submits.
-    let (program, place) = (env!("CARGO_BIN_EXE_proffer"), directory.path().display());
+    let (program, place) = (program().display().to_string(), directory.path().display());
     let script = format!(
         "#!/bin/sh\n#SBATCH --mem=256 --chdir={place} --output=out\necho $PW\n\
          {program} job submit --hold {} 2>/dev/null\n",
@@ -49,7 +50,7 @@ fn a_job_keeps_its_version_of_a_secret_and_a_canary_waits_for_promotion() {
     assert!(shown.contains("\"PATH\"") && !shown.contains("-value"), "{shown}");
 
     let hint = format!("proffer deployment promote {id}");
-    wait_until("the canary waits", || printed(&cluster, &["why", "/shop/web"]).contains(&hint));
+    block_until("the canary waits", || printed(&cluster, &["why", "/shop/web"]).contains(&hint));
     let said = failure(&cluster.proffer(&["deployment", "wait", &id, "--timeout", "2s"]).code(1));
     assert!(said.contains(&hint), "{said}");
     printed(&cluster, &["deployment", "promote", &id]);

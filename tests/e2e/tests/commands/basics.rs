@@ -1,184 +1,25 @@
-//! A whole cluster by the commands that people use.
+//! `proffer up`, `run` and `map`, and the commands for tasks and agents.
 
-mod demo;
-mod jobs;
-mod map;
-mod names;
-mod placement;
-mod releases;
-mod secrets;
-mod services;
-mod slurm;
-
+use super::failure;
 use assert_cmd::Command;
-use e2e::ports::{Ports, own_port};
+use e2e::{
+    binary::program,
+    cluster::up::{FREE_PORTS, LocalCluster},
+    ports::own_port,
+    wait::{WAIT_TIMEOUT, block_until},
+};
 use nix::{
     sys::signal::{Signal, kill},
     unistd::Pid,
 };
 use std::{
     io::{BufRead, BufReader},
-    path::{Path, PathBuf},
-    process::{Child, Stdio},
-    time::{Duration, Instant},
+    process::Stdio,
 };
-
-/// How long anything may take; far more than it does.
-const PATIENCE: Duration = Duration::from_secs(60);
-
-/// What `proffer up` is told so that several do not meet.
-const FREE_PORTS: [&str; 8] = ["--marathon-port", "0", "--batch-port", "0", "--http-port", "0", "--dns-port", "0"];
-
-/// Variables that give marathon-lite service ports of its own, because HAProxy would share them with another test's.
-fn service_ports(ports: &Ports) -> [(&'static str, String); 2] {
-    let (first, last) = (ports.all().start.to_string(), (ports.all().end - 1).to_string());
-    [("PROFFER_MARATHON_LOCAL_PORT_MIN", first), ("PROFFER_MARATHON_LOCAL_PORT_MAX", last)]
-}
-
-/// `proffer up`, asked to end when it is dropped.
-struct Cluster {
-    child: Child,
-    address: String,
-    marathon: String,
-    batch: String,
-    /// The ports of HAProxy and of the name server.
-    http: String,
-    dns: String,
-    directory: PathBuf,
-    /// Variables of the cluster that its clients get too.
-    environment: Vec<(String, String)>,
-    /// For tasks and for services.
-    _ports: [Ports; 2],
-}
-
-impl Cluster {
-    fn up(agents: u32) -> Self {
-        Self::up_with(agents, &[], &[])
-    }
-
-    fn up_with(agents: u32, flags: &[&str], environment: &[(&str, &str)]) -> Self {
-        let ports = [Ports::claim().unwrap(), Ports::claim().unwrap()];
-        let port = own_port().unwrap();
-        let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
-            .args(["up", "--port", &port.to_string(), "--agents", &agents.to_string()])
-            .args(FREE_PORTS)
-            .args(["--task-ports", &ports[0].range()])
-            .envs(service_ports(&ports[1]))
-            .args(flags)
-            .envs(environment.iter().copied())
-            .env("PROFFER_DOCKER_SOCKET", "/no/such/engine")
-            .stdout(Stdio::piped())
-            .spawn()
-            .unwrap();
-        let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
-        let first = lines.next().expect("the cluster comes up").unwrap();
-        let directory = first.rsplit(' ').next().unwrap().into();
-        let mut address_of = |role: &str| {
-            let address = lines.by_ref().find_map(|line| {
-                let line = line.unwrap();
-                line.trim().strip_prefix(role).map(|address| address.trim().replace("http://", ""))
-            });
-            address.unwrap_or_else(|| panic!("it says where {role} is"))
-        };
-        let (marathon, batch) = (address_of("marathon"), address_of("batch"));
-        let mut port_behind = |words: &str| {
-            let port = lines.by_ref().find_map(|line| {
-                let line = line.unwrap();
-                let (_, rest) = line.split_once(words)?;
-                Some(rest.chars().take_while(char::is_ascii_digit).collect())
-            });
-            port.unwrap_or_else(|| panic!("it says {words}"))
-        };
-        let (http, dns) = (port_behind("services  http://NAME.localhost:"), port_behind("dig @127.0.0.1 -p "));
-        assert!(lines.any(|line| line.unwrap().starts_with("Ctrl-C")), "it says how it ends");
-        let environment = environment.iter().map(|&(name, value)| (name.to_owned(), value.to_owned())).collect();
-        Self {
-            child,
-            address: format!("127.0.0.1:{port}"),
-            marathon,
-            batch,
-            http,
-            dns,
-            directory,
-            environment,
-            _ports: ports,
-        }
-    }
-
-    fn proffer(&self, arguments: &[&str]) -> assert_cmd::assert::Assert {
-        self.command(Path::new(env!("CARGO_BIN_EXE_proffer"))).args(arguments).assert()
-    }
-
-    /// A client of this cluster.
-    fn command(&self, program: &Path) -> Command {
-        let mut command = Command::new(program);
-        command.env("PROFFER_MASTER", &self.address).env("PROFFER_MARATHON", &self.marathon);
-        command.env("PROFFER_BATCH", &self.batch).envs(self.environment.clone()).timeout(PATIENCE);
-        command
-    }
-
-    fn start(&self, arguments: &[&str]) -> Child {
-        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"));
-        command.env("PROFFER_MASTER", &self.address).env("PROFFER_MARATHON", &self.marathon).args(arguments);
-        command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
-    }
-
-    /// The master's process.
-    fn master(&self) -> Pid {
-        let entries = std::fs::read_dir("/proc").unwrap();
-        let mut pids = entries.filter_map(|entry| entry.ok()?.file_name().to_str()?.parse().ok());
-        let is_master = |pid: &i32| {
-            let command = std::fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default();
-            command.contains(&format!("\0master\0--listen\0{}\0", self.address))
-        };
-        Pid::from_raw(pids.find(is_master).expect("the master runs"))
-    }
-
-    fn json(&self, arguments: &[&str]) -> serde_json::Value {
-        let assert = self.proffer(arguments).success();
-        serde_json::from_slice(&assert.get_output().stdout).unwrap()
-    }
-
-    fn interrupt(&self) {
-        kill(Pid::from_raw(self.child.id().cast_signed()), Signal::SIGINT).unwrap();
-    }
-
-    /// Ends it; nothing may be left.
-    fn down(mut self) {
-        self.interrupt();
-        assert!(self.child.wait().unwrap().success());
-        assert!(!self.directory.exists(), "{} is left", self.directory.display());
-        let directory = self.directory.display().to_string();
-        let left: Vec<String> = std::fs::read_dir("/proc")
-            .unwrap()
-            .filter_map(|entry| std::fs::read(entry.ok()?.path().join("environ")).ok())
-            .map(|environment| String::from_utf8_lossy(&environment).into_owned())
-            .filter(|environment| environment.contains(&directory))
-            .collect();
-        assert!(left.is_empty(), "processes of the cluster are left");
-    }
-}
-
-impl Drop for Cluster {
-    fn drop(&mut self) {
-        if matches!(self.child.try_wait(), Ok(None)) {
-            self.interrupt();
-            let _ = self.child.wait();
-        }
-    }
-}
-
-fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
-    let begun = Instant::now();
-    while !is_so() {
-        assert!(begun.elapsed() < PATIENCE, "it was waited in vain until {what}");
-        std::thread::sleep(Duration::from_millis(50));
-    }
-}
 
 #[harness::test]
 fn addresses_of_other_servers_are_noticed() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let (master, marathon) = (cluster.address.as_str(), cluster.marathon.as_str());
     for (command, said) in [
         (["agents", "--master", marathon].as_slice(), "the server at this address is not a master"),
@@ -194,7 +35,7 @@ fn addresses_of_other_servers_are_noticed() {
 
 #[harness::test]
 fn a_command_runs_and_its_exit_code_is_the_commands() {
-    let cluster = Cluster::up(2);
+    let cluster = LocalCluster::up(2);
     cluster.proffer(&["run", "--", "echo", "hello"]).success().stdout("hello\n").stderr("");
     cluster.proffer(&["run", "--shell", "--", "echo $NAME >&2; exit 7"]).code(7).stdout("");
     let assert = cluster.proffer(&["run", "--env", "NAME=x y", "--shell", "--", "echo $NAME >&2"]).success();
@@ -228,8 +69,8 @@ fn a_command_runs_and_its_exit_code_is_the_commands() {
 
 #[harness::test]
 fn a_running_task_is_found_and_killed() {
-    let cluster = Cluster::up(1);
-    let mut running = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
+    let cluster = LocalCluster::up(1);
+    let mut running = std::process::Command::new(program())
         .env("PROFFER_MASTER", &cluster.address)
         .args(["run", "--name", "sleeper", "--", "sh", "-c", "echo ready; exec sleep 600"])
         .stdout(Stdio::piped())
@@ -247,7 +88,7 @@ fn a_running_task_is_found_and_killed() {
 
 #[harness::test]
 fn a_request_to_end_kills_what_was_run() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     for signal in [Signal::SIGINT, Signal::SIGTERM, Signal::SIGHUP] {
         let mut running = cluster.start(&["run", "--", "sh", "-c", "echo ready; exec sleep 600"]);
         let mut lines = BufReader::new(running.stdout.take().unwrap()).lines();
@@ -261,7 +102,7 @@ fn a_request_to_end_kills_what_was_run() {
 
 #[harness::test]
 fn what_nobody_reads_ends() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let mut running = cluster.start(&["run", "--", "yes"]);
     let mut lines = BufReader::new(running.stdout.take().unwrap()).lines();
     assert_eq!(lines.next().unwrap().unwrap(), "y");
@@ -273,7 +114,7 @@ fn what_nobody_reads_ends() {
 
 #[harness::test]
 fn all_output_arrives_also_what_was_put_aside_meanwhile() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     // More than one file of output may hold; then the task goes on after its output was moved.
     let script = "seq 1 1000000; seq 1 10 >&2; sleep 2; seq 1000001 1000010";
     let expected: String = (1..=1_000_010).map(|number| format!("{number}\n")).collect();
@@ -292,23 +133,23 @@ fn all_output_arrives_also_what_was_put_aside_meanwhile() {
 
 #[harness::test]
 fn tasks_that_are_over_are_known_after_another_master_leads() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     cluster.proffer(&["run", "--name", "broken", "--shell", "--", "echo last words; exit 7"]).code(7);
     let mut watching = cluster.start(&["agents", "--watch", "--json"]);
     let mut lists = BufReader::new(watching.stdout.take().unwrap()).lines();
     lists.next().unwrap().unwrap();
-    kill(cluster.master(), Signal::SIGKILL).unwrap();
+    kill(cluster.process("master"), Signal::SIGKILL).unwrap();
     lists.next().expect("another master answers").unwrap();
     watching.kill().unwrap();
     watching.wait().unwrap();
     // That list may still have been the old master's.
     let status = || String::from_utf8_lossy(&cluster.proffer(&["status"]).get_output().stdout).into_owned();
-    wait_until("another master leads", || status().contains("epoch 2"));
-    wait_until("the agent is back", || cluster.json(&["agents", "--json"])[0]["state"] == "CONNECTED");
+    block_until("another master leads", || status().contains("epoch 2"));
+    block_until("the agent is back", || cluster.json(&["agents", "--json"])[0]["state"] == "CONNECTED");
     cluster.proffer(&["logs", "broken"]).success().stdout("last words\n");
     // The history may know the task before its agent is back.
     let listed = || cluster.json(&["tasks", "--json"]).as_array()?.iter().find(|task| task["id"] == "broken").cloned();
-    wait_until("it is listed", || listed().is_some());
+    block_until("it is listed", || listed().is_some());
     let broken = listed().unwrap();
     assert_eq!((&broken["state"], &broken["exit_code"]), (&"FAILED".into(), &7.into()));
     let why = cluster.json(&["why", "broken", "--json"]);
@@ -319,11 +160,11 @@ fn tasks_that_are_over_are_known_after_another_master_leads() {
 
 #[harness::test]
 fn a_watched_list_comes_back_with_the_master() {
-    let cluster = Cluster::up(1);
+    let cluster = LocalCluster::up(1);
     let mut watching = cluster.start(&["agents", "--watch", "--json"]);
     let mut lists = BufReader::new(watching.stdout.take().unwrap()).lines();
     lists.next().unwrap().unwrap();
-    kill(cluster.master(), Signal::SIGKILL).unwrap();
+    kill(cluster.process("master"), Signal::SIGKILL).unwrap();
     let mut said = BufReader::new(watching.stderr.take().unwrap()).lines();
     assert!(said.next().unwrap().unwrap().contains("lost the connection to the master"));
     lists.next().expect("the list is shown again").unwrap();
@@ -336,7 +177,7 @@ fn a_watched_list_comes_back_with_the_master() {
 fn a_cluster_whose_welcome_nobody_reads_leaves_nothing() {
     let port = own_port().unwrap();
     let temporary = harness::directory("files").unwrap();
-    let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
+    let mut child = std::process::Command::new(program())
         .args(["up", "--port", &port.to_string()])
         .args(FREE_PORTS)
         .env("TMPDIR", temporary.path())
@@ -351,7 +192,7 @@ fn a_cluster_whose_welcome_nobody_reads_leaves_nothing() {
 
 #[harness::test]
 fn map_gathers_outputs_in_order_and_lists_failures() {
-    let cluster = Cluster::up(2);
+    let cluster = LocalCluster::up(2);
     let inputs: Vec<String> = (0..50).map(|number| number.to_string()).collect();
     let mut arguments = vec!["map", "--cpus", "0.1", "--", "echo", "<{}>", ":::"];
     arguments.extend(inputs.iter().map(String::as_str));
@@ -366,10 +207,10 @@ fn map_gathers_outputs_in_order_and_lists_failures() {
     assert!(text.contains("1 of 3 inputs failed"), "{text}");
 
     // A terminal gets control characters as symbols.
-    let line = format!(r"'{}' map -- printf '\033[2J%s' ::: x", env!("CARGO_BIN_EXE_proffer"));
+    let line = format!(r"'{}' map -- printf '\033[2J%s' ::: x", program().display());
     let mut terminal = Command::new("script");
     terminal.env("PROFFER_MASTER", &cluster.address).args(["-qec", line.as_str(), "/dev/null"]);
-    let assert = terminal.timeout(PATIENCE).assert().success();
+    let assert = terminal.timeout(WAIT_TIMEOUT).assert().success();
     let text = String::from_utf8_lossy(&assert.get_output().stdout).into_owned();
     assert!(text.contains("␛[2Jx"), "{text}");
     cluster.down();
@@ -377,8 +218,8 @@ fn map_gathers_outputs_in_order_and_lists_failures() {
 
 #[harness::test]
 fn what_cannot_run_is_explained_and_a_second_cluster_refused() {
-    let cluster = Cluster::up(1);
-    let mut waiting = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
+    let cluster = LocalCluster::up(1);
+    let mut waiting = std::process::Command::new(program())
         .env("PROFFER_MASTER", &cluster.address)
         .args(["run", "--cpus", "100000", "--", "true"])
         .stderr(Stdio::piped())
@@ -404,7 +245,7 @@ fn what_cannot_run_is_explained_and_a_second_cluster_refused() {
 fn a_cluster_that_is_interrupted_early_leaves_nothing() {
     let port = own_port().unwrap();
     let temporary = harness::directory("files").unwrap();
-    let mut child = std::process::Command::new(env!("CARGO_BIN_EXE_proffer"))
+    let mut child = std::process::Command::new(program())
         .args(["up", "--port", &port.to_string()])
         .args(FREE_PORTS)
         .env("TMPDIR", temporary.path())
@@ -427,14 +268,9 @@ fn a_cluster_that_is_interrupted_early_leaves_nothing() {
     assert!(std::fs::read_dir(temporary.path()).unwrap().next().is_none(), "something is left");
 }
 
-/// What a failed command says.
-fn failure(assert: &assert_cmd::assert::Assert) -> String {
-    String::from_utf8_lossy(&assert.get_output().stderr).into_owned()
-}
-
 #[harness::test]
 fn agents_are_taken_out_of_use_and_given_back() {
-    let cluster = Cluster::up(2);
+    let cluster = LocalCluster::up(2);
     let agents = |key: &str| -> Vec<String> {
         let agents = cluster.json(&["agents", "--json"]);
         agents.as_array().unwrap().iter().map(|agent| agent[key].as_str().unwrap().to_owned()).collect()
@@ -445,10 +281,7 @@ fn agents_are_taken_out_of_use_and_given_back() {
     cluster.proffer(&["agent", "drain", &ids[0]]).success();
     cluster.proffer(&["agent", "deactivate", &ids[1]]).success();
     let becomes = |duties: [&str; 2]| {
-        let begun = std::time::Instant::now();
-        while agents("duty") != duties {
-            assert!(begun.elapsed() < PATIENCE, "{:?} do not become {duties:?}", agents("duty"));
-        }
+        block_until(&format!("the agents are {duties:?}"), || agents("duty") == duties);
     };
     becomes(["DRAINED", "DEACTIVATED"]);
     let assert = cluster.proffer(&["agents"]).success();

@@ -17,7 +17,7 @@ fn unpack(date: &str, agents: &[&str]) -> TempDir {
     let home = harness::directory("files").unwrap();
     // Tasks of other Unix users must reach their sandboxes.
     fs::set_permissions(&home, Permissions::from_mode(0o711)).unwrap();
-    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../tests/fixtures/releases/{date}/up-state.tgz"));
+    let stored = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("../fixtures/releases/{date}/up-state.tgz"));
     assert!(Command::new("tar").arg("-xzf").arg(stored).arg("-C").arg(home.path()).status().unwrap().success());
     for agent in agents {
         // An agent refuses a copied work directory.

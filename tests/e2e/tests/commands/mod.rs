@@ -1,0 +1,19 @@
+//! A whole cluster by the commands that people use.
+
+mod basics;
+mod demo;
+mod jobs;
+mod map;
+mod names;
+mod placement;
+mod releases;
+mod secrets;
+mod services;
+mod slurm;
+
+use assert_cmd::assert::Assert;
+
+/// What a failed command says.
+fn failure(assert: &Assert) -> String {
+    String::from_utf8_lossy(&assert.get_output().stderr).into_owned()
+}
