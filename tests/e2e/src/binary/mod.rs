@@ -3,7 +3,9 @@
 pub mod past_release;
 
 use anyhow::{Context, Result, bail};
+use nix::unistd::Uid;
 use std::{
+    fs,
     path::PathBuf,
     process::{Command, Stdio},
     sync::OnceLock,
@@ -57,14 +59,17 @@ pub fn sample(package: &str) -> Result<PathBuf> {
 fn build(package: &str, profile: Profile) -> Result<PathBuf> {
     let cargo = std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into());
     let mut command = Command::new(cargo);
-    // Built together with the main binary, a sample has its dependencies from it.
-    command
-        .args(["build", "--package", "proffer", "--package", package, "--message-format", "json-render-diagnostics"])
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
-        .stderr(Stdio::inherit());
+    command.args(["build", "--locked", "--quiet", "--message-format", "json-render-diagnostics"]);
+    command.current_dir(env!("CARGO_MANIFEST_DIR")).stderr(Stdio::inherit());
+    // Cargo sets these for the running program. Some build scripts watch them, and would build everything again.
+    let is_of_package = |name: &str| name.starts_with("CARGO_PKG_") || name.starts_with("CARGO_MANIFEST_");
+    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_str().is_some_and(is_of_package)) {
+        command.env_remove(name);
+    }
     match profile {
-        Profile::Dev => command.args(["--features", "proffer/sabotage"]),
-        Profile::Release => command.arg("--release"),
+        // With a test among the targets, the libraries get the same features as in `cargo test --workspace`.
+        Profile::Dev => command.args(["--workspace", "--test", "arguments", "--bin", package]),
+        Profile::Release => command.args(["--release", "--package", package]),
     };
     let output = command.output().context("start cargo")?;
     if !output.status.success() {
@@ -77,5 +82,15 @@ fn build(package: &str, profile: Profile) -> Result<PathBuf> {
         .filter(|message| message["target"]["name"] == package)
         .filter_map(|message| message["executable"].as_str().map(PathBuf::from))
         .next_back();
-    executable.context("cargo named no executable")
+    share(executable.context("cargo named no executable")?, package)
+}
+
+/// Puts a program where the tasks of other Unix users can run it. The checkout may be closed to them.
+fn share(program: PathBuf, name: &str) -> Result<PathBuf> {
+    if harness::test_directory().is_none() || !Uid::effective().is_root() {
+        return Ok(program);
+    }
+    let shared = harness::directory("bin")?.path().join(name);
+    fs::hard_link(&program, &shared).or_else(|_| fs::copy(&program, &shared).map(drop)).context("copy the program")?;
+    Ok(shared)
 }
