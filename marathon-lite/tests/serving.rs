@@ -44,7 +44,7 @@ impl Instance {
             Box::pin(marathon_lite::run(options, stopped, ready)).await
         });
         let address = bound.await.expect("it is ready");
-        Self { address, stop, running, client: reqwest::Client::new() }
+        Self { address, stop, running, client: reqwest::Client::builder().tls_certs_only([]).build().unwrap() }
     }
 
     fn url(&self, path: &str) -> String {

@@ -23,6 +23,7 @@ struct Issued {
 
 impl Issued {
     fn new(directory: &Path, name: &str, days: i32) -> Self {
+        harness::require!(Program("openssl"));
         let script = format!(
             "openssl req -new -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout key -subj /CN={name} -out request \
              && openssl x509 -req -in request -signkey key -days {days} -out certificate"

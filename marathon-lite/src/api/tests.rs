@@ -227,7 +227,8 @@ impl World {
             }
         });
         let events = Arc::new(Events::new(3, LogLimits { events: 100, ..LogLimits::DEFAULT }));
-        let callbacks = Callbacks::new(reqwest::Client::new(), Arc::clone(&events), &[]);
+        let callbacks =
+            Callbacks::new(reqwest::Client::builder().tls_certs_only([]).build().unwrap(), Arc::clone(&events), &[]);
         let term = Arc::new(Term::new(common, events, callbacks));
         let leadership = Arc::new(Leadership::new("h0:8080".into(), None));
         leadership.begin(Arc::clone(&term));

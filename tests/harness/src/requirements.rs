@@ -61,8 +61,10 @@ pub enum Requirement<'a> {
     Strace,
     /// A program is installed: a name in `PATH` or `/usr/sbin`, or an absolute path.
     Program(&'a str),
-    /// A file or directory exists, such as a library or a download.
+    /// A file or directory exists, such as a library.
     File(&'a str),
+    /// `tests/run.sh --all` has created this file.
+    Download(&'a Path),
 }
 
 impl Requirement<'_> {
@@ -82,6 +84,7 @@ impl Requirement<'_> {
             Self::NetworkNamespaces => succeeds("unshare --net ip link add one type veth peer name other"),
             Self::Strace => Self::Root.is_met() && succeeds("strace -o /dev/null true"),
             Self::File(path) => Path::new(path).exists(),
+            Self::Download(path) => path.exists(),
             Self::Program(name) => {
                 let path = env::var_os("PATH").unwrap_or_default();
                 env::split_paths(&path).chain(["/usr/sbin".into()]).any(|directory| directory.join(name).is_file())
@@ -101,6 +104,7 @@ impl Requirement<'_> {
             Self::Strace => "strace, and permission to trace processes as root".to_owned(),
             Self::Program(name) => format!("the program {name}"),
             Self::File(path) => path.to_owned(),
+            Self::Download(_) => "packages that `tests/run.sh --all` downloads".to_owned(),
         }
     }
 }

@@ -157,6 +157,7 @@ fn task(command: Command, resources: &[(ResourceName, u64)]) -> TaskInfo {
 
 /// Makes an image of a static busybox, with a command of its own.
 async fn make_image(docker: &Docker, image: &str) {
+    require!(Program("/bin/busybox"));
     let program = std::fs::read("/bin/busybox").expect("a static busybox (Debian: busybox-static)");
     let mut tar = tar::Builder::new(Vec::new());
     let mut header = tar::Header::new_gnu();

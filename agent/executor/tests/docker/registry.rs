@@ -26,6 +26,7 @@ struct Registry {
 
 impl Registry {
     async fn start() -> Self {
+        harness::require!(Program("docker-registry"));
         let directory = harness::directory("files").unwrap();
         let port = free_port();
         let users = directory.path().join("users");

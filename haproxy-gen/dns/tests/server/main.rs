@@ -29,6 +29,11 @@ fn update(app: &str, task: &str, state: &str) -> Value {
            "ports": [31000], "timestamp": "2026-01-01T00:00:00.000Z"})
 }
 
+/// Unlike `reqwest::get`, this works on a machine without CA certificates.
+async fn http_get(url: &str) -> reqwest::Result<reqwest::Response> {
+    reqwest::Client::builder().tls_certs_only([]).build()?.get(url).send().await
+}
+
 #[tokio::test]
 async fn names_follow_events_and_stay_when_the_source_is_away() {
     let api = FakeApi::start().await;
@@ -45,7 +50,7 @@ async fn names_follow_events_and_stay_when_the_source_is_away() {
     server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
     let address = api.address.clone();
     drop((stream, api));
-    let away = || async { reqwest::get(&address).await.is_err().then_some(()) };
+    let away = || async { http_get(&address).await.is_err().then_some(()) };
     harness::wait::until("nobody answers there", away).await.expect("it comes true");
     server.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
 }
@@ -138,7 +143,7 @@ async fn servers_that_forward_to_each_other_find_the_loop() {
     third.resolves("web.marathon.other.", RecordType::A, &["10.0.0.1"]).await;
     let page = format!("http://{}/", first.bound.http);
     let reported =
-        || async { reqwest::get(&page).await.ok()?.text().await.ok()?.contains("forwarding loop").then_some(()) };
+        || async { http_get(&page).await.ok()?.text().await.ok()?.contains("forwarding loop").then_some(()) };
     harness::wait::until("the loop is reported", reported).await.expect("it comes true");
     first.says("web.marathon.other.", ResponseCode::Refused).await;
     first.resolves("web.marathon.proffer.", RecordType::A, &["10.0.0.1"]).await;
@@ -186,7 +191,7 @@ async fn tools_of_mesos_dns_are_answered() {
     let server = NameServer::start(&api.address, &["--domain", "mesos"]).await;
     server.resolves("web.marathon.mesos.", RecordType::A, &["10.0.0.1"]).await;
     let get = async |path: &str| -> Value {
-        let answer = reqwest::get(format!("http://{}{path}", server.bound.http)).await.expect("an answer");
+        let answer = http_get(&format!("http://{}{path}", server.bound.http)).await.expect("an answer");
         serde_json::from_str(&answer.text().await.expect("a text")).expect("JSON")
     };
     assert_eq!(get("/v1/hosts/web.marathon.mesos").await, json!([{"host": "web.marathon.mesos.", "ip": "10.0.0.1"}]));

@@ -122,6 +122,7 @@ async fn the_writable_host_is_found_and_existing_tables_need_no_create() {
 
 #[harness::test]
 async fn pgbouncer_works_with_its_defaults_and_in_transaction_mode() {
+    harness::require!(Program("/usr/sbin/pgbouncer"));
     let (server, port) = (Server::create().await, harness::ports::own_port().unwrap());
     server.execute("CREATE DATABASE other").await;
     let upstream = format!("host=127.0.0.1 port={}", server.port);

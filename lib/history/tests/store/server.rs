@@ -24,6 +24,7 @@ pub(crate) struct Server {
 
 impl Server {
     pub(crate) async fn create() -> Self {
+        harness::require!(File("/usr/lib/postgresql"));
         let directory = harness::directory("files").unwrap();
         let is_root = directory.path().metadata().unwrap().uid() == 0;
         if is_root {

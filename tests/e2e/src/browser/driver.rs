@@ -42,6 +42,7 @@ pub(super) struct Driver {
 
 impl Driver {
     pub(super) async fn start() -> Result<Self> {
+        harness::require!(Program("chromedriver"));
         let directory = harness::directory("browser").context("make a directory")?;
         let (home, port) = (directory.path().to_owned(), own_port()?);
         let places =

@@ -36,7 +36,7 @@ impl Browser {
     /// # Errors
     /// Chromium or chromedriver is not installed, or does not start.
     pub async fn start() -> Result<Self> {
-        let browser = Self { driver: Driver::start().await.context("start Chromium; tests/run.sh installs it")? };
+        let browser = Self { driver: Driver::start().await.context("start Chromium")? };
         browser.use_screen(Screen::DESKTOP).await?;
         Ok(browser)
     }

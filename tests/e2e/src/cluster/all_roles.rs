@@ -29,6 +29,7 @@ pub struct AllRoles {
 impl AllRoles {
     /// Starts them with so many agents, and waits until all answer.
     pub async fn start(agents: usize) -> Result<Self> {
+        harness::require!(Program("haproxy"));
         let services = Services::start(agents, |_| {}).await?;
         let (cluster, marathon) = (&services.cluster, &services.marathon.api.address);
         let names = NameServer::start(cluster.home(), cluster.binary(), &cluster.address, marathon)?;

@@ -1,7 +1,7 @@
 //! A cluster with the Docker front, whose agents have a machine and an engine each.
 //!
 //! The master, the front and the clients run in the test's own private network. So a test needs a runtime with one
-//! thread, and must download what it needs before it starts the pool.
+//! thread.
 
 mod client;
 
@@ -111,7 +111,6 @@ impl Default for PoolPlan {
 impl PoolPlan {
     /// Starts it, and waits until the front answers.
     pub async fn start(self) -> Result<Pool> {
-        // Both may download.
         let binary = crate::binary::proffer(self.profile)?;
         let plugins = self.plugins.then(docker_plugins::directory).transpose()?;
 

@@ -12,14 +12,28 @@ use std::{
 
 const PACKAGES: [&str; 2] = ["docker-compose=5.5.1", "docker-buildx=0.34.1"];
 
-/// The directory with `docker-compose` and `docker-buildx`. micromamba fills it once, in the user's cache.
+/// The directory with `docker-compose` and `docker-buildx`. Unless [`download`] has filled it, the test is skipped.
 pub fn directory() -> Result<PathBuf> {
+    let home = home()?;
+    harness::require!(Download(&home.join("complete")));
+    Ok(home.join("bin"))
+}
+
+fn cache() -> Result<PathBuf> {
     let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cache")));
-    let cache = cache.context("find the cache directory")?.join("proffer-tests/docker");
+    Ok(cache.context("find the cache directory")?.join("proffer-tests/docker"))
+}
+
+fn home() -> Result<PathBuf> {
+    Ok(cache()?.join(PACKAGES.join("-").replace('=', "-")))
+}
+
+/// Installs the plugins in the user's cache with micromamba, unless they are there.
+pub fn download() -> Result<()> {
+    let (cache, home) = (cache()?, home()?);
     fs::create_dir_all(&cache).context("make a directory for Docker's plugins")?;
     let lock = File::create(cache.join("lock")).context("make a lock")?;
     let _turn = Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("wait for a lock")?;
-    let home = cache.join(PACKAGES.join("-").replace('=', "-"));
     let complete = home.join("complete");
     if !complete.exists() {
         // An interrupted installation may have left a part.
@@ -28,5 +42,5 @@ pub fn directory() -> Result<PathBuf> {
         succeed(Command::new("micromamba").args(create).arg(&home).args(PACKAGES))?;
         File::create(complete).context("note that the plugins are complete")?;
     }
-    Ok(home.join("bin"))
+    Ok(())
 }

@@ -116,6 +116,7 @@ pub(super) fn certify(directory: &Path) -> Result<PathBuf> {
 }
 
 fn openssl(directory: &Path, arguments: &[&str]) -> Result<()> {
+    harness::require!(Program("openssl"));
     let mut command = Command::new("openssl");
     let output = command.args(arguments).current_dir(directory).output().context("start openssl")?;
     ensure!(output.status.success(), "openssl: {}", String::from_utf8_lossy(&output.stderr));

@@ -21,6 +21,7 @@ pub async fn engine() -> Result<Docker> {
 /// # Errors
 /// If the engine does not, or Debian's busybox-static is missing.
 pub async fn busybox(docker: &Docker) -> Result<()> {
+    harness::require!(Program("/bin/busybox"));
     if docker.inspect_image(BUSYBOX).await.is_ok() {
         return Ok(());
     }

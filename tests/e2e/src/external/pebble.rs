@@ -28,6 +28,7 @@ pub struct Pebble {
 impl Pebble {
     /// Starts one that validates names at this port of 127.0.0.1, and issues certificates that last so long.
     pub async fn start(directory: &Path, http_port: u16, validity: Duration) -> Result<Self> {
+        harness::require!(Program("pebble"), Program("curl"));
         let directory = directory.join("pebble");
         fs::create_dir_all(&directory)?;
         let authority = super::https::certify(&directory)?;

@@ -20,6 +20,7 @@ pub struct Postgres {
 
 impl Postgres {
     pub async fn start(password: &'static str) -> Result<Self> {
+        harness::require!(File("/usr/lib/postgresql"), Program("psql"));
         let (directory, port) = (harness::directory("postgres")?, own_port()?);
         fs::write(directory.path().join("password"), password)?;
         if Uid::effective().is_root() {

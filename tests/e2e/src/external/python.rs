@@ -9,21 +9,42 @@ use std::{
     process::Command,
 };
 
-/// An interpreter that finds the packages of this requirements file, which names all that they need: old ones ask for
-/// versions of others that can no longer be had. It is made once below the directory, for all who want the same.
+/// The interpreter that [`download`] has set up. Without it, the test is skipped.
 pub fn interpreter(directory: &Path, requirements: &Path) -> Result<PathBuf> {
+    harness::require!(Program("python3"));
+    let home = environment(directory, requirements)?;
+    harness::require!(Download(&home.join("complete")));
+    Ok(home.join("bin/python"))
+}
+
+fn environment(directory: &Path, requirements: &Path) -> Result<PathBuf> {
     let wanted = fs::read(requirements).with_context(|| format!("read {}", requirements.display()))?;
     let version = Command::new("python3").arg("--version").output().context("start python3")?.stdout;
     let digest = Sha256::new().chain_update(wanted).chain_update(version).finalize();
     let name: String = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-    let home = directory.join(format!("python-{name}"));
+    Ok(directory.join(format!("python-{name}")))
+}
+
+/// Creates an environment below the directory, unless it exists, and returns its interpreter. The requirements file must
+/// also pin the indirect dependencies, because old packages ask for versions that are no longer available.
+pub fn download(directory: &Path, requirements: &Path) -> Result<PathBuf> {
+    let home = environment(directory, requirements)?;
     let (python, complete) = (home.join("bin/python"), home.join("complete"));
     fs::create_dir_all(directory).context("make a directory for Python")?;
     let lock = File::create(home.with_extension("lock")).context("make a lock")?;
     let _turn = Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("wait for a lock")?;
     if !complete.exists() {
         succeed(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&home))?;
-        let install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-deps", "--requirement"];
+        let install = [
+            "-m",
+            "pip",
+            "install",
+            "--quiet",
+            "--disable-pip-version-check",
+            "--no-deps",
+            "--no-compile",
+            "--requirement",
+        ];
         succeed(Command::new(&python).args(install).arg(requirements))?;
         File::create(complete).context("note that Python is complete")?;
     }

@@ -1,7 +1,7 @@
 //! A real ensemble of ZooKeeper servers.
 
 use crate::{ports::own_port, process::Process, wait::until};
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 use nix::sys::signal::Signal;
 use std::{
     fmt::Write as _,
@@ -44,7 +44,7 @@ impl Ensemble {
 
     /// Starts this many servers with further settings in the format of `zoo.cfg`.
     pub async fn start_with(count: usize, further: &str) -> Result<Self> {
-        ensure!(Path::new(JAR).exists(), "ZooKeeper is not installed: {JAR} is missing");
+        harness::require!(File(JAR), Program("java"));
         let directory = harness::directory("zookeeper").context("make a directory")?;
         let mut ports = Vec::new();
         for _ in 0..count {

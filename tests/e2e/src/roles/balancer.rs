@@ -50,6 +50,7 @@ impl Balancer {
 
     /// The same with this port for virtual hosts.
     pub async fn start_at(directory: &Path, binary: &Path, marathon: &str, http: u16) -> Result<Self> {
+        harness::require!(Program("haproxy"), Program("/bin/busybox"));
         let (own, stats, https) = (free_port()?, free_port()?, free_port()?);
         let home = directory.join("haproxy");
         let own = format!("127.0.0.1:{own}");

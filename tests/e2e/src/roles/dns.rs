@@ -35,8 +35,9 @@ impl NameServer {
 
     /// The answers to a question that is put as people do, sorted.
     pub fn dig(&self, question: &[&str]) -> Result<Vec<String>> {
+        harness::require!(Program("dig"));
         let output = Command::new("dig").args(["@127.0.0.1", "-p", &self.port, "+short"]).args(question).output();
-        let output = output.context("run dig; tests/run.sh installs it")?;
+        let output = output.context("run dig")?;
         ensure!(output.status.success(), "dig {question:?}: {}", String::from_utf8_lossy(&output.stdout));
         let mut lines: Vec<String> = String::from_utf8(output.stdout)?.lines().map(str::to_owned).collect();
         lines.sort();

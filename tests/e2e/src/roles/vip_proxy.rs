@@ -18,6 +18,7 @@ impl VipProxy {
     /// Starts one that follows the marathon-lite at this address. A range outside of 127.0.0.0/8 gets a route, so the
     /// caller must have entered a [`crate::process::machine::Network`].
     pub fn start(directory: &Path, binary: &Path, marathon: &str, range: &str) -> Result<Self> {
+        harness::require!(Program("haproxy"));
         let (home, auth) = (directory.join("vip-proxy"), Auth::at(marathon));
         let own = format!("haproxy-gen --stable-addresses {range} --marathon {marathon} --listen 127.0.0.1:0");
         let mut arguments: Vec<String> = own.split(' ').map(str::to_owned).collect();

@@ -52,6 +52,7 @@ pub struct Extremes {
 impl Web {
     /// Web services that write into this directory.
     pub fn new(directory: &Path) -> Result<Self> {
+        harness::require!(Program("busybox"));
         fs::create_dir_all(directory).context("make the directory of web services")?;
         // On a secured cluster they run as nobody.
         fs::set_permissions(directory, Permissions::from_mode(0o777)).context("let everybody write there")?;

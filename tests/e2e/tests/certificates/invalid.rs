@@ -54,6 +54,7 @@ async fn a_certificate_that_is_cut_off_is_named() -> Result<()> {
 
 #[harness::test]
 async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
+    harness::require!(Program("faketime"));
     let site = ManualCluster::new()?;
     let _master = site.found("").await?;
     let token = site.run("token create agent --quiet").await?;
@@ -72,6 +73,7 @@ async fn a_clock_that_is_off_by_a_day_is_named() -> Result<()> {
 
 #[harness::test]
 async fn unsupported_keys_and_versions_are_named() -> Result<()> {
+    harness::require!(Program("openssl"));
     let site = ManualCluster::new()?;
     let script = r#"
         new() { name=$1; curve=$2; shift 2

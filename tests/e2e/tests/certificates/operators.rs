@@ -5,6 +5,7 @@ use e2e::cluster::manual::{ManualCluster, says};
 use std::process::Command;
 
 fn openssl(site: &ManualCluster, line: &str) -> Result<()> {
+    harness::require!(Program("openssl"));
     let key = "req -x509 -nodes -newkey ec -pkeyopt ec_paramgen_curve:prime256v1";
     let ran = Command::new("openssl").args(format!("{key} {line}").split(' ')).current_dir(site.home()).output()?;
     ensure!(ran.status.success(), "{ran:?}");

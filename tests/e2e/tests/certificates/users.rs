@@ -142,6 +142,7 @@ async fn a_token_shows_its_machines_and_can_be_closed_without_disconnecting_them
 
 #[harness::test]
 async fn other_clients_can_use_the_names_in_dns() -> Result<()> {
+    harness::require!(Program("curl"));
     let site = e2e::cluster::manual::ManualCluster::new()?;
     let _master = site.found("").await?;
     let (token, marathon) = (site.run("token create service --quiet").await?, e2e::cluster::manual::address()?);

@@ -32,7 +32,7 @@ impl World {
     async fn start(disk_watch_interval: &str) -> Result<Self> {
         let mut plan = Plan::agents(1, "cpus:8;mem:4096");
         plan.disk_mib = Some(32);
-        // tests/run.sh sets the headroom to 0, with which a single free block keeps a sandbox.
+        // The harness sets the headroom to 0, with which a single free block keeps a sandbox.
         let options = ["--disk-watch-interval", disk_watch_interval, "--gc-disk-headroom", "0.1"];
         plan.agents[0].extend(options.map(str::to_owned));
         let cluster = plan.start().await?;

@@ -192,6 +192,7 @@ fn a_cluster_whose_welcome_nobody_reads_leaves_nothing() {
 
 #[harness::test]
 fn map_gathers_outputs_in_order_and_lists_failures() {
+    harness::require!(Program("script"));
     let cluster = LocalCluster::up(2);
     let inputs: Vec<String> = (0..50).map(|number| number.to_string()).collect();
     let mut arguments = vec!["map", "--cpus", "0.1", "--", "echo", "<{}>", ":::"];

@@ -112,6 +112,7 @@ mpi.MPI_Finalize()
 
 #[harness::test]
 fn a_script_starts_an_mpi_program_of_either_family_on_several_agents() {
+    harness::require!(Program("mpirun.mpich"), Program("mpirun.openmpi"), Program("python3"));
     let cluster = LocalCluster::up(2);
     let directory = harness::directory("files").unwrap();
     // All agents are this machine, whose own processes MPICH would start without asking anybody. Open MPI refuses to run
@@ -181,6 +182,7 @@ fn a_script_starts_steps_on_all_its_agents() {
 
 #[harness::test]
 fn tasks_on_several_agents_have_gpus_of_their_own() {
+    harness::require!(Program("mpirun.mpich"));
     let cluster = LocalCluster::up(1);
     let directory = harness::directory("files").unwrap();
     let agents = [("127.0.0.2", "GPU-a,GPU-b"), ("127.0.0.3", "GPU-c,GPU-d")];

@@ -117,6 +117,7 @@ fn who_leaves_while_waiting_ends_nothing_and_why_is_known() {
 
 #[harness::test]
 fn services_are_reached_and_found_by_their_names() {
+    harness::require!(Program("haproxy"), Program("/bin/busybox"), Program("dig"));
     let cluster = LocalCluster::up(1);
     let cmd = "cmd=echo hello > index.html; exec /bin/busybox httpd -f -p 127.0.0.1:$PORT0";
     let add = ["app", "add", "/shop/web", cmd, "cpus=0.1", "mem=16", "labels.HAPROXY_0_VHOST=web.localhost"];

@@ -27,6 +27,7 @@ struct Site {
 
 impl Site {
     async fn start() -> Result<Self> {
+        harness::require!(Program("curl"), Program("python3"));
         let cluster = ManualCluster::new()?;
         let (master, token) = (cluster.found("").await?, cluster.run("token create agent --quiet").await?);
         let agent = cluster.agent("n1", &format!("--join {token} --hostname n1 --docker-socket no-engine"))?;

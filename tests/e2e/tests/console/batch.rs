@@ -99,6 +99,7 @@ async fn batch(site: &ManualCluster, name: &str, flags: &str) -> Result<(Process
 
 #[harness::test(multi_thread)]
 async fn a_job_that_can_never_start_is_a_problem_until_it_is_cancelled() -> Result<()> {
+    harness::require!(Root);
     let site = ManualCluster::new()?;
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
     let (_batch, administrator) = batch(&site, "batch", "--role hpc").await?;
@@ -131,6 +132,7 @@ async fn a_job_that_can_never_start_is_a_problem_until_it_is_cancelled() -> Resu
 
 #[harness::test(multi_thread)]
 async fn output_is_for_the_owner_and_a_dry_run_knows_who_would_lose_work() -> Result<()> {
+    harness::require!(Root);
     let site = ManualCluster::new()?;
     let (_master, _agent) = (site.found("").await?, agent(&site, "n1").await?);
     let (_batch, administrator) = batch(&site, "batch", "").await?;

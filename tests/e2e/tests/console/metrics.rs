@@ -42,6 +42,7 @@ struct Prometheus {
 
 impl Prometheus {
     async fn start(roles: &AllRoles) -> Result<Self> {
+        harness::require!(Program("prometheus"));
         let (cluster, listen) = (&roles.services.cluster, address()?);
         let home = cluster.home();
         let mut settings = fs::read_to_string(packaged("prometheus/prometheus.yml"))?.replace("15s", "1s");
@@ -103,7 +104,7 @@ fn objects_with<'a>(field: &str, value: &'a Value) -> Vec<&'a Value> {
 }
 
 fn promtool(command: &mut Command) -> Result<()> {
-    let ended = command.output().context("run promtool; tests/run.sh installs it")?;
+    let ended = command.output().context("run promtool")?;
     let printed = [ended.stdout, ended.stderr].concat();
     ensure!(ended.status.success(), "{}", String::from_utf8_lossy(&printed));
     Ok(())
@@ -111,6 +112,7 @@ fn promtool(command: &mut Command) -> Result<()> {
 
 /// Every metric has the prefix and follows the naming rules, unless its help says that it is an old name.
 async fn check_names(roles: &AllRoles) -> Result<()> {
+    harness::require!(Program("promtool"));
     let (cluster, name) = (&roles.services.cluster, Regex::new(r"^(?:# \w+ )?(\w+)")?);
     for (role, address) in roles.servers().await? {
         let request = cluster.auth.http().get(&address, "/metrics")?.header("accept", "text/plain");
@@ -163,6 +165,7 @@ async fn prometheus_fills_the_dashboard_and_alerts_on_a_crash_loop() -> Result<(
 
 #[harness::test]
 fn alerts_report_outages_and_outlast_a_change_of_leader() -> Result<()> {
+    harness::require!(Program("promtool"));
     let cases = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/console/metrics/outages.yml");
     promtool(Command::new("promtool").args(["test", "rules"]).arg(cases))
 }

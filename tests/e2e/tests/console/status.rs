@@ -125,6 +125,7 @@ async fn a_server_that_dies_with_the_master_is_a_problem_until_it_is_removed() -
 
 #[harness::test]
 async fn a_watcher_sees_a_wrong_clock_a_missing_zookeeper_server_and_the_next_leader() -> Result<()> {
+    harness::require!(Program("faketime"));
     let (ensemble, site, second) = (Ensemble::start(1).await?, ManualCluster::new()?, address()?);
     let stopped = address()?;
     let zk = format!("--zk zk://{},{stopped}/proffer", ensemble.hosts()[0]);

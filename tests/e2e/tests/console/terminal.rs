@@ -41,6 +41,7 @@ struct Scene {
 
 impl Scene {
     async fn start(flags: &str) -> Result<Self> {
+        harness::require!(Root);
         let site = ManualCluster::new()?;
         let master = site.found("").await?;
         let agent = site.agent("agent", &format!("--join {}", site.run("token create agent --quiet").await?))?;

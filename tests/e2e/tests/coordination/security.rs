@@ -23,6 +23,7 @@ const CERTIFICATES: &str = r#"
 const AUTHENTICATION: &str = "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider\n";
 
 fn prepare() -> Result<ManualCluster> {
+    harness::require!(File("/usr/share/java/zookeeper.jar"), Program("openssl"));
     let site = ManualCluster::new()?;
     let made = Command::new("sh").args(["-ec", CERTIFICATES]).current_dir(site.home()).output()?;
     ensure!(made.status.success(), "{}", String::from_utf8_lossy(&made.stderr));

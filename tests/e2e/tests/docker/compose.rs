@@ -10,7 +10,8 @@ use e2e::{
 
 #[harness::test]
 async fn compose_1_runs_a_project_and_a_second_up_changes_nothing() -> Result<()> {
-    require_pool!(Program("/usr/bin/docker-compose"));
+    // Debian 13 has Compose 2 under the same name, without this Python package.
+    require_pool!(Program("/usr/bin/docker-compose"), File("/usr/lib/python3/dist-packages/compose"));
     let pool = PoolPlan::default().start().await?;
     let client = pool.docker.with("COMPOSE", "/usr/bin/docker-compose");
     run_project(&pool, &client, ["shop_db_1", "shop_web_1", "shop_worker_1"]).await

@@ -39,6 +39,7 @@ impl Clock {
 
     /// What a process has in its environment to go by it. Its other clocks stay, as they do when a real clock is set.
     fn environment(&self) -> Result<Vec<(String, String)>> {
+        harness::require!(Program("faketime"));
         let library = LIBRARIES.iter().find(|path| Path::new(path).exists());
         let library = library.context("faketime is missing: apt-get install faketime")?;
         let file = self.file().display().to_string();

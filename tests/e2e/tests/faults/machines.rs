@@ -23,6 +23,7 @@ fn start_on_another_boot(world: &World) -> Result<Process> {
 
 #[harness::test]
 async fn what_ran_before_the_machine_was_started_is_told_as_over() -> Result<()> {
+    harness::require!(Root, Mounts);
     let mut world = start(plan(1, "cpus:4;mem:1024")).await?;
     let ids = world.launch_waiting("t", 3).await?;
     world.cluster.kill_agent(0).await?;

@@ -52,6 +52,7 @@ fn configure(directory: &Path, endpoints: &str) -> Result<PathBuf> {
 
 #[harness::test]
 async fn proxies_are_made_from_lines_of_text() -> Result<()> {
+    harness::require!(Program(HAPROXY));
     let cluster = agents(2)?.start().await?;
     let directory = cluster.directory.path();
     let marathon = Marathon::start("marathon", directory, cluster.binary(), &cluster.address, &[]).await?;

@@ -35,6 +35,7 @@ fn checked(services: &Services, id: &str, check: &Value) -> Value {
 
 #[harness::test]
 async fn the_sick_are_replaced_whoever_asks_them_and_nobody_becomes_unknown() -> Result<()> {
+    harness::require!(Program("busybox"));
     let mut services = Services::start(1, |_| ()).await?;
     let checks = [
         ("/http", json!({"protocol": "HTTP", "path": "/healthy"})),

@@ -25,6 +25,7 @@ pub(crate) fn agents(count: usize) -> Result<Plan> {
 
 /// An app with these settings whose instances answer with their ids.
 pub(crate) fn web(id: &str, settings: &Value) -> Value {
+    harness::require!(Program("busybox"));
     let cmd = "echo $MESOS_TASK_ID > index.html; exec busybox httpd -f -p $HOST:$PORT0";
     let mut app = json!({"id": id, "cmd": cmd, "cpus": 0.1, "mem": 16});
     if let (Some(app), Some(settings)) = (app.as_object_mut(), settings.as_object()) {

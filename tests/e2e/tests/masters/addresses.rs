@@ -35,6 +35,7 @@ async fn stores(site: &ManualCluster, server: &str, addresses: &[&String]) -> Re
 
 /// Waits until the name server at this address knows an app.
 async fn resolves(server: &str, app: &str) -> Result<()> {
+    harness::require!(Program("dig"));
     let port = server.rsplit(':').next().unwrap_or_default();
     until(&format!("{app} has an address"), || async {
         let question = ["@127.0.0.1", "-p", port, "+short", &format!("{app}.marathon.proffer")].map(str::to_owned);
@@ -132,6 +133,7 @@ async fn a_frozen_master_is_skipped_and_named() -> Result<()> {
 
 #[harness::test]
 async fn a_submission_waits_for_a_restart_and_stored_addresses_lead_to_no_other_cluster() -> Result<()> {
+    harness::require!(Program("curl"));
     let (site, listen, elsewhere) = (ManualCluster::new()?, address()?, address()?);
     let mut master = site.start("master", &format!("master --listen {}", site.masters))?;
     let start = || site.start("batch", &format!("batch --listen {listen}"));

@@ -23,6 +23,7 @@ fn start(role: &str, listen: &str, home: &Path) -> Result<Process> {
 
 #[harness::test]
 async fn every_role_that_is_elected_advertises_an_address_of_the_network() -> Result<()> {
+    harness::require!(NetworkNamespaces);
     let home = harness::directory("files")?;
     let mut started = Vec::new();
     for role in ["master", "marathon", "batch"] {

@@ -148,7 +148,16 @@ async fn run(directory: &Path, seed: u64, duration: Duration) -> Result<()> {
 
 #[harness::test]
 async fn services_and_jobs_stay_safe_through_operations() -> Result<()> {
-    e2e::require!(Root, NetworkNamespaces, Mounts);
+    e2e::require!(
+        Root,
+        NetworkNamespaces,
+        Mounts,
+        File("/usr/share/java/zookeeper.jar"),
+        Program("haproxy"),
+        Program("openssl"),
+        Program("busybox"),
+        Program("/usr/bin/python3")
+    );
     let seed = setting("PROFFER_OPERATIONS_SEED", 1)?;
     let duration = Duration::from_secs(60 * setting("PROFFER_OPERATIONS_MINUTES", 0)?);
     let directory = harness::directory("operations")?;

@@ -97,6 +97,9 @@ pub(crate) struct Cluster {
 impl Cluster {
     /// Starts a master and these other roles, each with its further flags, and waits until all work.
     pub(crate) async fn start(site: ManualCluster, others: &[Role], flags: impl Fn(Role) -> String) -> Result<Self> {
+        if others.contains(&Role::HaproxyGen) {
+            harness::require!(Program("haproxy"));
+        }
         let master = site.found(&flags(Role::Master)).await?;
         let token = std::fs::read_to_string(site.home().join("master/security/administrator.token"))?;
         let mut cluster = Self {

@@ -108,6 +108,7 @@ impl Visitor<'_> {
 
 #[harness::test]
 async fn pages_and_streams_work_behind_the_manuals_nginx() -> Result<()> {
+    harness::require!(Program("/usr/sbin/nginx"), Program("curl"), Program("openssl"));
     let (zookeeper, port, standby) = (Ensemble::start(1).await?, own_port()?, address()?);
     let base = format!("https://localhost:{port}");
     let flags = |role: Role| {

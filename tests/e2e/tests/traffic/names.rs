@@ -10,6 +10,7 @@ use serde_json::json;
 
 #[harness::test]
 async fn services_are_found_by_their_names() -> Result<()> {
+    harness::require!(Program("/bin/busybox"), Program("dig"));
     let ports = e2e::ports::Ports::claim()?;
     let mut plan = Plan::agents(1, &format!("cpus:2;mem:512;ports:[{}]", ports.range()));
     plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));

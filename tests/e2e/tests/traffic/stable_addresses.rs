@@ -56,6 +56,7 @@ impl Shell<'_> {
     }
 
     async fn up(&self, prefix: &str) -> Result<Process> {
+        require!(Program("/bin/busybox"), Program("curl"), Program("dig"));
         let up = self.start(&format!("exec {prefix} {UP}"))?.watched();
         let is_up = until("the cluster is up", async || up.printed().contains("Ctrl-C").then_some(()));
         is_up.await?;

@@ -32,6 +32,7 @@ fn get(address: &str, path: &str) -> Option<Value> {
 
 #[harness::test]
 fn the_state_of_the_release_of_2026_12_23_opens() {
+    harness::require!(Program("python3"));
     let home = unpack("2026-12-23", &["agent1", "agent2"]);
     let state = home.path().join("state");
     // By default, jobs and sandboxes are kept for a week after their end.

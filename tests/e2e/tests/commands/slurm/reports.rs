@@ -195,6 +195,7 @@ fn jobs_show_their_default_memory_their_options_and_their_worst_step() {
 
 #[harness::test]
 fn a_terminal_is_told_why_a_job_does_not_start() {
+    harness::require!(Program("python3"));
     check(
         r#"terminal() { python3 -c 'import pty, sys; pty.spawn(sys.argv[2:])' "$@" >"$1" & }
         terminal first sbatch --wait --hold --wrap true

@@ -96,11 +96,13 @@ fn srun_handles_signals_while_its_output_is_blocked() {
 
 #[harness::test]
 fn srun_and_salloc_allocate_jobs_and_give_terminals() {
+    harness::require!(Program("python3"));
     check("interactive");
 }
 
 #[harness::test]
 fn an_allreduce_works_with_srun_and_mpirun_of_both_families() {
+    harness::require!(Program("mpicc.mpich"), Program("mpicc.openmpi"), File("/usr/include/slurm/pmi2.h"));
     check("mpi");
 }
 
@@ -111,6 +113,7 @@ fn gpus_cores_and_exclusive_agents_belong_to_one_job() {
 
 #[harness::test]
 fn steps_and_mpi_work_over_tls() {
+    harness::require!(Program("mpicc.mpich"), Program("mpicc.openmpi"), File("/usr/include/slurm/pmi2.h"));
     let site = Site::secured();
     check_on(&site, "steps");
     check_on(&site, "mpi");

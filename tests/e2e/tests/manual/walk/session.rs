@@ -38,6 +38,14 @@ pub(super) struct Session {
 
 impl Session {
     pub(super) async fn start(masters: &str) -> Result<Self> {
+        harness::require!(
+            Program("haproxy"),
+            Program("curl"),
+            Program("dig"),
+            Program("ss"),
+            Program("python3"),
+            File("/usr/share/java/zookeeper.jar")
+        );
         let (home, addresses, service_ports) = (harness::directory("files")?, Addresses::choose()?, Ports::claim()?);
         for directory in ["bin", "work"] {
             fs::create_dir(home.path().join(directory))?;

@@ -43,6 +43,7 @@ async fn marathons_clients_log_in() -> Result<()> {
 
 #[harness::test]
 async fn prometheus_scrapes_with_a_token() -> Result<()> {
+    harness::require!(Program("prometheus"));
     let roles = [Role::Master, Role::Agent, Role::Marathon, Role::Batch];
     let (cluster, listen) = (start(&roles[1..]).await?, address()?);
     let home = cluster.site.home();
@@ -75,6 +76,7 @@ async fn prometheus_scrapes_with_a_token() -> Result<()> {
 
 #[harness::test]
 async fn a_browser_needs_a_token_and_no_certificate() -> Result<()> {
+    harness::require!(Program("chromium"));
     let cluster = start(&[Role::Marathon]).await?;
     let app = json!({"id": "/shop/web", "cmd": "true", "instances": 0});
     cluster.administrator.ask("POST", &cluster.at(Role::Marathon, "/v2/apps"), &app).await?;

@@ -39,7 +39,15 @@ const AS_ANOTHER_USER: &str = "setpriv --reuid 4242 --regid 4242 --clear-groups"
 
 #[harness::test]
 async fn strangers_tasks_and_other_users_get_nothing_from_any_listener() -> Result<()> {
-    e2e::require!(Root, NetworkNamespaces);
+    e2e::require!(
+        Root,
+        NetworkNamespaces,
+        Program("haproxy"),
+        Program("busybox"),
+        Program("curl"),
+        Program("dig"),
+        Program("/usr/bin/python3")
+    );
     let site = ManualCluster::new()?;
     let [masters, agent, stranger] = &machines(&site).await?;
     let _roles = start_roles(masters, agent).await?;

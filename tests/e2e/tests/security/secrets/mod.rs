@@ -90,6 +90,7 @@ async fn start(ensemble: &Ensemble, postgres: &Postgres) -> Result<Cluster> {
 
 /// A web server, and the address of its file with a password in it.
 async fn serve_file(site: &ManualCluster) -> Result<(Process, String)> {
+    harness::require!(Program("busybox"));
     let (directory, listen) = (mailbox(site)?, address()?);
     fs::write(directory.join("file"), "content")?;
     let server =

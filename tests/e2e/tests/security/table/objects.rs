@@ -92,6 +92,7 @@ pub(super) struct Objects {
 
 impl Objects {
     pub(super) async fn create(cluster: &Cluster) -> Result<Self> {
+        harness::require!(Program("openssl"));
         let token = cluster.add_user(OWNER, &format!("--may developer --unix-user {}", task_user()?)).await?;
         let owner = Client::of_token(&token)?;
         let request = "req -new -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout key.pem -subj /CN=new";
