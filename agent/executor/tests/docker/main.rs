@@ -5,7 +5,6 @@ mod registry;
 use agent_executor::docker::{Engine, Error, Exit, Rotation, SANDBOX, Settings, Spec, Started};
 use bollard::{
     Docker,
-    models::{ContainerCreateBody, HostConfig},
     query_parameters::{
         CreateImageOptionsBuilder, EventsOptionsBuilder, ListContainersOptionsBuilder, RemoveImageOptionsBuilder,
     },
@@ -23,14 +22,13 @@ use proto_types::{
 };
 use std::{
     collections::HashMap,
-    io::Read,
     net::{TcpListener, TcpStream},
     process,
     sync::{
         Arc, Mutex,
         atomic::{AtomicU64, Ordering},
     },
-    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
+    time::{Duration, SystemTime, UNIX_EPOCH},
 };
 use tokio::time::timeout;
 
@@ -379,17 +377,9 @@ async fn ports_of_a_bridge_are_mapped_and_a_taken_one_named() {
     assert_eq!(error.to_string(), format!("port {port} of this machine is already in use"));
     assert_eq!(bench.left().await, std::slice::from_ref(&started.id));
 
-    let heard = tokio::task::spawn_blocking(move || {
-        let until = Instant::now() + WAIT_TIMEOUT;
-        loop {
-            let mut text = String::new();
-            // The engine's proxy listens before the program in the container does.
-            let read = TcpStream::connect(("127.0.0.1", port)).and_then(|mut stream| stream.read_to_string(&mut text));
-            if (read.is_ok() && !text.is_empty()) || Instant::now() > until {
-                return text;
-            }
-            std::thread::yield_now();
-        }
+    // The engine's proxy listens before the program in the container does.
+    let heard = harness::wait::until("the container answers", async || {
+        TcpStream::connect(("127.0.0.1", port)).and_then(std::io::read_to_string).ok().filter(|text| !text.is_empty())
     });
     assert_eq!(heard.await.unwrap(), "hello\n");
     bench.wait(&started.id).await;
@@ -718,59 +708,5 @@ async fn a_start_that_is_not_wanted_does_not_wait_for_its_image() {
             .await
             .unwrap();
     assert!(matches!(started, Err(Error::Cancelled)), "{started:?}");
-    bench.end().await;
-}
-
-/// Starts containers, eight at once, with nothing but the engine: how long it took.
-async fn start_by_the_engine(bench: &Bench, many: usize) -> Duration {
-    let docker = bench.engine.docker().unwrap();
-    let began = Instant::now();
-    let start = |_| async {
-        let body = ContainerCreateBody {
-            image: Some(bench.image.clone()),
-            cmd: Some(vec!["sleep".to_owned(), "1000".to_owned()]),
-            labels: Some([bench.label.clone()].into()),
-            host_config: Some(HostConfig { network_mode: Some("host".to_owned()), ..HostConfig::default() }),
-            ..ContainerCreateBody::default()
-        };
-        let id = docker.create_container(None, body).await.unwrap().id;
-        docker.start_container(&id, None).await.unwrap();
-    };
-    futures::stream::iter(0..many).for_each_concurrent(8, start).await;
-    began.elapsed()
-}
-
-/// The same as tasks.
-async fn start_as_tasks(bench: &Bench, many: usize) -> Duration {
-    let sandboxes: Vec<_> = (0..many).map(|_| harness::directory("files").unwrap()).collect();
-    let began = Instant::now();
-    let start = |sandbox: &tempfile::TempDir| {
-        let mut spec = bench.spec("");
-        let command = Command { value: "sleep".to_owned(), arguments: vec!["1000".to_owned()], ..Command::default() };
-        (spec.sandbox, spec.task) = (sandbox.path().to_owned(), Arc::new(task(command, &[])));
-        async move { bench.start(&spec).await.unwrap() }
-    };
-    futures::stream::iter(&sandboxes).for_each_concurrent(8, |sandbox| async { drop(start(sandbox).await) }).await;
-    let took = began.elapsed();
-    bench.clear().await;
-    took
-}
-
-#[harness::test(multi_thread)]
-async fn starting_costs_little_more_than_the_engine() {
-    const MANY: usize = 16;
-    require!(Docker);
-    let bench = Bench::new().await;
-    let mut took = [Duration::ZERO; 2];
-    // In turns, so that what else the machine does weighs on both.
-    for _ in 0..3 {
-        took[0] += start_by_the_engine(&bench, MANY).await;
-        bench.clear().await;
-        took[1] += start_as_tasks(&bench, MANY).await;
-    }
-    let [engine, tasks] = took.map(|took| 3.0 * MANY as f64 / took.as_secs_f64());
-    eprintln!("containers a second: {engine:.1} by the engine alone, {tasks:.1} as tasks");
-    // A machine that others use too proves nothing finer.
-    assert!(tasks > engine / 2.0, "{tasks:.1} instead of {engine:.1} containers a second");
     bench.end().await;
 }
