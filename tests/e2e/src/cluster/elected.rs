@@ -36,6 +36,15 @@ pub struct Elected {
     pub directory: TempDir,
     binary: PathBuf,
     auth: Auth,
+    sessions: Sessions,
+}
+
+/// The length of the masters' sessions in ZooKeeper.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sessions {
+    Default,
+    /// Only for a test that waits for an expiry, because a busy machine can lose such a session.
+    Short,
 }
 
 /// A master, running or not.
@@ -88,24 +97,32 @@ impl Running for Elected {
 const KEEPS: [&str; 2] = ["--gc-disk-headroom", "0"];
 
 impl Elected {
-    /// Starts so many masters and agents, with sessions that expire quickly, and waits until one leads them all.
-    pub async fn start(masters: usize, agents: usize) -> Result<Self> {
-        Self::start_with(masters, agents, false).await
+    /// Starts so many masters and agents, and waits until one leads them all.
+    pub async fn start(masters: usize, agents: usize, sessions: Sessions) -> Result<Self> {
+        Self::start_with(masters, agents, sessions, false).await
     }
 
     /// Starts such a cluster, with a proxy on each link to and from a master.
-    pub async fn start_proxied(masters: usize, agents: usize) -> Result<Self> {
-        Self::start_with(masters, agents, true).await
+    pub async fn start_proxied(masters: usize, agents: usize, sessions: Sessions) -> Result<Self> {
+        Self::start_with(masters, agents, sessions, true).await
     }
 
-    async fn start_with(masters: usize, agents: usize, proxied: bool) -> Result<Self> {
+    async fn start_with(masters: usize, agents: usize, sessions: Sessions, proxied: bool) -> Result<Self> {
         let binary = proffer(Profile::Dev)?;
         let ensemble = Ensemble::start(3).await?;
         let directory = harness::directory("cluster").context("make a directory")?;
         let cleanup = KillOnDrop(directory.path().to_owned());
         let auth = Auth::default();
-        let mut cluster =
-            Self { agents: Vec::new(), masters: Vec::new(), _cleanup: cleanup, ensemble, directory, binary, auth };
+        let mut cluster = Self {
+            agents: Vec::new(),
+            masters: Vec::new(),
+            _cleanup: cleanup,
+            ensemble,
+            directory,
+            binary,
+            auth,
+            sessions,
+        };
         for index in 0..masters {
             let address = format!("127.0.0.1:{}", free_port()?);
             let links = if proxied { Some(Links::start(&address, &cluster.ensemble).await?) } else { None };
@@ -181,9 +198,10 @@ impl Elected {
         let home = self.master_directory(index).display().to_string();
         let own =
             ["master", "--secure", "--listen", &master.address, "--advertise", &advertise, "--zk", &zk, "--dir", &home];
-        // Whatever is amiss is noticed quickly.
-        let short = ["--zk-session-timeout", "3s", "--ping-interval", "300ms", "--ping-misses", "5"];
+        // A lost agent is noticed quickly.
+        let short = ["--ping-interval", "300ms", "--ping-misses", "5"];
         let mut arguments: Vec<String> = own.into_iter().chain(short).map(str::to_owned).collect();
+        arguments.extend((self.sessions == Sessions::Short).then(|| "--zk-session-timeout=4s".to_owned()));
         if index > 0 {
             arguments.extend(self.auth.flags(Role::Master));
         }

@@ -17,11 +17,11 @@ use proto_types::{
 use std::time::Duration;
 use tokio::time::timeout;
 
-/// The shortest that the servers allow is 1 s.
+/// Only for a test that waits for an expiry, because a busy machine can lose such a session.
 const SESSION: Duration = Duration::from_secs(3);
 
 fn store(address: &str) -> Result<ZooKeeper> {
-    Ok(ZooKeeper::new(address.parse::<Address>()?).with_session_timeout(SESSION))
+    Ok(ZooKeeper::new(address.parse::<Address>()?))
 }
 
 fn candidate(address: &str) -> Candidate {
@@ -95,7 +95,7 @@ async fn a_standby_leads_when_the_leader_goes_and_everybody_finds_it() -> Result
 #[harness::test(multi_thread)]
 async fn a_leader_that_is_cut_off_steps_down_and_cannot_write_any_more() -> Result<()> {
     let mut ensemble = Ensemble::start(1).await?;
-    let store = store(&ensemble.address("/proffer"))?;
+    let store = store(&ensemble.address("/proffer"))?.with_session_timeout(SESSION);
     let mut term = begin(&store, "a:1").await?;
     ensemble.signal(0, Signal::SIGSTOP)?;
     let fate = timeout(WAIT_TIMEOUT, term.lease.ended()).await?;

@@ -1,7 +1,10 @@
 //! A framework's id in ZooKeeper.
 
 use anyhow::{Context as _, Result};
-use e2e::cluster::{elected::Elected, running::Running};
+use e2e::cluster::{
+    elected::{Elected, Sessions},
+    running::Running,
+};
 use proffer_framework::{Context, Error, Framework, FrameworkId, Offer, Scheduler, TaskStatus};
 use tokio::sync::mpsc;
 
@@ -21,7 +24,7 @@ impl Scheduler for Present {
 
 #[harness::test(multi_thread)]
 async fn the_next_scheduler_takes_over_wherever_it_runs() -> Result<()> {
-    let cluster = Elected::start(1, 1).await?;
+    let cluster = Elected::start(1, 1, Sessions::Default).await?;
     // The SDK takes the credential of the process. No other test of this program uses that.
     cluster.auth().credential().adopt();
     let node = cluster.ensemble.address("/frameworks/present");

@@ -2,7 +2,11 @@
 
 use anyhow::Result;
 use e2e::{
-    cluster::{elected::Elected, running::Running, world::World},
+    cluster::{
+        elected::{Elected, Sessions},
+        running::Running,
+        world::World,
+    },
     faults::proxy::{Link, Proxy, Way},
     wait::until,
 };
@@ -10,7 +14,7 @@ use proffer_proto::v1::AgentState;
 
 /// The leader's links to ZooKeeper are broken until another leads, and healed; then it stands by.
 async fn another_leads_after(harm: impl Fn(&Proxy)) -> Result<()> {
-    let mut world = World::within(Elected::start_proxied(2, 2).await?).await?;
+    let mut world = World::within(Elected::start_proxied(2, 2, Sessions::Short).await?).await?;
     let mut ids = world.launch_waiting("before", 3).await?;
     let old = world.cluster.leader(&[]).await?;
     world.cluster.links(old)?.zookeeper.iter().for_each(&harm);
@@ -55,7 +59,7 @@ async fn a_leader_whose_requests_are_late_is_replaced() -> Result<()> {
 /// Nobody else may lead while it has its session, so its agents are unreachable, and back once the link is healed.
 #[harness::test(multi_thread)]
 async fn a_leader_that_agents_do_not_reach_gets_them_back() -> Result<()> {
-    let mut world = World::within(Elected::start_proxied(2, 2).await?).await?;
+    let mut world = World::within(Elected::start_proxied(2, 2, Sessions::Default).await?).await?;
     let ids = world.launch_waiting("t", 3).await?;
     let leader = world.cluster.leader(&[]).await?;
     world.cluster.links(leader)?.front.cut();

@@ -13,7 +13,10 @@ mod work;
 
 use anyhow::Result;
 use e2e::{
-    cluster::{elected::Elected, running::Running},
+    cluster::{
+        elected::{Elected, Sessions},
+        running::Running,
+    },
     wait::until,
 };
 use nix::sys::signal::Signal;
@@ -22,7 +25,7 @@ use work::{begin_map, begun, came_right};
 
 #[harness::test(multi_thread)]
 async fn work_goes_on_while_leaders_are_killed_and_stopped() -> Result<()> {
-    let mut cluster = Elected::start(3, 3).await?;
+    let mut cluster = Elected::start(3, 3, Sessions::Short).await?;
     let evidence = cluster.directory.path().join("evidence");
     let map = begin_map(&cluster, &evidence, 400, 0.05)?;
     until("work has begun", || async { (begun(&evidence) > 20).then_some(()) }).await?;
@@ -45,7 +48,7 @@ async fn work_goes_on_while_leaders_are_killed_and_stopped() -> Result<()> {
 
 #[harness::test(multi_thread)]
 async fn a_standby_sends_everybody_to_the_leader() -> Result<()> {
-    let mut cluster = Elected::start(2, 1).await?;
+    let mut cluster = Elected::start(2, 1, Sessions::Default).await?;
     let leader = cluster.leader(&[]).await?;
     let standby = 1 - leader;
     let answer = cluster.auth().http().get(cluster.master(standby), "/api/v1/agents?page_size=1")?.send().await?;
@@ -70,7 +73,7 @@ async fn a_standby_sends_everybody_to_the_leader() -> Result<()> {
 
 #[harness::test(multi_thread)]
 async fn a_leader_that_is_asked_to_end_twice_still_gives_its_place_away() -> Result<()> {
-    let mut cluster = Elected::start(1, 0).await?;
+    let mut cluster = Elected::start(1, 0, Sessions::Default).await?;
     for signal in [Signal::SIGTERM, Signal::SIGINT, Signal::SIGHUP] {
         cluster.signal_master(0, signal)?;
     }
@@ -81,7 +84,7 @@ async fn a_leader_that_is_asked_to_end_twice_still_gives_its_place_away() -> Res
 
 #[harness::test(multi_thread)]
 async fn tasks_run_on_while_no_master_and_no_zookeeper_is_there() -> Result<()> {
-    let mut cluster = Elected::start(2, 2).await?;
+    let mut cluster = Elected::start(2, 2, Sessions::Short).await?;
     let evidence = cluster.directory.path().join("evidence");
     let map = begin_map(&cluster, &evidence, 60, 0.05)?;
     until("work has begun", || async { (begun(&evidence) > 5).then_some(()) }).await?;

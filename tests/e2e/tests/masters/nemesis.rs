@@ -3,7 +3,10 @@
 use crate::masters::work::{begin_map, begun, came_right};
 use anyhow::{Context, Result};
 use e2e::{
-    cluster::{elected::Elected, running::Running},
+    cluster::{
+        elected::{Elected, Sessions},
+        running::Running,
+    },
     faults::proxy::Proxy,
     wait::until,
 };
@@ -71,7 +74,7 @@ async fn kill_all_masters(cluster: &mut Elected) -> Result<()> {
 
 #[harness::test(multi_thread)]
 async fn work_comes_right_whatever_fails() -> Result<()> {
-    let mut cluster = Elected::start_proxied(3, 3).await?;
+    let mut cluster = Elected::start_proxied(3, 3, Sessions::Short).await?;
     let evidence = cluster.directory.path().join("evidence");
     let map = begin_map(&cluster, &evidence, INPUTS, SECONDS)?;
     until("work has begun", || async { (begun(&evidence) > 20).then_some(()) }).await?;

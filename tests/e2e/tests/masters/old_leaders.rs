@@ -3,7 +3,11 @@
 use anyhow::Result;
 use e2e::{
     clients::scheduler::launch,
-    cluster::{elected::Elected, running::Running, world::World},
+    cluster::{
+        elected::{Elected, Sessions},
+        running::Running,
+        world::World,
+    },
     history,
     wait::until,
 };
@@ -14,7 +18,7 @@ use std::collections::BTreeSet;
 /// It wakes up with a launch in its buffers, for an offer that it made itself.
 #[harness::test(multi_thread)]
 async fn what_waits_in_an_old_leader_is_not_launched() -> Result<()> {
-    let mut world = World::within(Elected::start(2, 1).await?).await?;
+    let mut world = World::within(Elected::start(2, 1, Sessions::Short).await?).await?;
     let ids = world.launch_waiting("before", 2).await?;
     let old = world.cluster.leader(&[]).await?;
     let offer = world.scheduler.offer().await?;

@@ -2,7 +2,13 @@
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
-    cluster::{auth::logins_below, elected::Elected, manual::says, running::Running, world::World},
+    cluster::{
+        auth::logins_below,
+        elected::{Elected, Sessions},
+        manual::says,
+        running::Running,
+        world::World,
+    },
     history::{self, Run},
     process::Process,
     wait::until,
@@ -20,7 +26,7 @@ fn runs(evidence: &Path) -> Vec<Run> {
 
 #[harness::test(multi_thread)]
 async fn a_wiped_zookeeper_kills_nothing() -> Result<()> {
-    let mut world = World::within(Elected::start(2, 2).await?).await?;
+    let mut world = World::within(Elected::start(2, 2, Sessions::Default).await?).await?;
     let ids = world.launch_waiting("t", 4).await?;
     let evidence = history::file(&world.cluster);
     let adopt = format!("proffer master adopt {}", world.request(0).cluster_id);
@@ -47,7 +53,7 @@ async fn a_wiped_zookeeper_kills_nothing() -> Result<()> {
 
 #[harness::test(multi_thread)]
 async fn an_agent_with_a_wrong_path_keeps_its_tasks() -> Result<()> {
-    let mut world = World::within(Elected::start(1, 1).await?).await?;
+    let mut world = World::within(Elected::start(1, 1, Sessions::Default).await?).await?;
     let ids: BTreeSet<String> = world.launch_waiting("t", 3).await?;
     let other = world.cluster.ensemble.address("/other");
     let _stranger = stranger(&world.cluster, &other)?;
@@ -69,7 +75,7 @@ fn adopt(cluster: &Elected, id: &str) -> Result<Output> {
 
 #[harness::test(multi_thread)]
 async fn a_lost_registry_is_begun_anew_and_takes_in_what_runs() -> Result<()> {
-    let mut world = World::within(Elected::start(1, 2).await?).await?;
+    let mut world = World::within(Elected::start(1, 2, Sessions::Default).await?).await?;
     let ids = world.launch_waiting("t", 3).await?;
     let cluster = world.request(0).cluster_id;
     let before: BTreeSet<String> = world.cluster.list_agents().await?.into_iter().map(|agent| agent.id).collect();
