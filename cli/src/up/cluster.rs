@@ -12,12 +12,15 @@ use crate::{docker::socket::Socket, interrupts::Interrupts, usage};
 use anyhow::{Context, Result, bail};
 use nix::sys::signal::Signal;
 use proffer_client::{api_address::ApiAddress, discovery::Instances, framework_api::Servers};
-use proffer_framework::operator::Operator;
+use proffer_framework::operator::{Operator, OperatorError};
 use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 /// How long the cluster may take until every agent is registered.
 const START_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the master may refuse the first request. After a restore or an expiry, it answers before it has written the
+/// new certificate with which this process logs in.
+const CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long agents may take to end their tasks, and the master to end.
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 /// How long killed processes may take to be gone.
@@ -80,6 +83,11 @@ impl Cluster {
     }
 
     async fn create_tokens(&mut self, deadline: Instant) -> Result<Tokens> {
+        let mut first_refusal = None;
+        let mut is_worth_retrying = |error: &OperatorError| match error.is_passing() {
+            true => Instant::now() < deadline,
+            false => first_refusal.get_or_insert_with(Instant::now).elapsed() < CERTIFICATE_TIMEOUT,
+        };
         loop {
             let create = async {
                 sleep(POLL).await;
@@ -88,7 +96,7 @@ impl Cluster {
             let ended = tokio::select! {
                 ended = self.processes.ended() => ended,
                 created = Box::pin(create) => match created {
-                    Err(error) if error.is_passing() && Instant::now() < deadline => continue,
+                    Err(error) if is_worth_retrying(&error) => continue,
                     created => {
                         let words = || format!("the master's last output: {}", self.log_tail(Role::Master(0)));
                         return created.with_context(words);
