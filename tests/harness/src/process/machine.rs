@@ -64,7 +64,8 @@ impl Network {
     /// If the runtime has other threads, because they would stay in the real network.
     pub fn enter() -> Result<Self> {
         crate::require!(Root, Mounts, NetworkNamespaces);
-        let is_alone = Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread;
+        let is_alone =
+            Handle::try_current().ok().is_none_or(|runtime| runtime.runtime_flavor() == RuntimeFlavor::CurrentThread);
         ensure!(is_alone, "a private network needs a runtime with one thread");
         unshare(CloneFlags::CLONE_NEWNET).context("create a network namespace")?;
         run("ip link set lo up")?;

@@ -1,8 +1,10 @@
 //! State that past releases stored opens after an upgrade. `tests/fixtures/releases` has a directory for each release,
 //! whose README lists what must be visible.
 
+mod secured;
 mod version_0_1;
 mod version_0_2;
+mod version_0_3;
 
 use std::{
     fs::{self, Permissions},

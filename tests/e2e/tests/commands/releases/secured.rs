@@ -1,0 +1,60 @@
+//! Starts the secured clusters of past releases, and checks what they all contain.
+
+use e2e::{binary::program, cluster::up::LocalCluster};
+use serde_json::{Value, json};
+use std::{
+    path::Path,
+    time::{SystemTime, UNIX_EPOCH},
+};
+
+pub(super) const DAY: i64 = 24 * 60 * 60;
+
+/// The library of Debian's faketime. The dynamic linker expands `$LIB`.
+const FAKETIME: &str = "/usr/$LIB/faketime/libfaketimeMT.so.1";
+
+/// Starts the cluster in this subdirectory. It and its clients have clocks that show this time, in seconds.
+pub(super) fn up_at(time: i64, home: &Path, directory: &str) -> LocalCluster {
+    harness::require!(Root, Program("faketime"), Program("python3"));
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap().as_secs().cast_signed();
+    let (offset, token) = (format!("{:+}", time - now), home.join("state/master/security/administrator.token"));
+    let environment = [
+        ("PROFFER_MASTER_EVENTS_KEEP", "9000days"),
+        ("PROFFER_MASTER_HISTORY_KEEP", "9000days"),
+        ("PROFFER_BATCH_KEEP", "9000days"),
+        ("PROFFER_TOKEN_FILE", token.to_str().unwrap()),
+        ("XDG_CONFIG_HOME", home.to_str().unwrap()),
+        ("LD_PRELOAD", FAKETIME),
+        ("FAKETIME", &offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+    ];
+    LocalCluster::up_with(1, &["--dir", home.join(directory).to_str().unwrap()], &environment)
+}
+
+pub(super) fn text(cluster: &LocalCluster, arguments: &[&str]) -> String {
+    String::from_utf8(cluster.proffer(arguments).success().get_output().stdout.clone()).unwrap()
+}
+
+pub(super) fn find<'a>(list: &'a Value, field: &str, value: &str) -> &'a Value {
+    let found = list.as_array().unwrap().iter().find(|item| item[field] == value);
+    found.unwrap_or_else(|| panic!("{value} is missing in {list}"))
+}
+
+pub(super) fn users(cluster: &LocalCluster, home: &Path) {
+    let users = cluster.json(&["user", "list", "--json"]);
+    for (name, permissions) in [("alice", json!(["deploy:/shop", "jobs"])), ("bob", json!(["view"]))] {
+        assert_eq!(find(&users, "principal", &format!("user:{name}"))["permissions"], permissions);
+        let mut whoami = cluster.command(&program());
+        let token = home.join(format!("{name}.token"));
+        let said = whoami.arg("whoami").env("PROFFER_TOKEN_FILE", token).assert().success();
+        assert!(String::from_utf8_lossy(&said.get_output().stdout).contains(name), "{said}");
+    }
+}
+
+pub(super) fn failed_and_held_jobs(cluster: &LocalCluster) {
+    let job = |id| cluster.json(&["job", "show", id, "--json"]);
+    let failed = job("2");
+    assert_eq!((&failed["state"], &failed["runs"][0]["end"]["exit_code"]), (&json!("FAILED"), &json!(3)), "{failed}");
+    let held = job("3");
+    let found = [&held["state"], &held["spec"]["held"], &held["spec"]["array"]];
+    assert_eq!(found, [&json!("PENDING"), &json!(true), &json!("1-5%2")], "{held}");
+}
