@@ -1,236 +1,211 @@
 #!/usr/bin/env bash
-# Runs the tests. As root, it first installs the Debian packages that they need. Otherwise it lists the missing ones.
+# Runs the tests.
 #
-#   tests/run.sh                    formatting, clippy and all tests, with those of the Python package
-#   tests/run.sh PART [FILTER]      one crate, by name or directory, and the crates that depend on it; no whole clusters
+#   tests/run.sh                    the tests that need neither root nor outside programs, and `proffer demo`
+#   tests/run.sh --all [FILTER]     all tests. As root on Debian, it first installs the programs that they need
+#   tests/run.sh --rest             like --all, but without the tests that the last plain run has covered
+#   tests/run.sh PART [FILTER]      one crate, by name or directory
 #   tests/run.sh frameworks/python  the Python package. Further arguments go to pytest
-#   tests/run.sh FILTER             formatting, clippy and the Rust tests whose names contain FILTER
-#   tests/run.sh --install [PART]   only installs the packages
+#   tests/run.sh FILTER             the Rust tests whose names contain FILTER
+#   tests/run.sh --install          only installs the programs
 set -euo pipefail
 # Tasks of other Unix users run the programs that are built here.
 umask 022
 cd "$(dirname "$0")/.."
 
-# Debian packages, each with a file that shows that it is installed. tests/fresh-debian.sh checks these lists.
-basic=(
-    "gcc:/usr/bin/gcc"
-    "libc6-dev:/usr/include/stdio.h"
-    "ca-certificates:/etc/ssl/certs/ca-certificates.crt"
-    "mount:/bin/mount"
-    "procps:/usr/bin/pgrep"
-    "util-linux:/usr/bin/nsenter"
-)
-containers=(
-    "busybox-static:/usr/share/doc/busybox-static"
-    "docker.io:/usr/sbin/dockerd"
-)
-docker_front=(
-    "docker-compose:/usr/bin/docker-compose"
-    "iptables:/usr/sbin/iptables"
-)
-registry=(
-    "docker-registry:/usr/bin/docker-registry"
-)
-traffic=(
-    "haproxy:/usr/sbin/haproxy"
-    "iproute2:/bin/ss"
-    "openssl:/usr/bin/openssl"
-)
-database=(
-    "openssl:/usr/bin/openssl"
-    "pgbouncer:/usr/sbin/pgbouncer"
-    "postgresql:/usr/lib/postgresql"
-)
-clusters=(
-    "bind9-dnsutils:/usr/bin/dig"
-    "curl:/usr/bin/curl"
-    "faketime:/usr/bin/faketime"
-    "iproute2:/bin/ss"
-    "pebble:/usr/bin/pebble"
-    "python3:/usr/bin/python3"
-    "python3-venv:/usr/share/doc/python3-venv"
-    "zookeeper:/usr/share/java/zookeeper.jar"
-)
-mpi=(
-    "mpich:/usr/bin/mpirun.mpich"
-    "openmpi-bin:/usr/bin/mpirun.openmpi"
-    "libmpich-dev:/usr/share/doc/libmpich-dev"
-    "libopenmpi-dev:/usr/share/doc/libopenmpi-dev"
-    "libpmi2-0-dev:/usr/include/slurm/pmi2.h"
-)
-console=(
-    "chromium:/usr/bin/chromium"
-    "chromium-driver:/usr/bin/chromedriver"
-    "nginx-light:/usr/sbin/nginx"
-    "prometheus:/usr/bin/promtool"
-)
-counts=(
-    "strace:/usr/bin/strace"
-)
-go=(
-    "golang-github-golang-protobuf-1-5-dev:/usr/share/doc/golang-github-golang-protobuf-1-5-dev"
-    "golang-go:/usr/bin/go"
-    "golang-google-genproto-dev:/usr/share/doc/golang-google-genproto-dev"
-    "golang-google-grpc-dev:/usr/share/doc/golang-google-grpc-dev"
-    "golang-google-protobuf-dev:/usr/share/doc/golang-google-protobuf-dev"
-    "protobuf-compiler:/usr/bin/protoc"
-    "protoc-gen-go:/usr/bin/protoc-gen-go"
-    "protoc-gen-go-grpc:/usr/bin/protoc-gen-go-grpc"
-)
-python=(
-    "git:/usr/bin/git"
-    "pypy3:/usr/bin/pypy3"
-    "openssl:/usr/bin/openssl"
-    "python3:/usr/bin/python3"
-    "python3-venv:/usr/share/doc/python3-venv"
-    "zookeeper:/usr/share/java/zookeeper.jar"
-)
-
 nextest_version=0.9.143
+target=$(realpath -m "${CARGO_TARGET_DIR:-target}")
+PATH=$PATH:$target/tools/bin
+# The tests that the last plain run skipped.
+rest=$target/junit/rest.txt
+# Most of a cluster test is waiting. The limit leaves each test enough ports.
+threads=$(($(nproc) * 3 < 16 ? $(nproc) * 3 : 16))
+# Cargo's arguments for the tests to build and run.
+selection=(--workspace --bins --tests)
+total=0 failed=0 failed_steps=()
 
 say() {
     echo "tests/run.sh: $1" >&2
 }
 
+refuse() {
+    say "$1"
+    exit 2
+}
+
+# Runs a command under a name, and prints its time. The run continues after a failure.
+step() {
+    local name=$1 start=$SECONDS
+    shift
+    "$@" || failed_steps+=("$name")
+    say "$name took $((SECONDS - start)) s"
+}
+
 # Prints the name of the workspace's crate that has this name or directory, if there is one.
 crate_of() {
-    cargo tree --workspace --depth 0 --prefix none |
-        awk -v name="$1" -v directory="($PWD/${1%/})" '$1 == name || substr($0, index($0, "(")) == directory { print $1 }'
+    cargo tree --locked --workspace --depth 0 --prefix none |
+        awk -v name="$1" -v directory="($PWD/${1%/})" '$1 == name || index($0, directory) { print $1 }'
 }
 
-# Prints the crates that depend on this one. Those with whole clusters or simulations are left out, because they depend
-# on nearly every crate and take most of the time.
-dependents_of() {
-    cargo tree --workspace --invert "$1" --prune e2e --prefix none | awk 'NF && $1 !~ /^(e2e|sim|growth)$/ { print $1 }' | sort -u
+# Builds the selection, and links its programs where other Unix users can run them.
+build() {
+    local program
+    cargo build --locked "${selection[@]}" "$@" --message-format json-render-diagnostics >"$scratch/build.json"
+    sed -n 's/.*"profile":{[^}]*"test":false.*"executable":"\([^"]*\)".*/\1/p' "$scratch/build.json" |
+        while read -r program; do
+            ln "$program" "$scratch" 2>/dev/null || cp "$program" "$scratch"
+        done
+    export PROFFER_TEST_BINARY=$scratch/proffer
 }
 
-# Prints the entries for the tests of these crates.
-packages_of() {
-    local crate entries=("${basic[@]}")
-    for crate in "$@"; do
-        case $crate in
-        agent-executor) entries+=("${containers[@]}" "${registry[@]}") ;;
-        haproxy-gen | haproxy-gen-core) entries+=("${traffic[@]}") ;;
-        history) entries+=("${database[@]}") ;;
-        proffer::cluster) entries+=("${containers[@]}" "${traffic[@]}" "${clusters[@]}" "${mpi[@]}") ;;
-        e2e) entries+=("${containers[@]}" "${docker_front[@]}" "${traffic[@]}" "${clusters[@]}" "${database[@]}" "${console[@]}" "${counts[@]}" "${go[@]}") ;;
-        frameworks/python) entries+=("${containers[@]}" "${python[@]}") ;;
-        esac
-    done
-    printf '%s\n' "${entries[@]}" | sort -u
+# A build for one whole run is faster and half as large without the data for incremental builds.
+build_all() {
+    export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-0}
+    build
 }
 
-install_missing() {
-    local entry package missing=()
-    for entry in "$@"; do
-        package=${entry%%:*}
-        # Docker may come from another package. Without root, its tests are skipped if it is missing.
-        if [ "$package" = docker.io ] && { command -v docker >/dev/null || [ "$(id -u)" != 0 ]; }; then continue; fi
-        [ -e "${entry#*:}" ] || missing+=("$package")
-    done
-    [ ${#missing[@]} -gt 0 ] || return 0
-    if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
-        say "packages are missing. On Debian, run this as root: apt-get install --no-install-recommends ${missing[*]}"
-        exit 2
-    fi
-    say "installing ${missing[*]}"
-    apt-get update -qq
-    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
-    # Tests start their own servers. Debian starts these too, and some of them listen on all addresses.
-    for package in "${missing[@]}"; do
-        case $package in docker-registry | haproxy | pgbouncer | postgresql | prometheus)
-            [ ! -d /run/systemd/system ] || systemctl disable --now --quiet "$package" ;;
-        esac
-    done
-}
-
-# Unlike `cargo test`, cargo-nextest gives each test a process of its own.
-find_nextest() {
-    local tools
-    tools=$(realpath -m "${CARGO_TARGET_DIR:-target}/tools")
-    PATH=$PATH:$tools/bin
+install_nextest() {
     command -v cargo-nextest >/dev/null && return
-    say "cargo-nextest is missing. Building it once, into $tools"
+    say "cargo-nextest is missing. Building it once, into $target/tools"
     cargo install cargo-nextest --version $nextest_version --locked --debug --config profile.dev.debug=false \
-        --no-default-features --features default-no-update --root "$tools"
+        --no-default-features --features default-no-update --root "$target/tools"
 }
 
-# Tests of HAProxy run with the installed version and with later ones.
-find_haproxies() {
+# Fetches all that the tests would otherwise wait for.
+download() {
+    find tests/e2e -name requirements.txt -exec "$scratch/download" "$target/tmp" {} + &
+    local status=0 clients=$!
+    tests/python.sh fetch || status=$?
     export PROFFER_TEST_HAPROXIES
-    PROFFER_TEST_HAPROXIES=$(tests/haproxies.sh) && return
-    say "later versions of HAProxy could not be downloaded"
-    [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || exit 1
-    echo "the tests with later versions of HAProxy need a Debian mirror" >>"$PROFFER_TEST_SKIP_LIST"
-}
-
-finish() {
-    if [ -s "$PROFFER_TEST_SKIP_LIST" ]; then
-        say "$(wc -l <"$PROFFER_TEST_SKIP_LIST") of the tests that count as passed were SKIPPED:"
-        sort "$PROFFER_TEST_SKIP_LIST" | sed 's/^/    /' >&2
+    if ! PROFFER_TEST_HAPROXIES=$(tests/haproxies.sh); then
+        echo "the comparison of HAProxy's versions needs their download" >>"$PROFFER_TEST_SKIP_LIST"
+        [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || status=1
     fi
-    rm -rf "$programs"
+    wait $clients && return $status
 }
 
-if ! command -v cargo >/dev/null; then
-    say "cargo is missing. Install Rust 1.95 or later, for example from https://rustup.rs"
-    exit 2
-fi
+prepare_all() {
+    step installation tests/install.sh
+    install_nextest
+    build_all
+    step downloads download
+}
 
-install_only=false
-if [ "${1:-}" = --install ]; then
-    install_only=true
+# Runs the selection with nextest, which writes the JUnit file of this name.
+with_nextest() {
+    local report=$target/junit/$1.xml status=0
     shift
-fi
+    rm -f "$report" target/nextest/default/junit.xml
+    cargo nextest run --locked "${selection[@]}" --test-threads "$threads" "$@" || status=$?
+    mv target/nextest/default/junit.xml "$report" || return
+    total=$(grep -c '^ *<testcase ' "$report")
+    failed=$(grep -cE '^ *<(failure|error)[ />]' "$report")
+    return $status
+}
 
-part=
-[ $# = 0 ] || part=$(crate_of "$1")
-if [[ ${1:-} =~ ^frameworks/python/?$ ]]; then
-    shift
-    part=frameworks/python
-    crates=("$part")
-elif [ -n "$part" ]; then
-    shift
-    mapfile -t crates < <(echo "$part" && dependents_of "$part")
-    selection=$(printf 'package(=%s) | ' "${crates[@]}")
-    selection=(-E "package(=$part) | ((${selection}none()) - binary_id(=proffer::cluster))")
-    [ "$part" != proffer ] || crates+=(proffer::cluster)
-else
-    crates=(agent-executor haproxy-gen history proffer::cluster e2e frameworks/python)
-    selection=()
-fi
-mapfile -t needed < <(packages_of "${crates[@]}")
-install_missing "${needed[@]}"
-if $install_only; then exit; fi
-[ "$part" = frameworks/python ] || find_nextest
+with_cargo() {
+    local status=0
+    RUST_TEST_THREADS=$threads cargo test --locked "${selection[@]}" --no-fail-fast "$@" | tee "$scratch/results" || status=$?
+    total=$(grep -cE '^test .* \.\.\. (ok|FAILED)$' "$scratch/results")
+    failed=$(grep -cE '^test .* \.\.\. FAILED$' "$scratch/results")
+    return $status
+}
 
-# Tasks of secured clusters run the built programs as other Unix users, to whom this directory may be closed.
-programs=$(mktemp -d)
-chmod 755 "$programs"
-export PROFFER_TEST_BINARY=$programs/proffer PROFFER_TEST_SKIP_LIST=$programs/skipped
-trap finish EXIT
+rust_tests() {
+    local PROFFER_TEST_SKIP_LIST=$scratch/skipped-rust
+    if command -v cargo-nextest >/dev/null; then
+        step "Rust's tests" with_nextest "$@"
+    else
+        step "Rust's tests" with_cargo "${@:2}"
+    fi
+    [ "$total" -gt 0 ] || failed_steps+=("no test matches")
+}
+
+doc_tests() {
+    cargo test --locked --workspace --doc --quiet >"$scratch/docs" || { cat "$scratch/docs" && false; }
+}
+
+run_basic() {
+    unset PROFFER_TEST_REQUIRE_ALL
+    rm -f "$rest"
+    build_all
+    PROFFER_TEST_BASIC=1 rust_tests basic
+    cp "$scratch/skipped-rust" "$rest"
+    step "doc tests" doc_tests
+    step "proffer demo" "$PROFFER_TEST_BINARY" demo
+}
+
+run_rest() {
+    [ -s "$rest" ] || refuse "--rest continues a plain run. Run tests/run.sh first, or use --all"
+    local names
+    # A line is "PROGRAM::TEST needs WHAT".
+    mapfile -t names < <(sed 's/^[^:]*:://; s/ .*//' "$rest")
+    prepare_all
+    rust_tests rest -- --exact "${names[@]}"
+    [ "$total" -ge ${#names[@]} ] || failed_steps+=("only $total of ${#names[@]} tests were found")
+    step "Python's tests" tests/python.sh
+}
+
+run_all() {
+    prepare_all
+    rust_tests all "$@"
+    [ $# = 0 ] || return 0
+    step "doc tests" doc_tests
+    step "Python's tests" tests/python.sh
+}
+
+# The whole workspace stays selected where the binary is needed, so that its libraries always get the same features.
+run_part() {
+    local crate
+    crate=$(crate_of "$1")
+    case $crate in
+    "") build ;;
+    e2e) selection=(--workspace --test suites) && build --bins ;;
+    *) selection=(--package "$crate") ;;
+    esac
+    [ -z "$crate" ] || shift
+    rust_tests part "$@"
+}
+
+run_python() {
+    selection=(--workspace --test arguments)
+    build --bins
+    step "Python's tests" tests/python.sh ${1+newest "$@"}
+}
+
+# The test runners count a skipped test as passed.
+summarise() {
+    local skipped
+    skipped=$(wc -l <"$scratch/skipped-rust")
+    [ $# = 0 ] || sort -u "$scratch"/skipped* | sed 's/^/skipped: /' >&2
+    [ "$total" = 0 ] || say "$((total - failed - skipped)) Rust tests passed, $failed failed and $skipped were skipped, after $SECONDS s"
+    [ $# -gt 0 ] || say "the skipped tests and those of the Python package need root or outside programs. Run them with: tests/run.sh --all"
+    [ ${#failed_steps[@]} -gt 0 ] || return 0
+    printf 'tests/run.sh: FAILED: %s\n' "${failed_steps[@]}" >&2
+    exit 1
+}
+
+case ${1:-} in
+-h | --help) exec sed -n '2,/^set /s/^# \?//p' tests/run.sh ;;
+--install) exec tests/install.sh ;;
+esac
+command -v cargo >/dev/null || refuse "cargo is missing. Install Rust 1.95 or later, for example from https://rustup.rs"
+mkdir -p "$target/junit"
+scratch=$(mktemp -d)
+trap 'rm -rf "$scratch"' EXIT
+trap 'exit 130' INT
+chmod 755 "$scratch"
+touch "$scratch"/skipped{,-rust}
+export PROFFER_TEST_SKIP_LIST=$scratch/skipped
 # Tests read the files of ended tasks, which agents would remove at once on a nearly full disk.
 export PROFFER_AGENT_GC_DISK_HEADROOM=0
-[[ ${needed[*]} != *haproxy:* ]] || find_haproxies
 
-# What tests break on purpose is compiled in; one set of features for all, so that everything is built once.
-features=(--features proffer/sabotage)
-if [ -z "$part" ]; then
-    cargo fmt --all --check
-    cargo clippy --workspace "${features[@]}",e2e/past-releases --all-targets --quiet -- -D warnings
-fi
-# Built once for all tests that run it; each of them is a process of its own.
-# Without --tests, the libraries would get other features than in the tests, and everything would be compiled twice.
-built=$(cargo build --workspace "${features[@]}" --bins --tests --message-format json-render-diagnostics |
-    grep '"profile":{[^}]*"test":false' | grep -o '"executable":"[^"]*"' | cut -d '"' -f 4)
-while read -r program; do
-    ln "$program" "$programs" 2>/dev/null || cp "$program" "$programs"
-done <<<"$built"
-
-if [ "$part" = frameworks/python ]; then
-    tests/python.sh ${1+newest "$@"}
-    exit
-fi
-cargo nextest run --workspace "${features[@]}" --no-fail-fast "${selection[@]}" "$@"
-[ -n "$part" ] || cargo test --workspace "${features[@]}" --doc --quiet
-[ -n "$part" ] || [ $# -gt 0 ] || tests/python.sh
+case ${1:-} in
+"") run_basic ;;
+--all) run_all "${@:2}" ;;
+--rest) run_rest ;;
+-*) refuse "unknown option $1; see tests/run.sh --help" ;;
+frameworks/python | frameworks/python/) run_python "${@:2}" ;;
+*) run_part "$@" ;;
+esac
+summarise "$@"

@@ -88,7 +88,7 @@ pub(crate) fn check_generated(path: &str, text: &str) -> Result<()> {
     let (old, new) = difference.unwrap_or_default();
     ensure!(
         stored == text,
-        "{path} is outdated. To update it, run:\n{UPDATE}=1 cargo test --package e2e --test manual is_up_to_date\n\
+        "{path} is outdated. To update it, run:\n{UPDATE}=1 tests/run.sh e2e is_up_to_date\n\
          - {old}\n+ {new}"
     );
     Ok(())
