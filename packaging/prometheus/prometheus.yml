@@ -1,4 +1,4 @@
-# Scrapes a secured Proffer cluster. Replace the host names with yours. docs/monitoring.md has the details.
+# Scrapes a secured Proffer cluster. Replace the host names with yours. docs/operate/monitoring.md has the details.
 global:
   scrape_interval: 15s
   evaluation_interval: 15s

@@ -11,7 +11,7 @@ if [ $# -gt 0 ] && [ "$*" != --no-verify ]; then
     exit 2
 fi
 cd "$(dirname "$0")/../.."
-manual=$PWD/docs/frameworks.md
+manual=$PWD/docs/frameworks/rust.md
 CARGO_TARGET_DIR=$(realpath -m "${CARGO_TARGET_DIR:-target}/crates")
 export CARGO_TARGET_DIR CARGO_PROFILE_DEV_DEBUG=false
 work=$(mktemp -d)

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs commands.txt and policy/scenarios on Proffer and on a real Slurm, and prints the differences. Fails if
-# docs/from-slurm.md lacks one. Then it tests pilots on that Slurm.
+# docs/jobs/from-slurm.md lacks one. Then it tests pilots on that Slurm.
 #
 #   tests/slurm/run.sh PATH-TO-PROFFER [STARTER]
 #

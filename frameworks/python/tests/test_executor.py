@@ -184,7 +184,7 @@ def test_stop_waits_for_running_tasks(open_cluster):
 
 
 def test_the_example_of_the_manual(open_cluster):
-    page = (Path(__file__).parents[3] / "docs/python-frameworks.md").read_text("utf-8")
+    page = (Path(__file__).parents[3] / "docs/frameworks/python.md").read_text("utf-8")
     source = page.split("## Custom executors")[1].split("```python")[1].split("```")[0]
     with subscribed(open_cluster, "async") as client:
         program = client.directory / "timer.py"

@@ -14,7 +14,7 @@ import proffer
 from processes import free_port, until
 from proffer import Resources, Task, TaskState, errors
 
-MANUAL = Path(__file__).parents[3] / "docs/python-frameworks.md"
+MANUAL = Path(__file__).parents[3] / "docs/frameworks/python.md"
 TIMEOUT = 60
 
 

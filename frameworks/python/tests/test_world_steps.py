@@ -44,7 +44,7 @@ def start(world, *tasks, **arguments):
 
 
 def examples(language):
-    return re.findall(f"```{language}\n(.*?)```", (REPOSITORY / "docs/testing-frameworks.md").read_text(), re.DOTALL)
+    return re.findall(f"```{language}\n(.*?)```", (REPOSITORY / "docs/frameworks/testing.md").read_text(), re.DOTALL)
 
 
 def test_the_manuals_python_examples_pass():

@@ -16,5 +16,5 @@ pub use harness::{ports, process, require, wait};
 
 /// Compiles the manual's example of a framework. The SDK's package cannot refer to files outside of it.
 #[cfg(doctest)]
-#[doc = include_str!("../../../docs/frameworks.md")]
+#[doc = include_str!("../../../docs/frameworks/rust.md")]
 struct Frameworks;

@@ -2,7 +2,7 @@
 //!
 //! A [`World`] runs your unchanged [`crate::Scheduler`] against the real cores of the master, the agent and the
 //! executor. Only the network, the clock and the tasks' processes are simulated. A test needs no async runtime, and
-//! gives the same result every time. `docs/testing-frameworks.md` has examples.
+//! gives the same result every time. `docs/frameworks/testing.md` has examples.
 
 #[doc(hidden)]
 pub mod cluster;

@@ -55,9 +55,9 @@ fn links_resolve() -> Result<()> {
 
 #[test]
 fn broken_links_are_found() -> Result<()> {
-    let page = Page::read(Path::new("docs/reference.md"))?;
-    follow(&page, "reference/commands.md#proffer-app-list")?;
-    for link in ["missing.md", "#missing", "reference/commands.md#missing"] {
+    let page = Page::read(Path::new("docs/reference/overview.md"))?;
+    follow(&page, "commands.md#proffer-app-list")?;
+    for link in ["missing.md", "#missing", "commands.md#missing"] {
         assert!(follow(&page, link).is_err(), "{link}");
     }
     Ok(())

@@ -19,8 +19,8 @@ use std::{
 
 const INTRODUCTION: &str = "# Metrics
 
-Every server has these metrics at `/metrics`. [Monitoring](../monitoring.md) shows how to collect them. A test generates \
-this page from a running cluster.
+Every server has these metrics at `/metrics`. [Monitoring](../operate/monitoring.md) shows how to collect them. \
+A test generates this page from a running cluster.
 ";
 
 /// The amounts of usage differ with the machine and the kind of task. This one exists everywhere and stands for all.

@@ -8,7 +8,7 @@ const CRATES_MAX: usize = 110;
 
 /// The lines that the manual adds to `Cargo.toml`, with the SDK of this checkout.
 fn dependencies() -> Result<String> {
-    let block = Page::read(Path::new("docs/frameworks.md"))?.parts.into_iter().find_map(|part| match part {
+    let block = Page::read(Path::new("docs/frameworks/rust.md"))?.parts.into_iter().find_map(|part| match part {
         Part::Block { language, text } if language == "toml" => Some(text),
         _ => None,
     });

@@ -46,7 +46,7 @@ fn in_source() -> Result<BTreeSet<String>> {
 #[test]
 fn the_reference_and_the_source_name_the_same_variables() -> Result<()> {
     let (source, listed) = (in_source()?, names(&read("docs/reference/variables.md")?)?);
-    let of_flags = names(&(read("docs/reference/commands.md")? + &read("docs/reference.md")?))?;
+    let of_flags = names(&(read("docs/reference/commands.md")? + &read("docs/reference/overview.md")?))?;
     let missing: Vec<_> = source.difference(&listed).filter(|name| !of_flags.contains(*name)).collect();
     assert!(missing.is_empty(), "add these to docs/reference/variables.md: {missing:?}");
     let unused: Vec<_> = listed.difference(&source).collect();

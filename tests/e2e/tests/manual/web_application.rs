@@ -1,4 +1,4 @@
-//! Follows `docs/web-application.md` in a private network, with PostgreSQL, HAProxy and Pebble.
+//! Follows `docs/services/web-application.md` in a private network, with PostgreSQL, HAProxy and Pebble.
 
 use crate::manual::{
     markdown::{Page, Part},
@@ -42,7 +42,7 @@ impl Shell<'_> {
 /// Writes the page's files, and returns its commands.
 fn read_page(work: &Path) -> Result<Vec<Line>> {
     let (mut lines, mut file) = (Vec::new(), None);
-    for part in Page::read(Path::new("docs/web-application.md"))?.parts {
+    for part in Page::read(Path::new("docs/services/web-application.md"))?.parts {
         match (part, file.take()) {
             (Part::Line(line), _) => {
                 file = line.strip_prefix("<!-- file: ").and_then(|rest| rest.strip_suffix(" -->")).map(str::to_owned);

@@ -96,7 +96,7 @@ impl Cluster {
         Ok(())
     }
 
-    /// Takes a backup, lets work go on, and restores the backup as `docs/backup.md` says.
+    /// Takes a backup, lets work go on, and restores the backup as `docs/operate/backup-and-upgrades.md` says.
     pub(crate) async fn restore(&mut self) -> Result<()> {
         let file = self.user.home.join(format!("backup-{}", now()));
         self.user.run(&format!("proffer backup create {}", file.display())).await?;

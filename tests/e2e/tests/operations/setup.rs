@@ -1,11 +1,11 @@
-//! Sets up the cluster with the commands of `docs/cluster.md`.
+//! Sets up the cluster with the commands of `docs/operate/cluster.md`.
 
 use crate::operations::{machine::Machine, shell::Shell};
 use anyhow::{Context, Result, ensure};
 use harness::{process::machine::Network, wait::eventually};
 use std::collections::BTreeMap;
 
-const PAGE: &str = include_str!("../../../../docs/cluster.md");
+const PAGE: &str = include_str!("../../../../docs/operate/cluster.md");
 
 /// Stands in the manual for a secret. The operator pastes such a line from the output of an earlier command.
 const SECRET: char = '…';
