@@ -30,8 +30,7 @@ use std::path::Path;
 const AT_A_TIME: usize = 4;
 
 /// These pages must have commands that are run.
-const MAIN_PAGES: [&str; 10] =
-    ["README", "tutorial", "apps", "jobs", "dry-runs", "tasks", "history", "usage", "sharing", "draining"];
+const MAIN_PAGES: [&str; 8] = ["README", "tutorial", "apps", "jobs", "tasks", "monitoring", "sharing", "draining"];
 
 /// The flags of `proffer up` for a page that shows a failover.
 const STANDBYS: &str = "--masters 3 --zk";

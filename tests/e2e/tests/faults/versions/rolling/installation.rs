@@ -1,5 +1,5 @@
 //! A cluster with every role, started from one installed binary, and the steps of
-//! docs/operate/upgrades.md that change it.
+//! docs/operate/backup-and-upgrades.md that change it.
 
 use anyhow::{Context, Result, ensure};
 use e2e::{
