@@ -42,14 +42,16 @@ def git_url(directory):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("source", [wheel, pytest.param(git_url, marks=pytest.mark.requires("git"))])
-def test_the_readmes_example_runs_in_an_empty_environment(source, secured_cluster):
+def test_the_first_examples_run_in_an_empty_environment(source, secured_cluster):
     directory = secured_cluster.directory / source.__name__
     python = directory / "venv/bin/python"
     run(sys.executable, "-m", "venv", "--without-pip", directory / "venv")
     environment = {key: value for key, value in secured_cluster.environment.items() if key != "PYTHONPATH"}
     run(sys.executable, "-m", "pip", "--python", python, "install", "--no-compile", source(directory), env=environment)
     (example,) = re.findall(r"^```python\n(.*?)^```", (ROOT / "README.md").read_text(), re.M | re.S)
-    (directory / "example.py").write_text(example)
+    assert "hello FINISHED" in run(python, "-c", example, cwd=directory, env=environment)
+    pool = (ROOT / "docs/run/python.md").read_text().split("\n## Pool\n")[1]
+    (directory / "example.py").write_text(pool.split("```python\n")[1].split("```")[0])
     assert run(python, "example.py", cwd=directory, env=environment) == "1024\n9592\n"
 
 
