@@ -3,7 +3,9 @@
 # Nothing is installed: the packages are unpacked into a cache directory, with the libraries that they were built for.
 set -euo pipefail
 
-releases=(trixie forky)
+# Each HAProxy branch, and the Debian release that has it. Mirrors keep only the latest patch of a branch, so a closer
+# pin would soon fail. If Debian moves to another branch, this script reports it, and does not test that branch unasked.
+pins=(3.0:trixie 3.2:forky)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/proffer-tests/haproxy
 mkdir -p "$cache"
 # Several checkouts may be tested at the same time.
@@ -62,14 +64,20 @@ END
 }
 
 programs=()
-for release in "${releases[@]}"; do
-    place=$cache/$release
+for pin in "${pins[@]}"; do
+    branch=${pin%:*} release=${pin#*:}
+    place=$cache/$release-$branch
     if ! "$place/haproxy" -v >/dev/null 2>&1; then
         rm -rf "$place"
         unpack "$release" "$place" >&2
         wrap "$place"
-        "$place/haproxy" -v >&2
     fi
-    programs+=("$place/haproxy")
+    version=$("$place/haproxy" -v | awk 'NR == 1 { print $3 }')
+    if [[ $version = "$branch".* ]]; then
+        programs+=("$place/haproxy")
+    else
+        echo "HAProxy $branch needs a new pin in tests/haproxies.sh, because Debian $release now has $version" |
+            tee -a "${PROFFER_TEST_SKIP_LIST:-/dev/null}" >&2
+    fi
 done
 (IFS=: && echo "${programs[*]}")
