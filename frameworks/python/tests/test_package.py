@@ -71,5 +71,6 @@ def test_the_versions_agree():
     project = (PACKAGE / "pyproject.toml").read_text()
     for text in (project, (ROOT / "Cargo.toml").read_text()):
         assert f'\nversion = "{proffer.__version__}"\n' in text
-    oldest = re.findall(r"^(\w+)==(.*)", (PACKAGE / "requirements/oldest.txt").read_text(), re.M)
+    direct = (PACKAGE / "requirements/oldest.txt").read_text().split("# Indirect")[0]
+    oldest = re.findall(r"^(\w+)==(.*)", direct, re.M)
     assert re.findall(r'"(\w+)>=([\d.]+)"', project) == oldest
