@@ -2,21 +2,27 @@
 
 import contextlib
 import os
-import shutil
 import signal
+import socket
 import subprocess
-import tempfile
-from pathlib import Path
 
 import proffer
-from processes import free_port, kill_all_below, until
+from processes import Workspace, free_port, kill_all_below, until
 from proffer.errors import ProfferError
 from proffer.v1 import operator_pb2
 
 ZOOKEEPER = "/usr/share/java/zookeeper.jar"
+# For tests that wait until a leader's session expires. On a busy machine, shorter sessions expire by themselves.
+SHORT_SESSION = "10s"
 
 
-class LocalCluster:
+def is_serving(zookeeper_port):
+    with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", zookeeper_port), 5) as connection:
+        connection.sendall(b"srvr")
+        return connection.recv(100).startswith(b"Zookeeper version")
+
+
+class LocalCluster(Workspace):
     """Masters, agents and optionally the batch framework. Several masters get a ZooKeeper server."""
 
     def __init__(
@@ -30,16 +36,15 @@ class LocalCluster:
         master_flags=(),
         agent_flags=(),
         ca=None,
+        zk_session="60s",
     ):
+        super().__init__()
         self.binary = binary
-        # Tasks of a secured cluster run as nobody, and write here.
-        self.directory = Path(tempfile.mkdtemp(prefix="proffer-python-")).resolve()
-        self.directory.chmod(0o1777)
         self.masters = [f"127.0.0.1:{free_port()}" for _ in range(masters)]
         self.master = self.masters[0]
         self.agents = [f"127.0.0.1:{free_port()}" for _ in range(agents)]
         self.token = "none"
-        self.processes = {}
+        self._zk_session = zk_session
         self._secure = secure
         self._ca = ca
         self._master_flags = ["--secure"] * secure + list(master_flags)
@@ -54,15 +59,8 @@ class LocalCluster:
                 self.start_batch()
             self.agent_ids = until("all agents are connected", lambda: self._agent_ids(agents)) if agents else []
         except BaseException:
-            print(self.logs())
             self.close()
             raise
-
-    def __enter__(self):
-        return self
-
-    def __exit__(self, *_):
-        self.close()
 
     @property
     def arguments(self):
@@ -82,9 +80,6 @@ class LocalCluster:
         done = subprocess.run([self.binary, *arguments], env=self.environment, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout
-
-    def logs(self):
-        return "".join(f"--- {log.name}\n{log.read_text()[-4000:]}" for log in sorted(self.directory.glob("*.log")))
 
     def leader(self):
         """Waits for a leader, and returns its index."""
@@ -108,11 +103,6 @@ class LocalCluster:
         self.kill_agent(index)
         kill_all_below(self.directory / f"agent{index}")
 
-    def kill(self, name):
-        process = self.processes.pop(name)
-        process.kill()
-        process.wait()
-
     def start_master(self, index):
         flags = ["--listen", self.masters[index], *self._master_flags, *(self._join["master"] if index else [])]
         self._start_role(f"master{index}", "master", flags)
@@ -130,6 +120,8 @@ class LocalCluster:
         self._start_role("batch", "batch", flags)
 
     def close(self):
+        for name in self.processes:
+            self.allow_exit(name)
         # An agent that stops in order removes its tasks' cgroups.
         agents = [process for name, process in self.processes.items() if name.startswith("agent")]
         for agent in agents:
@@ -138,14 +130,12 @@ class LocalCluster:
         for agent in agents:
             with contextlib.suppress(subprocess.TimeoutExpired):
                 agent.wait(10)
-        for name in list(self.processes):
-            self.kill(name)
-        kill_all_below(self.directory)
-        shutil.rmtree(self.directory)
+        super().close()
 
     def _start_masters(self):
         if len(self.masters) > 1:
-            self._master_flags += ["--zk", f"zk://{self._start_zookeeper()}/proffer", "--zk-session-timeout", "3s"]
+            address = f"zk://{self._start_zookeeper()}/proffer"
+            self._master_flags += ["--zk", address, "--zk-session-timeout", self._zk_session]
         self.start_master(0)
         if self._secure:
             file = self.directory / "master0/security/administrator.token"
@@ -161,22 +151,16 @@ class LocalCluster:
         port, home = free_port(), self.directory / "zookeeper"
         home.mkdir()
         settings = f"tickTime=500\ndataDir={home}\nclientPort={port}\nclientPortAddress=127.0.0.1\n"
-        (home / "zoo.cfg").write_text(f"{settings}admin.enableServer=false\nforceSync=no\n")
+        (home / "zoo.cfg").write_text(f"{settings}maxSessionTimeout=60000\nadmin.enableServer=false\nforceSync=no\n")
         small = ["-Xmx96m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"]
         main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-        self._start("zookeeper", ["java", *small, "-cp", ZOOKEEPER, main, home / "zoo.cfg"])
+        self.start("zookeeper", ["java", *small, "-cp", ZOOKEEPER, main, home / "zoo.cfg"])
+        # Java starts slowly on a busy machine, which must not count against the time for the election.
+        until("ZooKeeper serves", lambda: is_serving(port), timeout=180)
         return f"127.0.0.1:{port}"
 
     def _start_role(self, name, role, flags):
-        self._start(name, [self.binary, role, "--dir", self.directory / name, *flags])
-
-    def _start(self, name, command):
-        environment = {key: value for key, value in os.environ.items() if not key.startswith("PROFFER_")}
-        environment["XDG_CONFIG_HOME"] = str(self.directory / "config")
-        with open(self.directory / f"{name}.log", "ab") as log:
-            self.processes[name] = subprocess.Popen(
-                command, cwd=self.directory, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
-            )
+        self.start(name, [self.binary, role, "--dir", self.directory / name, *flags])
 
     def _listed_masters(self):
         with self.client() as cluster:

@@ -3,12 +3,21 @@
 import contextlib
 import os
 import shutil
-import tempfile
-from pathlib import Path
 
 import pytest
 
 from clusters import ZOOKEEPER, LocalCluster
+from processes import Workspace
+
+pytest_plugins = ["failures"]
+
+# These files start first, so that none of them runs alone at the end.
+LONGEST = ["samples", "pool_failures", "scheduler", "leader", "pool_libraries", "package", "pool_image", "pool"]
+
+
+def pytest_collection_modifyitems(items):
+    ranks = {f"test_{name}.py": rank for rank, name in enumerate(LONGEST)}
+    items.sort(key=lambda item: ranks.get(item.path.name, len(ranks)))
 
 
 def require(test, *names):
@@ -30,16 +39,11 @@ def pytest_runtest_setup(item):
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_makereport(item, call):
+def pytest_runtest_makereport(call):
     report = yield
     if report.skipped and (path := os.environ.get("PROFFER_TEST_SKIP_LIST")):
         with open(path, "a") as skipped:
             print(call.excinfo.value, file=skipped)
-    if report.failed:
-        for value in getattr(item, "funcargs", {}).values():
-            for cluster in getattr(value, "started", [value]) if callable(value) else [value]:
-                if isinstance(cluster, LocalCluster):
-                    report.sections.append(("logs of the cluster", cluster.logs()))
     return report
 
 
@@ -82,23 +86,12 @@ def start_cluster(binary, request):
         def start(**settings):
             if settings.get("masters", 1) > 1:
                 require(request.node, ZOOKEEPER, "java")
-            start.started.append(stack.enter_context(LocalCluster(binary, **settings)))
-            return start.started[-1]
+            return stack.enter_context(LocalCluster(binary, **settings))
 
-        start.started = []
         yield start
-
-
-@pytest.fixture
-def failover_cluster(start_cluster):
-    """A secured cluster of three masters and two agents, which notices a lost agent within three seconds."""
-    flags = ["--ping-interval", "500ms", "--ping-misses", "6"]
-    return start_cluster(masters=3, agents=2, secure=True, master_flags=flags)
 
 
 @pytest.fixture
 def evidence():
     """A directory in which the tasks of any user can write."""
-    with tempfile.TemporaryDirectory(prefix="proffer-evidence-") as directory:
-        os.chmod(directory, 0o777)
-        yield Path(directory)
+    return Workspace().directory

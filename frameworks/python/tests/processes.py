@@ -1,11 +1,14 @@
-"""Ports, waiting, and ending the processes of a test's cluster."""
+"""Ports, waiting, and the servers and directories of tests."""
 
 import contextlib
 import os
 import signal
 import socket
+import subprocess
+import tempfile
 import time
 from pathlib import Path
+from typing import ClassVar
 
 # The Rust tests claim blocks of ports in the same way: a block belongs to the process that listens on its first port.
 BLOCK = 128
@@ -41,10 +44,12 @@ def free_port():
 
 def until(what, check, timeout=60):
     """Calls `check` until it returns a true value, and returns that value."""
-    deadline = time.monotonic() + timeout
+    deadline, pause = time.monotonic() + timeout, 0.02
     while not (value := check()):
         assert time.monotonic() < deadline, f"timed out waiting until {what}"
-        time.sleep(0.02)
+        time.sleep(pause)
+        # Some checks start a process or a TLS connection.
+        pause = min(pause * 1.5, 0.25)
     return value
 
 
@@ -71,3 +76,63 @@ def kill_all_below(directory):
         return not found
 
     until(f"no process works below {directory}", is_done)
+
+
+class Workspace:
+    """A temporary directory and the servers that log into it. failures.py watches the servers and removes it."""
+
+    created: ClassVar = []
+
+    def __init__(self):
+        self.directory = Path(tempfile.mkdtemp(prefix="proffer-python-")).resolve()
+        # Tasks of a secured cluster run as nobody, and write here.
+        self.directory.chmod(0o1777)
+        self.processes = {}
+        self._may_exit = set()
+        Workspace.created.append(self)
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.close()
+
+    def start(self, name, command):
+        environment = {key: value for key, value in os.environ.items() if not key.startswith("PROFFER_")}
+        environment["XDG_CONFIG_HOME"] = str(self.directory / "config")
+        with open(self.directory / f"{name}.log", "ab") as log:
+            self.processes[name] = subprocess.Popen(
+                command, cwd=self.directory, env=environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log
+            )
+
+    def allow_exit(self, name):
+        """Returns a server's process. From now on, its exit does not fail the test."""
+        self._may_exit.add(self.processes[name])
+        return self.processes[name]
+
+    def stop(self, name):
+        self.allow_exit(name).terminate()
+        self.processes[name].wait()
+
+    def kill(self, name):
+        self.allow_exit(name).kill()
+        self.processes.pop(name).wait()
+
+    def close(self):
+        for name in list(self.processes):
+            self.kill(name)
+        kill_all_below(self.directory)
+
+    def unexpected_exits(self):
+        return "".join(
+            f"{name} exited unexpectedly with status {process.returncode}. Its last words:\n{self._tail(name, 10)}"
+            for name, process in self.processes.copy().items()
+            if process.poll() is not None and process not in self._may_exit
+        )
+
+    def logs(self):
+        return "".join(f"--- {log.name}\n{self._tail(log.stem, 30)}" for log in sorted(self.directory.glob("*.log")))
+
+    def _tail(self, name, count):
+        lines = (self.directory / f"{name}.log").read_text(errors="replace").splitlines()
+        return "".join(f"{line[:1000]}\n" for line in lines[-count:])

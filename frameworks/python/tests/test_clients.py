@@ -106,6 +106,7 @@ def test_jobs_work_without_security_and_across_a_restart(start_cluster):
         (framework,) = operator.frameworks()
         cluster.kill("batch")
         operator.teardown(framework.id)
+        cluster.allow_exit("agent0")
         operator.mark_gone(cluster.agent_ids[0])
         until("the framework is removed", lambda: all(one.removed for one in operator.frameworks()))
         until("the agent is gone", lambda: operator.agents()[0].state == operator_pb2.AGENT_STATE_GONE)

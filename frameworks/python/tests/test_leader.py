@@ -9,6 +9,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import proffer
+from clusters import SHORT_SESSION
 from processes import free_port
 from proffer import errors
 from proffer.v1.operator_pb2 import GetClusterRequest, WatchRequest
@@ -95,7 +96,7 @@ def test_asyncio_has_the_same_channels_and_errors(secured_cluster):
 
 @pytest.mark.slow
 def test_clients_follow_a_silent_and_a_killed_leader(start_cluster, stored):
-    masters = start_cluster(masters=3, agents=0, secure=True)
+    masters = start_cluster(masters=3, agents=0, secure=True, zk_session=SHORT_SESSION)
     first = masters.leader()
     stored.unlink()
     standby = masters.masters[first - 1]

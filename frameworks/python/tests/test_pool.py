@@ -16,7 +16,7 @@ import cloudpickle
 import pytest
 
 import proffer
-from clusters import until
+from processes import until
 
 # Workers could import this module, but importing pytest would slow down each of them.
 cloudpickle.register_pickle_by_value(sys.modules[__name__])

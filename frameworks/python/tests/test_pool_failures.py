@@ -9,6 +9,7 @@ import sys
 import pytest
 
 import proffer
+from clusters import SHORT_SESSION
 from pool_calls import has_ended, hold, record, runs, wait_for
 from processes import until
 from proffer.v1.operator_pb2 import AGENT_STATE_CONNECTED
@@ -104,7 +105,7 @@ def connected_agents(cluster):
 
 
 def test_a_call_on_an_unreachable_agent_runs_elsewhere_and_has_one_outcome(start_cluster):
-    cluster = start_cluster(agents=2, master_flags=["--ping-interval", "300ms", "--ping-misses", "5"])
+    cluster = start_cluster(agents=2, master_flags=["--ping-interval", "1s", "--ping-misses", "5"])
     evidence, outcomes = cluster.directory, []
     with start_pool(cluster, unreachable_timeout=0.1) as pool:
         future = pool.submit(hold, evidence, "call")
@@ -122,8 +123,10 @@ def test_a_call_on_an_unreachable_agent_runs_elsewhere_and_has_one_outcome(start
 
 
 @pytest.mark.slow
-def test_map_finishes_across_a_leader_failover_and_a_lost_agent(failover_cluster):
-    cluster, evidence = failover_cluster, failover_cluster.directory
+def test_map_finishes_across_a_leader_failover_and_a_lost_agent(start_cluster):
+    flags = ["--ping-interval", "1s", "--ping-misses", "10"]
+    cluster = start_cluster(masters=3, agents=2, secure=True, master_flags=flags, zk_session=SHORT_SESSION)
+    evidence = cluster.directory
 
     def square(number):
         # Each failure finds calls in progress on both agents.

@@ -201,8 +201,7 @@ def test_standby(start_cluster):
     scheduler.take_offer()
     scheduler.finish_calls()
     scheduler.note("The leader stops. It never gets the kill.")
-    cluster.processes[f"master{leader}"].terminate()
-    cluster.processes[f"master{leader}"].wait()
+    cluster.stop(f"master{leader}")
     scheduler.user("Kill", task_ids=["a"])
     scheduler.handled()
     while not scheduler.count("close 2"):

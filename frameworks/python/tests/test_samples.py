@@ -67,7 +67,7 @@ class Jobs:
 
 def test_the_work_queue_follows_its_backlog_and_continues_after_a_kill(start_cluster):
     cluster = start_cluster(agents=2, resources="cpus:2;mem:512")
-    jobs, gate = Jobs(cluster), "until [ -e gate ]; do sleep 0.05; done"
+    jobs, gate = Jobs(cluster), "until [ -e gate ]; do sleep 0.25; done"
     with sample(cluster, "work_queue", jobs.queue), cluster.client() as client:
         jobs.submit("a", jobs.script("a", gate))
         until("one job runs", lambda: jobs.evidence() == ["a"])
@@ -89,6 +89,8 @@ def test_the_work_queue_follows_its_backlog_and_continues_after_a_kill(start_clu
     assert jobs.names("failed") == sorted(invalid)
 
 
+# It starts thousands of processes, so its duration grows with the load of the machine.
+@pytest.mark.timeout(900)
 @pytest.mark.slow
 def test_forty_kills_of_the_scheduler_lose_and_repeat_none_of_1000_tasks(secured_cluster):
     jobs, generator = Jobs(secured_cluster), random.Random(1)

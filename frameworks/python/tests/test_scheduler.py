@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 
 import proffer
+from clusters import SHORT_SESSION
 from processes import free_port, until
 from proffer import Resources, Task, TaskState, errors
 
@@ -222,11 +223,12 @@ def test_other_coroutines_use_an_async_scheduler(open_cluster):
 
 
 @pytest.mark.slow
-def test_a_scheduler_follows_a_frozen_leaders_successor(failover_cluster):
+def test_a_scheduler_follows_a_frozen_leaders_successor(start_cluster):
+    cluster = start_cluster(masters=3, secure=True, zk_session=SHORT_SESSION)
     scheduler = Runner(small("a"))
-    outcome = scheduler.start(master=proffer.Cluster(failover_cluster.master, token=failover_cluster.token))
+    outcome = scheduler.start(master=proffer.Cluster(cluster.master, token=cluster.token))
     scheduler.expect("a RUNNING")
-    failover_cluster.processes[f"master{failover_cluster.leader()}"].send_signal(signal.SIGSTOP)
+    cluster.processes[f"master{cluster.leader()}"].send_signal(signal.SIGSTOP)
     scheduler.kill("a")
     scheduler.expect("subscribed")
     scheduler.expect("a KILLED")
