@@ -1,106 +1,137 @@
 #!/usr/bin/env bash
 # Checks the Python package. tests/run.sh calls this script, after it has built the binary in PROFFER_TEST_BINARY.
 #
-#   tests/python.sh                     ruff, mypy, the generated code, and both passes of the tests
+#   tests/python.sh                     both passes of the tests. The second leaves out the slow tests
 #   tests/python.sh newest [ARGUMENTS]  pytest with the newest grpcio and protobuf
 #   tests/python.sh oldest [ARGUMENTS]  pytest with the oldest ones, including the slow tests
+#   tests/python.sh fetch               only downloads the packages of all steps
+#   tests/python.sh lint                ruff, mypy and the check of the generated code
 #   tests/python.sh generate            writes the generated code again
 set -euo pipefail
 umask 022
 cd "$(dirname "$0")/.."
 root=$PWD
 cache=$(realpath -m "${CARGO_TARGET_DIR:-target}/python")
+junit=$(realpath -m "${CARGO_TARGET_DIR:-target}/junit")
 cd frameworks/python
 
 # The python3 in PATH may be in a home directory, where tasks that run as nobody cannot reach it.
 python=/usr/bin/python3
-unset PYTHONPATH
+# Without stored byte code, each worker of each pass would compile the tests and the package again.
+unset PYTHONPATH PYTHONDONTWRITEBYTECODE
 export PIP_DISABLE_PIP_VERSION_CHECK=1 PIP_ONLY_BINARY=grpcio,grpcio-tools
-
-# Reports a step that cannot run. In CI, that is a failure.
-skip() {
-    echo "tests/python.sh: $1" >&2
-    [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || exit 1
-    [ -z "${PROFFER_TEST_SKIP_LIST:-}" ] || echo "$1" >>"$PROFFER_TEST_SKIP_LIST"
-}
 
 # Runs a command that fills a directory of the cache, unless it has succeeded with the present requirements.
 cached() {
-    local directory=$cache/$1 key
-    shift
-    key=$(cat requirements/*.txt <("$python" -V) <(echo "$directory") | sha256sum)
+    local name=$1 command=$2 directory=$cache/$1 key
+    key=$(cat requirements/{"$name",newest}.txt <("$python" -V) <(echo "$directory") | sha256sum)
     [ "$(cat "$directory/key" 2>/dev/null)" != "$key" ] || return 0
     echo "tests/python.sh: downloading packages into $directory" >&2
     rm -rf "$directory"
-    "$@" "$directory" && echo "$key" >"$directory/key"
+    "$command" "requirements/$name.txt" "$directory" && echo "$key" >"$directory/key"
 }
 
+# With --no-deps, `pip check` fails if an indirect dependency has no pin.
 create_environment() {
-    "$python" -m venv "$2" && "$2/bin/python" -m pip install --quiet --requirement "requirements/$1.txt"
+    "$python" -m venv "$2" && "$2/bin/pip" install --quiet --no-deps --no-compile --requirement "$1" || return
+    "$2/bin/pip" check >&2 || return
+    # pip would also compile the packages' own tests and other code that never runs here.
+    "$python" -m compileall -q -x 'site-packages/(.*/tests|mypyc?|debugpy|jedi)/' "$2/lib"
 }
 
 download_wheels() {
-    "$cache/tests/bin/python" -m pip download --quiet --requirement "requirements/$1.txt" --dest "$2"
+    "$cache/tests/bin/pip" download --quiet --no-deps --requirement "$1" --dest "$2"
+}
+
+# Provides the packages of a file in requirements/. If that fails, `lacking` has the reason.
+fetch() {
+    local name=$1
+    lacking="$python 3.11 or later, with venv"
+    "$python" -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null || return 1
+    lacking="Python 3.11, the last version with wheels of the oldest grpcio"
+    [[ $name = tests || $name = newest || $("$python" -V) = "Python 3.11."* ]] || return 1
+    lacking="the packages of requirements/$name.txt from PyPI"
+    case $name in
+    tests | generator) cached "$name" create_environment ;;
+    newest | oldest) cached "$name" download_wheels ;;
+    esac
+}
+
+# Reports a step whose packages could not be fetched. In CI, that is a failure.
+skip() {
+    echo "tests/python.sh: $1 needs $lacking" >&2
+    [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || status=1
+    [ -z "${PROFFER_TEST_SKIP_LIST:-}" ] || echo "$1 needs $lacking" >>"$PROFFER_TEST_SKIP_LIST"
 }
 
 # Installs the package in a copy of the tests' environment, because the target directory may be closed to nobody.
 install_package() {
-    cached newest download_wheels newest
     scratch=$(mktemp -d)
-    trap 'rm -rf "$scratch"' EXIT
+    # The temporary files of a failed pass stay.
+    trap 'rm -rf "$scratch/venv"; rmdir --ignore-fail-on-non-empty "$scratch"' EXIT
     chmod 755 "$scratch"
     cp -al "$cache/tests" "$scratch/venv" 2>/dev/null || { rm -rf "$scratch/venv" && cp -a "$cache/tests" "$scratch/venv"; }
     export PATH=$scratch/venv/bin:$PATH
     python -m pip install --quiet --no-index --no-build-isolation .
 }
 
-use_oldest() {
-    python -m pip install --quiet --no-index --find-links "$cache/oldest" --no-warn-conflicts -r requirements/oldest.txt
-}
-
-# The tests of the installation take their wheels from the cache.
-run_pytest() {
-    PIP_NO_INDEX=1 PIP_FIND_LINKS=$cache/newest python -m pytest --quiet -p no:cacheprovider --basetemp "$scratch/tmp" \
-        --numprocesses auto --maxprocesses 8 --dist worksteal "$@"
+run_pass() {
+    local pass=$1
+    shift
+    rm -f "$junit/python-$pass.xml"
+    if ! { fetch tests && fetch newest && fetch "$pass"; }; then
+        skip "pytest with the $pass grpcio"
+        return
+    fi
+    [ -n "$scratch" ] || install_package
+    [ "$pass" = newest ] ||
+        python -m pip install --quiet --no-index --find-links "$cache/oldest" --no-warn-conflicts -r requirements/oldest.txt
+    # The tests of the installation take their wheels from the cache. The tests mostly wait, so each core gets two
+    # workers. A file stays on one worker, so that its clusters and pools start only once.
+    if PIP_NO_INDEX=1 PIP_FIND_LINKS=$cache/newest python -m pytest --quiet -p no:cacheprovider \
+        --basetemp "$scratch/$pass" --junitxml "$junit/python-$pass.xml" -o "junit_suite_name=python-$pass" \
+        --numprocesses $((2 * $(nproc))) --maxprocesses 8 --dist loadfile --no-loadscope-reorder "$@"; then
+        rm -rf "${scratch:?}/$pass"
+    else
+        status=1
+    fi
 }
 
 lint() {
     local tools=$cache/tests/bin
-    "$tools/ruff" check --no-cache --quiet "$root"
-    "$tools/ruff" format --no-cache --quiet --check .
-    "$tools/mypy" --cache-dir "$cache/mypy" --no-error-summary
-    if cached generator create_environment generator; then
-        "$cache/generator/bin/python" generate.py --check
+    if fetch tests; then
+        "$tools/ruff" check --no-cache --quiet "$root" || status=1
+        "$tools/ruff" format --no-cache --quiet --check . || status=1
+        "$tools/mypy" --cache-dir "$cache/mypy" --no-error-summary || status=1
     else
-        skip "the check of Python's generated code needs PyPI and Python 3.10 or 3.11"
+        skip "the check with ruff and mypy"
+    fi
+    if fetch generator; then
+        "$cache/generator/bin/python" generate.py --check || status=1
+    else
+        skip "the check of Python's generated code"
     fi
 }
 
-step=${1:-all}
-case $step in
-generate)
-    cached generator create_environment generator
-    exec "$cache/generator/bin/python" generate.py
+status=0 scratch=
+case ${1:-all} in
+all)
+    run_pass newest
+    run_pass oldest -m "not slow"
     ;;
-all | newest | oldest) [ $# = 0 ] || shift ;;
+newest | oldest) run_pass "$@" ;;
+fetch)
+    # The steps that lack their packages add themselves to the list of skips.
+    { fetch tests && fetch newest && fetch oldest && fetch generator; } || PROFFER_TEST_SKIP_LIST='' skip "a later step"
+    ;;
+lint) lint ;;
+generate)
+    fetch generator || { echo "tests/python.sh: generate needs $lacking" >&2 && exit 1; }
+    "$cache/generator/bin/python" generate.py
+    ;;
 *)
-    echo "tests/python.sh: unknown step $step; use newest, oldest or generate" >&2
+    echo "tests/python.sh: unknown step $1; use newest, oldest, fetch, lint or generate" >&2
     exit 2
     ;;
 esac
-
-if ! cached tests create_environment tests; then
-    skip "the tests of the Python package need PyPI and Python 3.11 or later"
-    exit 0
-fi
-[ "$step" != all ] || lint
-install_package
-[ "$step" = oldest ] || run_pytest "$@"
-[ "$step" != newest ] || exit 0
-
-if ! cached oldest download_wheels oldest; then
-    skip "the tests with the oldest grpcio need PyPI and Python 3.11"
-    exit 0
-fi
-use_oldest
-if [ "$step" = oldest ]; then run_pytest "$@"; else run_pytest -m "not slow"; fi
+[ $status = 0 ]
