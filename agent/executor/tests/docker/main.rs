@@ -40,6 +40,7 @@ struct Bench {
     sandbox: tempfile::TempDir,
     label: (String, String),
     image: String,
+    has_ended: bool,
 }
 
 impl Bench {
@@ -54,7 +55,13 @@ impl Bench {
         let mark = format!("{}-{}", process::id(), NUMBER.fetch_add(1, Ordering::Relaxed));
         let image = format!("proffer-test/executor:{mark}");
         make_image(&engine.docker().unwrap(), &image).await;
-        Self { engine, sandbox: harness::directory("files").unwrap(), label: ("proffer-test".to_owned(), mark), image }
+        Self {
+            engine,
+            sandbox: harness::directory("files").unwrap(),
+            label: ("proffer-test".to_owned(), mark),
+            image,
+            has_ended: false,
+        }
     }
 
     fn spec(&self, command: &str) -> Spec {
@@ -113,18 +120,19 @@ impl Bench {
         futures::future::try_join_all(left.iter().map(|id| self.engine.remove(id))).await.unwrap();
     }
 
-    async fn end(self) {
+    async fn end(mut self) {
         self.clear().await;
         assert_eq!(self.left().await, Vec::<String>::new());
         let force = RemoveImageOptionsBuilder::default().force(true).build();
         self.engine.docker().unwrap().remove_image(&self.image, Some(force), None).await.unwrap();
+        self.has_ended = true;
     }
 }
 
 impl Drop for Bench {
     fn drop(&mut self) {
         // A failed test leaves nothing either.
-        if std::thread::panicking() {
+        if !self.has_ended {
             let filter = format!("label={}={}", self.label.0, self.label.1);
             let containers = format!("docker ps -aq --filter {filter} | xargs -r docker rm -fv");
             let script = format!("{containers}; docker rmi -f {}", self.image);

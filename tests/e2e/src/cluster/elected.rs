@@ -212,6 +212,12 @@ impl Elected {
         Ok(())
     }
 
+    /// Erases all that ZooKeeper has stored. Masters that notice it exit.
+    pub async fn wipe_zookeeper(&mut self) -> Result<()> {
+        self.masters.iter().filter_map(|master| master.process.as_ref()).for_each(Process::expect_exit);
+        self.ensemble.wipe().await
+    }
+
     /// Sends a master a signal.
     pub fn signal_master(&self, index: usize, signal: Signal) -> Result<()> {
         self.masters[index].process.as_ref().context("the master does not run")?.signal(signal)

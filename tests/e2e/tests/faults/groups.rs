@@ -87,6 +87,7 @@ async fn no_task_is_lost_when_the_agents_control_group_is_killed() -> Result<()>
     for round in 0..4 {
         let names: BTreeSet<String> = (0..5).map(|number| format!("r{round}-{number}")).collect();
         world.launch(names.iter().map(|id| world.task(id, "sleep 0.2")).collect()).await?;
+        world.cluster.agents[0].expect_exit();
         // Wherever the agent is with them.
         for group in &groups {
             group.kill().await?;

@@ -30,7 +30,7 @@ async fn a_wiped_zookeeper_kills_nothing() -> Result<()> {
     let ids = world.launch_waiting("t", 4).await?;
     let evidence = history::file(&world.cluster);
     let adopt = format!("proffer master adopt {}", world.request(0).cluster_id);
-    world.cluster.ensemble.wipe().await?;
+    world.cluster.wipe_zookeeper().await?;
     for index in 0..2 {
         world.cluster.end_master(index, Signal::SIGKILL).await?;
     }
@@ -79,7 +79,7 @@ async fn a_lost_registry_is_begun_anew_and_takes_in_what_runs() -> Result<()> {
     let ids = world.launch_waiting("t", 3).await?;
     let cluster = world.request(0).cluster_id;
     let before: BTreeSet<String> = world.cluster.list_agents().await?.into_iter().map(|agent| agent.id).collect();
-    world.cluster.ensemble.wipe().await?;
+    world.cluster.wipe_zookeeper().await?;
     world.cluster.end_master(0, Signal::SIGKILL).await?;
     let adopted = adopt(&world.cluster, &cluster)?;
     ensure!(adopted.status.success(), "{adopted:?}");

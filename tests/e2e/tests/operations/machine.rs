@@ -108,6 +108,10 @@ impl Machine {
     pub(crate) fn signal(&self, signal: Signal) -> Result<()> {
         self.shell.machine.as_ref().context("the machine is off")?.signal(signal)?;
         // `nsenter` stops with its child, but does not continue with it.
-        self.running.borrow().values().try_for_each(|server| server.signal(signal))
+        self.running
+            .borrow()
+            .values()
+            .filter(|_| signal == Signal::SIGCONT)
+            .try_for_each(|server| server.signal(signal))
     }
 }

@@ -5,7 +5,7 @@ use proc_macro::{Delimiter, Group, TokenStream, TokenTree};
 /// Marks a test that starts servers or has requirements. The crate `harness` describes how such a test runs.
 ///
 /// The function may be `async`, and returns `()` or `anyhow::Result<()>`. Its runtime has one thread, unless the
-/// attribute is `#[harness::test(multi_thread)]`.
+/// attribute is `#[harness::test(multi_thread)]`. Other attributes of tests, such as `should_panic`, have no effect.
 #[proc_macro_attribute]
 pub fn test(argument: TokenStream, function: TokenStream) -> TokenStream {
     let words: Vec<String> = function.clone().into_iter().filter_map(identifier).collect();
