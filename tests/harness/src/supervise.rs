@@ -2,13 +2,13 @@
 
 use crate::{
     directories::{TEST_DIRECTORY, test_directory},
-    logs,
+    interrupts, logs,
     process::{descendants, die_with_parent},
     requirements::{Missing, report_skip},
 };
 use anyhow::{Context, Result};
 use nix::sys::{
-    signal::{SigHandler, Signal, signal},
+    signal::Signal,
     stat::{Mode, umask},
 };
 use std::{
@@ -32,6 +32,7 @@ pub fn supervise(module: &str, name: &str, body: fn() -> Result<()>) {
     if let Some(directory) = test_directory() {
         run_body(&directory, body);
     }
+    let _delay = interrupts::Delay::begin();
     let path = format!("{module}::{name}");
     let directory = tempfile::Builder::new().prefix("proffer-").tempdir().expect("create the test's directory");
     let status = run_child(&path, directory.path()).expect("run the test's process");
@@ -39,6 +40,7 @@ pub fn supervise(module: &str, name: &str, body: fn() -> Result<()>) {
     match fs::read_to_string(directory.path().join(OUTCOME)) {
         Ok(missing) if missing.is_empty() => {}
         Ok(missing) => report_skip(&path, &missing),
+        Err(_) if interrupts::received() == Some(Signal::SIGINT) => {}
         Err(_) => {
             eprint!("{}", logs::report(directory.path()));
             eprintln!("The test failed ({status}). Its files are in {}", directory.keep().display());
@@ -79,9 +81,6 @@ fn run_child(path: &str, directory: &Path) -> Result<ExitStatus> {
     // Failed attempts of a wait are errors, and a backtrace for each is slow. Panics keep theirs.
     command.env("RUST_LIB_BACKTRACE", "0");
     die_with_parent(&mut command);
-    if env::var_os("NEXTEST").is_some() {
-        outlive_signals()?;
-    }
     if env::args().any(|word| word == "--nocapture" || word == "--no-capture") {
         return Ok(command.status()?);
     }
@@ -91,15 +90,4 @@ fn run_child(path: &str, directory: &Path) -> Result<ExitStatus> {
     let status = command.stdout(file.try_clone()?).stderr(file).status()?;
     print!("{}", logs::read(&output));
     Ok(status)
-}
-
-/// After a timeout or Ctrl-C, nextest signals both processes. This one must stay, to print the logs and clean up.
-fn outlive_signals() -> Result<()> {
-    // The child would inherit an ignored signal, but not a handler.
-    extern "C" fn do_nothing(_: i32) {}
-    for kind in [Signal::SIGTERM, Signal::SIGINT] {
-        // SAFETY: the handler does nothing.
-        unsafe { signal(kind, SigHandler::Handler(do_nothing)) }?;
-    }
-    Ok(())
 }

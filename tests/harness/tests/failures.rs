@@ -77,7 +77,7 @@ fn a_panic_keeps_the_evidence() {
 #[test]
 fn a_timeout_keeps_the_evidence() {
     let test = || server("wait").and_then(|_| Ok(killpg(getpgrp(), Signal::SIGTERM)?));
-    run("a_timeout_keeps_the_evidence", &["NEXTEST"], test).failed_with_evidence("SIGTERM");
+    run("a_timeout_keeps_the_evidence", &["RUST_TEST_NOCAPTURE"], test).failed_with_evidence("SIGTERM");
 }
 
 #[test]
@@ -93,6 +93,14 @@ fn an_exit_ends_an_async_wait() {
 fn an_exit_ends_a_blocking_wait() {
     let test = || body::blocking(|| server("exit 3").map(|_server| block_until("never", || false)));
     run("an_exit_ends_a_blocking_wait", &[], test).failed_with_evidence("exited with code 3");
+}
+
+#[test]
+fn ctrl_c_leaves_nothing() {
+    let test = || server("wait").and_then(|_| Ok(killpg(getpgrp(), Signal::SIGINT)?));
+    let run = run("ctrl_c_leaves_nothing", &[], test);
+    assert!(!run.has_passed, "{}", run.printed);
+    assert_eq!(fs::read_dir(&run.temporary).unwrap().count(), 0);
 }
 
 #[test]
