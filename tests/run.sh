@@ -73,7 +73,7 @@ install_nextest() {
 
 # Fetches all that the tests would otherwise wait for.
 download() {
-    find tests/e2e -name requirements.txt -exec "$scratch/download" "$target/tmp" {} + &
+    find tests/e2e -name requirements.txt -exec "$scratch/download" {} + &
     local status=0 clients=$!
     tests/python.sh fetch || status=$?
     export PROFFER_TEST_HAPROXIES

@@ -11,8 +11,7 @@ const SCRIPTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/src/python");
 
 pub(crate) fn run(figures: &Figures, runs: usize) -> Result<()> {
     let scripts = Path::new(SCRIPTS);
-    let cache = std::env::current_exe().context("find this program")?.with_file_name("bench-peers");
-    let python = e2e::external::python::download(&cache, &scripts.join("requirements.txt"))?;
+    let python = e2e::external::python::download(&scripts.join("requirements.txt"))?;
     let mut command = Command::new(python);
     command.arg(scripts.join("measure.py")).arg(clusters::binary()?).arg(format!("--runs={runs}"));
     command.env("TMPDIR", tempfile::env::temp_dir()).stderr(Stdio::inherit());

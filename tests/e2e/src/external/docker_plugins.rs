@@ -1,10 +1,9 @@
 //! Installs the current Compose and buildx from conda-forge, because Debian 12 has neither.
 
-use super::python::succeed;
+use super::{cache, python::succeed};
 use anyhow::{Context, Result};
 use nix::fcntl::{Flock, FlockArg};
 use std::{
-    env,
     fs::{self, File},
     path::PathBuf,
     process::Command,
@@ -19,19 +18,13 @@ pub fn directory() -> Result<PathBuf> {
     Ok(home.join("bin"))
 }
 
-fn cache() -> Result<PathBuf> {
-    let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cache")));
-    Ok(cache.context("find the cache directory")?.join("proffer-tests/docker"))
-}
-
 fn home() -> Result<PathBuf> {
-    Ok(cache()?.join(PACKAGES.join("-").replace('=', "-")))
+    Ok(cache("docker")?.join(PACKAGES.join("-").replace('=', "-")))
 }
 
 /// Installs the plugins in the user's cache with micromamba, unless they are there.
 pub fn download() -> Result<()> {
-    let (cache, home) = (cache()?, home()?);
-    fs::create_dir_all(&cache).context("make a directory for Docker's plugins")?;
+    let (cache, home) = (cache("docker")?, home()?);
     let lock = File::create(cache.join("lock")).context("make a lock")?;
     let _turn = Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("wait for a lock")?;
     let complete = home.join("complete");

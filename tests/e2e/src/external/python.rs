@@ -10,41 +10,31 @@ use std::{
 };
 
 /// The interpreter that [`download`] has set up. Without it, the test is skipped.
-pub fn interpreter(directory: &Path, requirements: &Path) -> Result<PathBuf> {
+pub fn interpreter(requirements: &Path) -> Result<PathBuf> {
     harness::require!(Program("python3"));
-    let home = environment(directory, requirements)?;
+    let home = environment(requirements)?;
     harness::require!(Download(&home.join("complete")));
     Ok(home.join("bin/python"))
 }
 
-fn environment(directory: &Path, requirements: &Path) -> Result<PathBuf> {
+fn environment(requirements: &Path) -> Result<PathBuf> {
     let wanted = fs::read(requirements).with_context(|| format!("read {}", requirements.display()))?;
     let version = Command::new("python3").arg("--version").output().context("start python3")?.stdout;
     let digest = Sha256::new().chain_update(wanted).chain_update(version).finalize();
     let name: String = digest.iter().take(8).map(|byte| format!("{byte:02x}")).collect();
-    Ok(directory.join(format!("python-{name}")))
+    Ok(super::cache("python")?.join(name))
 }
 
-/// Creates an environment below the directory, unless it exists, and returns its interpreter. The requirements file must
+/// Creates an environment in the user's cache, unless it exists, and returns its interpreter. The requirements file must
 /// also pin the indirect dependencies, because old packages ask for versions that are no longer available.
-pub fn download(directory: &Path, requirements: &Path) -> Result<PathBuf> {
-    let home = environment(directory, requirements)?;
+pub fn download(requirements: &Path) -> Result<PathBuf> {
+    let home = environment(requirements)?;
     let (python, complete) = (home.join("bin/python"), home.join("complete"));
-    fs::create_dir_all(directory).context("make a directory for Python")?;
     let lock = File::create(home.with_extension("lock")).context("make a lock")?;
     let _turn = Flock::lock(lock, FlockArg::LockExclusive).map_err(|(_, error)| error).context("wait for a lock")?;
     if !complete.exists() {
         succeed(Command::new("python3").args(["-m", "venv", "--clear"]).arg(&home))?;
-        let install = [
-            "-m",
-            "pip",
-            "install",
-            "--quiet",
-            "--disable-pip-version-check",
-            "--no-deps",
-            "--no-compile",
-            "--requirement",
-        ];
+        let install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-deps", "--requirement"];
         succeed(Command::new(&python).args(install).arg(requirements))?;
         File::create(complete).context("note that Python is complete")?;
     }

@@ -8,7 +8,7 @@ use tokio::process::Command;
 #[harness::test]
 async fn executors_in_python_reach_the_agents_socket_without_options() -> Result<()> {
     let home = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/python");
-    let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &home.join("requirements.txt"))?;
+    let python = interpreter(&home.join("requirements.txt"))?;
     let cluster = Plan::agents(1, "cpus:1;mem:256").start().await?;
     let socket = cluster.agent_directory(0).join("agent.sock");
     let output =

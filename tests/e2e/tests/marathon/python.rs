@@ -8,7 +8,7 @@ use tokio::process::Command;
 #[harness::test]
 async fn every_call_of_marathons_clients_is_answered_as_they_expect() -> Result<()> {
     let calls = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/marathon/python");
-    let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &calls.join("requirements.txt"))?;
+    let python = interpreter(&calls.join("requirements.txt"))?;
     let mut plan = Plan::agents(2, "cpus:4;mem:2048;ports:[31000-31999]");
     for (index, flags) in plan.agents.iter_mut().enumerate() {
         flags.extend(["--hostname".to_owned(), format!("agent{index}")]);

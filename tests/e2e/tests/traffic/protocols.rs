@@ -36,7 +36,7 @@ async fn has_draining(balancer: &Balancer, draining: u64) -> Result<()> {
 #[harness::test(multi_thread)]
 async fn grpc_and_websockets_work_during_a_rolling_update() -> Result<()> {
     let scripts = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/traffic/python");
-    let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &scripts.join("requirements.txt"))?;
+    let python = interpreter(&scripts.join("requirements.txt"))?;
     let ports = Ports::claim()?;
     let mut plan = Plan::agents(1, &format!("cpus:4;mem:1024;ports:[{}]", ports.range()));
     plan.agents[0].extend(["--hostname", "127.0.0.1"].map(str::to_owned));

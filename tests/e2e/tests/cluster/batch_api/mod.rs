@@ -15,7 +15,7 @@ const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_co
 #[harness::test]
 async fn the_batch_api_matches_its_description() -> Result<()> {
     let files = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/cluster/batch_api");
-    let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &files.join("requirements.txt"))?;
+    let python = interpreter(&files.join("requirements.txt"))?;
     // There must be no agent, because it would run the random commands.
     let cluster = Plan { security: Security::Open, ..Plan::agents(0, "") }.start().await?;
     let batch = Batch::start(&cluster).await?;

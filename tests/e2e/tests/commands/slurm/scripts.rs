@@ -21,9 +21,7 @@ fn check_on(site: &Site, name: &str) {
 
 /// The output of a line that finds the tools from PyPI in `PATH`, and the files of `tools/` in its directory.
 fn with_tools(line: &str) -> String {
-    let python =
-        e2e::external::python::interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &file("tools/requirements.txt"))
-            .unwrap();
+    let python = e2e::external::python::interpreter(&file("tools/requirements.txt")).unwrap();
     let (programs, tools) = (python.parent().unwrap().display(), file("tools"));
     Site::start().output(&format!("export PATH='{programs}':$PATH HOME=$PWD && cp '{}'/* . && {line}", tools.display()))
 }

@@ -31,7 +31,7 @@ async fn start(roles: &[Role]) -> Result<Cluster> {
 #[harness::test]
 async fn marathons_clients_log_in() -> Result<()> {
     let tests = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests");
-    let python = interpreter(Path::new(env!("CARGO_TARGET_TMPDIR")), &tests.join("marathon/python/requirements.txt"))?;
+    let python = interpreter(&tests.join("marathon/python/requirements.txt"))?;
     let cluster = start(&[Role::Marathon]).await?;
     let token = cluster.add_user("joe", &format!("--may deploy:/shop --unix-user {}", task_user()?)).await?;
     let mut command = Command::new(python);
