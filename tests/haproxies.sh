@@ -4,7 +4,7 @@
 set -euo pipefail
 
 # Each HAProxy branch, and the Debian release that has it. Mirrors keep only the latest patch of a branch, so a closer
-# pin would soon fail. If Debian moves to another branch, this script reports it, and does not test that branch unasked.
+# pin would soon fail. If Debian moves to another branch, this script reports it and uses that one.
 pins=(3.0:trixie 3.2:forky)
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/proffer-tests/haproxy
 mkdir -p "$cache"
@@ -73,11 +73,8 @@ for pin in "${pins[@]}"; do
         wrap "$place"
     fi
     version=$("$place/haproxy" -v | awk 'NR == 1 { print $3 }')
-    if [[ $version = "$branch".* ]]; then
-        programs+=("$place/haproxy")
-    else
-        echo "HAProxy $branch needs a new pin in tests/haproxies.sh, because Debian $release now has $version" |
-            tee -a "${PROFFER_TEST_SKIP_LIST:-/dev/null}" >&2
-    fi
+    # Debian keeps no earlier branches, and testing the new one is better than testing none.
+    [[ $version = "$branch".* ]] || echo "tests/haproxies.sh: Debian $release now has HAProxy $version; update the pin" >&2
+    programs+=("$place/haproxy")
 done
 (IFS=: && echo "${programs[*]}")
