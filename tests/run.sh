@@ -21,7 +21,7 @@ rest=$target/junit/rest.txt
 # Most of a cluster test is waiting. The limit leaves each test enough ports.
 threads=$(($(nproc) * 3 < 16 ? $(nproc) * 3 : 16))
 # Cargo's arguments for the tests to build and run.
-selection=(--workspace --bins --tests)
+selection=(--workspace --tests)
 total=0 failed=0 failed_steps=()
 
 say() {
@@ -47,10 +47,10 @@ crate_of() {
         awk -v name="$1" -v directory="($PWD/${1%/})" '$1 == name || index($0, directory) { print $1 }'
 }
 
-# Builds the selection, and links its programs where other Unix users can run them.
+# Builds the selection and the programs that tests run, and links those where other Unix users can reach them.
 build() {
-    local program
-    cargo build --locked "${selection[@]}" "$@" --message-format json-render-diagnostics >"$scratch/build.json"
+    local program programs=(--bin proffer --bin download --bin custom-executor --bin work-queue)
+    cargo build --locked "${selection[@]}" "${programs[@]}" --message-format json-render-diagnostics >"$scratch/build.json"
     sed -n 's/.*"profile":{[^}]*"test":false.*"executable":"\([^"]*\)".*/\1/p' "$scratch/build.json" |
         while read -r program; do
             ln "$program" "$scratch" 2>/dev/null || cp "$program" "$scratch"
@@ -160,7 +160,7 @@ run_part() {
     crate=$(crate_of "$1")
     case $crate in
     "") build ;;
-    e2e) selection=(--workspace --test suites) && build --bins ;;
+    e2e) selection=(--workspace --test suites) && build ;;
     *) selection=(--package "$crate") ;;
     esac
     [ -z "$crate" ] || shift
@@ -169,7 +169,7 @@ run_part() {
 
 run_python() {
     selection=(--workspace --test arguments)
-    build --bins
+    build
     step "Python's tests" tests/python.sh ${1+newest "$@"}
 }
 
