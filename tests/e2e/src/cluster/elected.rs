@@ -109,7 +109,8 @@ impl Elected {
 
     async fn start_with(masters: usize, agents: usize, sessions: Sessions, proxied: bool) -> Result<Self> {
         let binary = proffer(Profile::Dev)?;
-        let ensemble = Ensemble::start(3).await?;
+        // Each server is a Java process, so a single master gets only one.
+        let ensemble = Ensemble::start(if masters > 1 { 3 } else { 1 }).await?;
         let directory = harness::directory("cluster").context("make a directory")?;
         let cleanup = KillOnDrop(directory.path().to_owned());
         let auth = Auth::default();

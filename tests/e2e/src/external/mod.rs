@@ -12,8 +12,8 @@ pub mod zookeeper;
 use anyhow::{Context, Result};
 use std::{env, fs, path::PathBuf};
 
-/// Creates a directory for downloads, which all checkouts of the user share.
-fn cache(name: &str) -> Result<PathBuf> {
+/// Creates a directory for downloads and outside builds, which all checkouts of the user share.
+pub fn cache(name: &str) -> Result<PathBuf> {
     let cache = env::var_os("XDG_CACHE_HOME").map(PathBuf::from).or_else(|| Some(env::home_dir()?.join(".cache")));
     let directory = cache.context("find the cache directory")?.join("proffer-tests").join(name);
     fs::create_dir_all(&directory).with_context(|| format!("create {}", directory.display()))?;

@@ -54,7 +54,7 @@ impl Ring {
     async fn start() -> Result<Self> {
         let ports = Ports::claim()?;
         let cluster = services::plan(2, &ports).start().await?;
-        let ensemble = Ensemble::start(3).await?;
+        let ensemble = Ensemble::start(1).await?;
         let (home, zk) = (cluster.directory.path(), ensemble.address("/marathon"));
         let web = Web::new(&home.join("web"))?;
         let mut instances = Vec::new();

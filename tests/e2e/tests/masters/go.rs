@@ -41,7 +41,7 @@ async fn build(proffer: &Path) -> Result<PathBuf> {
     let script = format!("gofmt -d *.go\n{}{}", commands_with("--go_out")?, commands_with("GO111MODULE")?);
     let mut shell = Command::new("/bin/sh");
     shell.args(["-ec", &script]).current_dir(&project).env_clear().kill_on_drop(true);
-    shell.env("PATH", format!("{}:/usr/bin:/bin", programs.display())).env("GOCACHE", home.join("cache"));
+    shell.env("PATH", format!("{}:/usr/bin:/bin", programs.display())).env("GOCACHE", e2e::external::cache("go")?);
     let output = shell.output().await?;
     let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
     ensure!(output.status.success() && !printed.contains("@@"), "{script}\n{printed}");
