@@ -6,7 +6,13 @@ mod screenshots;
 mod work;
 
 use anyhow::{Context, Result};
-use e2e::{browser::Browser, cluster::Cluster};
+use e2e::{browser::Browser, cluster::Cluster, process::machine::Network};
+
+/// Moves the test to a private network. Chromium aborts its requests whenever another test's container adds an interface.
+fn isolate() -> Result<()> {
+    harness::require!(Program("chromedriver"));
+    Network::enter().map(drop)
+}
 
 /// The administrator's token.
 fn administrator(cluster: &Cluster) -> Result<String> {

@@ -41,6 +41,7 @@ struct Crawl {
 
 #[harness::test]
 async fn no_page_has_errors_or_faint_text_or_is_too_wide() -> Result<()> {
+    super::isolate()?;
     let roles = AllRoles::start(2).await?;
     plant(&roles).await?;
     let (servers, cluster) = (roles.servers().await?, &roles.services.cluster);

@@ -28,6 +28,7 @@ struct Visit<'a> {
 
 #[harness::test]
 async fn one_login_is_enough_for_apps_files_terminals_and_jobs() -> Result<()> {
+    super::isolate()?;
     let services = Services::start(1, |_| {}).await?;
     let _batch = Batch::start_without_links(&services.cluster).await?;
     let visit = Visit { services: &services, browser: Browser::start().await? };

@@ -21,6 +21,7 @@ const REQUEST: &str = "GET /basket 200";
 
 #[harness::test]
 async fn the_pages_for_the_manual_have_content() -> Result<()> {
+    super::isolate()?;
     let services = Services::start(3, name_agents).await?;
     let (cluster, batch) = (&services.cluster, Batch::start(&services.cluster).await?);
     start_work(&services, &batch).await?;

@@ -34,6 +34,7 @@ struct Desk<'a> {
 
 #[harness::test]
 async fn people_find_problems_and_act_as_far_as_they_may() -> Result<()> {
+    super::isolate()?;
     let services = Services::start(2, |_| {}).await?;
     let web = json!({"id": WEB, "cmd": "sleep 600", "cpus": 0.1, "mem": 16});
     services.marathon.api.post("/v2/apps", &web).await?;
