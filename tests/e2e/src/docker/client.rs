@@ -58,7 +58,8 @@ impl Client {
 
     /// Runs a script, whatever its exit code.
     pub async fn output(&self, script: &str) -> Result<Output> {
-        let output = tokio::time::timeout(WAIT_TIMEOUT, self.command(script).output()).await;
+        // One script can have dozens of commands, such as a whole Compose project.
+        let output = tokio::time::timeout(3 * WAIT_TIMEOUT, self.command(script).output()).await;
         output.with_context(|| format!("this does not end: {script}"))?.context("start bash")
     }
 
