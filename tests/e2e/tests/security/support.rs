@@ -15,7 +15,9 @@ use tokio::process::Command;
 pub(crate) async fn output(command: &mut Command) -> Result<String> {
     let program = command.as_std().get_program().display().to_string();
     let running = command.stdin(Stdio::null()).kill_on_drop(true).output();
-    let ended = tokio::time::timeout(WAIT_TIMEOUT, running).await.with_context(|| format!("{program} does not end"))?;
+    // One program makes thousands of requests.
+    let ended =
+        tokio::time::timeout(3 * WAIT_TIMEOUT, running).await.with_context(|| format!("{program} does not end"))?;
     let ended = ended.with_context(|| format!("start {program}"))?;
     let printed = String::from_utf8_lossy(&ended.stdout).trim().to_owned();
     ensure!(

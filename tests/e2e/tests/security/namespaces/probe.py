@@ -120,7 +120,9 @@ async def get(address, scheme, path):
 
 async def get_all(address, scheme):
     if await get(address, scheme, "/health"):
-        await asyncio.gather(*(get(address, scheme, path) for path in PLAN["pages"]))
+        # With all pages at once, a busy machine would exceed the server's time limit for TLS handshakes.
+        for first in range(0, len(PLAN["pages"]), 8):
+            await asyncio.gather(*(get(address, scheme, path) for path in PLAN["pages"][first : first + 8]))
 
 
 async def call_all(address, way):
