@@ -12,7 +12,7 @@ from processes import Workspace
 pytest_plugins = ["failures"]
 
 # These files start first, so that none of them runs alone at the end.
-LONGEST = ["samples", "pool_failures", "scheduler", "leader", "pool_libraries", "package", "pool_image", "pool"]
+LONGEST = ["samples", "package", "pool_failures", "scheduler", "leader", "pool_libraries", "pool", "pool_image"]
 
 
 def pytest_collection_modifyitems(items):
