@@ -355,6 +355,8 @@ mod tests {
         assert!(relay.is_open(), "the program still has its end");
         relay.streams[0].file = File::create(&path).unwrap();
         relay.copy(&[]).unwrap();
+        // Another test's fork may have kept the pipe open until it was full. The next write would then block.
+        relay.flush().unwrap_err();
         output.write_all(b"later").unwrap();
         assert!(relay.flush().is_err(), "what came during the overflow is missing");
         assert!(fs::read(&path).unwrap().ends_with(b"\0later"));
