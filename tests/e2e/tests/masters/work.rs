@@ -15,7 +15,10 @@ use tokio::process::{Child, Command};
 pub(crate) fn begin_map(cluster: &Elected, evidence: &Path, count: usize, seconds: f64) -> Result<Child> {
     // The inputs run as nobody.
     File::create(evidence)?.set_permissions(Permissions::from_mode(0o666))?;
-    let line = format!("echo {{}} $PROFFER_TASK_ID >> {}; sleep {seconds}; echo done {{}}", evidence.display());
+    let file = evidence.display();
+    // The last input waits for `came_right`. Otherwise `map` could finish while no master can confirm its teardown.
+    let wait = format!("while [ {{}} = {} ] && [ ! -e {file}.end ]; do sleep 0.1; done", count - 1);
+    let line = format!("echo {{}} $PROFFER_TASK_ID >> {file}; sleep {seconds}; {wait}; echo done {{}}");
     let mut command = Command::new(cluster.binary());
     command.envs(cluster.auth().environment());
     command.args(["map", "--master", &cluster.address(), "--cpus", "0.5", "--retries", "0", "--", "sh", "-c", &line]);
@@ -31,6 +34,7 @@ pub(crate) fn begun(evidence: &Path) -> usize {
 
 /// Each input ran once, and each result came.
 pub(crate) async fn came_right(map: Child, evidence: &Path, count: usize) -> Result<()> {
+    File::create(evidence.with_extension("end"))?;
     let output = tokio::time::timeout(e2e::wait::WAIT_TIMEOUT, map.wait_with_output()).await??;
     let (out, error) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
     ensure!(output.status.success(), "{}\n{error}", output.status);
