@@ -260,8 +260,8 @@ pub(crate) fn launcher(role: &LauncherRole) -> ExitCode {
     if let Err(error) = proffer_server::telemetry::begin(&role.log) {
         return proffer_client::exit::usage(&error);
     }
-    use batch_steps::forked::{accepts, prepare, run};
-    agent_executor::BuiltIn { accepts, prepare, run }.register();
+    use batch_steps::forked::{prepare, run};
+    agent_executor::BuiltIn { prepare, run }.register();
     match agent_executor::launcher(&role.directory, role.isolation) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => proffer_client::exit::failed(&error),

@@ -1,6 +1,6 @@
 //! The environment of tasks.
 
-use proto_types::{AgentId, FrameworkId, ResourceName, executor_messages::TaskLaunch};
+use proto_types::{AgentId, FrameworkId, ResourceName, TaskInfo, executor_messages::TaskLaunch, old_forms};
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
@@ -49,8 +49,15 @@ pub(crate) fn environment(context: &ExecutorContext, launch: &TaskLaunch, sandbo
         set("PORT", ports[0].clone());
         ports.iter().enumerate().for_each(|(index, port)| set(&format!("PORT{index}"), port.clone()));
     }
-    environment.extend(task.command.environment.clone());
+    environment.extend(own_variables(task));
     environment
+}
+
+/// The variables that a task's framework has set. Programs may read the old forms of its options among them.
+pub(crate) fn own_variables(task: &TaskInfo) -> BTreeMap<String, String> {
+    let mut variables = task.command.environment.clone();
+    old_forms::add_variables(&task.options, &mut variables);
+    variables
 }
 
 /// What a process of the agent's machine has besides: a way to find programs and a home.

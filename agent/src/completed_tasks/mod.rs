@@ -185,7 +185,7 @@ mod tests {
             name: "n".to_owned(),
             resources,
             latest,
-            labels: [].into(),
+            options: Default::default(),
         }
     }
 

@@ -176,6 +176,7 @@ mod tests {
             labels: Labels::new(),
             data: vec![0; BATCH_MAX * 2 / 5],
             discovery: None,
+            options: Default::default(),
         };
         TaskLaunch { task: Arc::new(info), sandbox: PathBuf::new(), user: None, adopt: false, gpus: Vec::new() }
     }

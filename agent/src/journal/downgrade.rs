@@ -9,7 +9,7 @@ use agent_core::{Agent, Config, Fact, Recovered};
 use agent_executor::layout::Layout;
 use clap::Args;
 use nix::unistd::Uid;
-use proto_types::TaskInfo;
+use proto_types::{TaskInfo, TaskOptions};
 use std::{fs, os::unix::fs::MetadataExt, path::PathBuf};
 
 /// The only version that cannot read an encrypted journal.
@@ -93,8 +93,9 @@ impl Downgrade {
 fn check_readable(fact: &Fact) -> Result<(), DowngradeError> {
     let Fact::TaskLaunched(launch) = fact else { return Ok(()) };
     for task in &launch.tasks {
-        // A successor that has started is an ordinary task, and only a label says otherwise.
-        let started = TaskInfo { labels: proto_types::Labels::new(), ..TaskInfo::clone(task) };
+        // A successor that has started is an ordinary task, and its limits are in force already.
+        let options = TaskOptions { private_ipc: task.options.private_ipc.clone(), ..TaskOptions::default() };
+        let started = TaskInfo { labels: proto_types::Labels::new(), options, ..TaskInfo::clone(task) };
         if let Some(feature) = started.unreadable(0, !launch.executor.is_built_in()) {
             return Err(DowngradeError::Task { task: task.id.to_string(), feature });
         }

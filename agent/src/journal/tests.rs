@@ -32,6 +32,7 @@ pub(super) fn facts() -> Vec<Fact> {
         labels: Labels::from([("k".to_owned(), "v".to_owned())]),
         data: vec![1, 2],
         discovery: None,
+        options: Default::default(),
     };
     let executor = |id: ExecutorId, value: &str| ExecutorInfo {
         id,

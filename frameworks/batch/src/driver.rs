@@ -7,8 +7,9 @@ use batch_core::{
 };
 use framework_durable::{DurableCore, Requests, Shell};
 use membership::Member;
-use proffer_framework::{Acceptance, Context};
+use proffer_framework::Context;
 use proffer_proto::v1;
+use proto_types::scheduling::Acceptance;
 use std::sync::Arc;
 use tokio::sync::oneshot;
 
@@ -73,10 +74,7 @@ impl Shell for BatchShell {
             self.add_addresses(member, acceptances);
         }
         match action {
-            Body::Accept { acceptances, all_or_nothing: true } => context.accept_all_or_nothing(acceptances),
-            Body::Accept { acceptances, all_or_nothing: false } => {
-                acceptances.into_iter().for_each(|acceptance| context.accept(acceptance));
-            }
+            Body::Accept { acceptances, all_or_nothing } => context.accept_typed(acceptances, all_or_nothing),
             Body::Decline(offers, refuse) => context.decline_for(offers, refuse),
             Body::Kill(tasks, policy) => context.kill_all(tasks, policy),
             Body::Control(agent, control) => {

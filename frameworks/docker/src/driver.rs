@@ -78,7 +78,7 @@ impl Shell for DockerShell {
 
     fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, action: Action) {
         match action {
-            Action::Accept(acceptance) => context.accept(acceptance),
+            Action::Accept(acceptance) => context.accept_typed(vec![acceptance], false),
             Action::Decline(offers, refuse) => context.decline_for(offers, refuse),
             Action::Kill(task) => context.kill(task),
             Action::Acknowledge(status) => context.acknowledge(&status),

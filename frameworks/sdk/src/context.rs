@@ -1,12 +1,12 @@
 //! What a handler may do.
 
-use crate::{Handle, timers::Timers};
+use crate::{Acceptance, Handle, TaskInfo, timers::Timers};
 use framework_core::{Question, Ticket, UserCall};
 use proto_types::{
-    AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, Offer, OfferId, Role, TaskId, TaskInfo, TaskStatus,
+    AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, Offer, OfferId, Role, TaskId, TaskStatus,
     offer::REFUSE_DEFAULT,
     reconcile::Query,
-    scheduling::{Acceptance, Wants},
+    scheduling::{self, Wants},
     task::{ExecutorInfo, Launch},
 };
 use std::{sync::Arc, time::Duration};
@@ -27,33 +27,33 @@ impl Context<'_> {
 
     /// Launches tasks on several offers of one agent with the built-in executor, and declines the rest of the offers.
     pub fn launch_all(&mut self, offers: &[Offer], tasks: impl IntoIterator<Item = TaskInfo>) {
-        let tasks: Vec<_> = tasks.into_iter().map(Arc::new).collect();
-        self.accept_launches(offers, vec![Launch { executor: None, tasks, group: false }]);
+        self.launch_on(offers, None, tasks, false);
     }
 
     /// Launches a task group on an offer. Its tasks start together and fail together.
     pub fn launch_group(&mut self, offer: &Offer, tasks: impl IntoIterator<Item = TaskInfo>) {
-        let tasks: Vec<_> = tasks.into_iter().map(Arc::new).collect();
-        self.accept_launches(std::slice::from_ref(offer), vec![Launch { executor: None, tasks, group: true }]);
+        self.launch_on(std::slice::from_ref(offer), None, tasks, true);
     }
 
     /// Launches tasks on an offer with a custom executor.
     pub fn launch_with(&mut self, offer: &Offer, executor: ExecutorInfo, tasks: impl IntoIterator<Item = TaskInfo>) {
-        let tasks: Vec<_> = tasks.into_iter().map(Arc::new).collect();
-        self.accept_launches(
-            std::slice::from_ref(offer),
-            vec![Launch { executor: Some(executor), tasks, group: false }],
-        );
+        self.launch_on(std::slice::from_ref(offer), Some(executor), tasks, false);
     }
 
     /// Accepts offers. Use this if the `launch` methods lack an option that you need.
     pub fn accept(&mut self, acceptance: Acceptance) {
-        self.calls.push(UserCall::Accept { acceptances: vec![acceptance], all_or_nothing: false });
+        self.accept_typed(vec![acceptance.into_typed()], false);
     }
 
     /// Accepts offers of several agents atomically. Either all tasks are launched, or none.
     pub fn accept_all_or_nothing(&mut self, acceptances: Vec<Acceptance>) {
-        self.calls.push(UserCall::Accept { acceptances, all_or_nothing: true });
+        self.accept_typed(acceptances.into_iter().map(Acceptance::into_typed).collect(), true);
+    }
+
+    /// Accepts offers with the cores' own types. It is for the built-in frameworks, and may change in any release.
+    #[doc(hidden)]
+    pub fn accept_typed(&mut self, acceptances: Vec<scheduling::Acceptance>, all_or_nothing: bool) {
+        self.calls.push(UserCall::Accept { acceptances, all_or_nothing });
     }
 
     /// Declines an offer. For five seconds, the master only offers this agent again if it has more to offer.
@@ -153,8 +153,16 @@ impl Context<'_> {
         self.handle.clone()
     }
 
-    fn accept_launches(&mut self, offers: &[Offer], launches: Vec<Launch>) {
+    fn launch_on(
+        &mut self,
+        offers: &[Offer],
+        executor: Option<ExecutorInfo>,
+        tasks: impl IntoIterator<Item = TaskInfo>,
+        group: bool,
+    ) {
         let offers = offers.iter().map(|offer| offer.id.clone()).collect();
-        self.accept(Acceptance { offers, launches, filters: Filters::default() });
+        let tasks = tasks.into_iter().map(|task| Arc::new(task.into_typed())).collect();
+        let launches = vec![Launch { executor, tasks, group }];
+        self.accept_typed(vec![scheduling::Acceptance { offers, launches, filters: Filters::default() }], false);
     }
 }

@@ -29,6 +29,7 @@ mod handle;
 mod handlers;
 mod identity;
 mod invalid_task;
+mod launch;
 pub mod operator;
 mod scheduler;
 mod task;
@@ -45,12 +46,13 @@ pub use error::{Error, ErrorChain, Unanswered};
 pub use framework_core::{Packing, placement, usable};
 pub use handle::Handle;
 pub use invalid_task::InvalidTask;
+pub use launch::{Acceptance, Launch, TaskInfo};
 pub use scheduler::Scheduler;
 pub use task::{TaskBuilder, task};
 
 pub use proto_types::{
     AgentId, AgentInfo, ClusterId, DirectoryId, ExecutorId, Filters, FrameworkId, KillPolicy, Offer, OfferId,
-    Rejection, RejectionKind, ResourceName, Resources, Role, Scalar, TaskId, TaskInfo, TaskState, TaskStatus,
+    Rejection, RejectionKind, ResourceName, Resources, Role, Scalar, TaskId, TaskState, TaskStatus,
     agent::{Drain, Unavailability},
     constraints, container,
     drain::{AgentNotice, AgentNotices, DrainPolicy},
@@ -62,9 +64,9 @@ pub use proto_types::{
     reconcile::Query,
     reported_output::TaskOutput,
     resources,
-    scheduling::{Acceptance, Explanation, ReasonLine, Refusal, Subject},
+    scheduling::{Explanation, ReasonLine, Refusal, Subject},
     status::{Reason, Source},
-    task::{Command, Directory, DirectorySource, ExecutorInfo, Launch, Uri},
+    task::{Command, Directory, DirectorySource, ExecutorInfo, Uri},
 };
 
 // The name in 0.2.

@@ -1,8 +1,11 @@
 //! Describing tasks.
 
-use crate::invalid_task::{InvalidTask, implausible_amount};
+use crate::{
+    TaskInfo,
+    invalid_task::{InvalidTask, implausible_amount},
+};
 use proto_types::{
-    KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId, TaskInfo,
+    KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId,
     container::{Container, Docker, EngineOption, Mount, Network, PortMapping, Protocol},
     health::{HealthCheck, Probe},
     ipc::PrivateIpc,

@@ -2,12 +2,10 @@
 
 use crate::{Forbidden, Identity, Kind, Permission};
 use proto_types::{
-    Labels, TaskInfo,
+    TaskInfo, TaskOptions,
     container::{Container, Docker, EngineOption, Network, OF_TASK},
     task::{Command, DirectorySource},
 };
-
-pub use proto_types::task::{OWNER_LABEL, PATH_LABEL};
 
 /// Options of the engine that give a container nothing beyond its own processes, files and resources.
 const HARMLESS_OPTIONS: [&str; 21] = [
@@ -61,19 +59,19 @@ fn authorise_in(caller: &Identity, command: &Command, is_container: bool) -> Res
     privilege_of_command(command, is_container).map_or(Ok(()), |part| Err(unprivileged(caller, part)))
 }
 
-/// Whether a task with these labels is run for the caller.
+/// Whether a task with these options is run for the caller.
 #[must_use]
-pub fn is_for(caller: &Identity, labels: &Labels) -> bool {
-    labels.get(OWNER_LABEL).is_some_and(|owner| caller.kind == Kind::User && owner == caller.name())
-        || labels.get(PATH_LABEL).is_some_and(|path| caller.may(&Permission::Deploy(path.clone())))
+pub fn is_for(caller: &Identity, options: &TaskOptions) -> bool {
+    options.owner.as_ref().is_some_and(|owner| caller.kind == Kind::User && owner == caller.name())
+        || options.app_id.as_ref().is_some_and(|path| caller.may(&Permission::Deploy(path.clone())))
 }
 
-/// The smallest permission with which anybody may kill a task with these labels, and read its files.
+/// The smallest permission with which anybody may kill a task with these options, and read its files.
 #[must_use]
-pub fn to_control(labels: &Labels) -> Permission {
-    match labels.get(PATH_LABEL) {
+pub fn to_control(options: &TaskOptions) -> Permission {
+    match &options.app_id {
         Some(path) if path.starts_with('/') => Permission::to_deploy(path),
-        None if labels.contains_key(OWNER_LABEL) => Permission::AllJobs,
+        None if options.owner.is_some() => Permission::AllJobs,
         _ => Permission::Operate,
     }
 }

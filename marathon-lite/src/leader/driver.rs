@@ -225,7 +225,7 @@ impl Shell for MarathonShell {
 
     fn carry_out(&mut self, context: &mut Context<'_>, member: &Member, body: Body) {
         match body {
-            Body::Accept(acceptance) => context.accept(acceptance),
+            Body::Accept(acceptance) => context.accept_typed(vec![acceptance], false),
             Body::Reserve(agent, reservation) => {
                 reservations::claim(context.handle(), self.term.inbox(), agent, *reservation)
             }

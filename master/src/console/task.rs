@@ -7,8 +7,9 @@ use axum::{extract::Path, response::Response};
 use master_core::effect::TaskView;
 use proffer_proto::v1::{self, explain_subject_request::Subject as Question};
 use proto_types::{
-    TaskKey, TaskState,
+    Labels, TaskInfo, TaskKey, TaskState,
     container::Container,
+    old_forms,
     subject::{Subject, SubjectKind},
     wording::shell_word,
 };
@@ -149,7 +150,7 @@ fn facts(context: &PageContext, key: &TaskKey, task: &TaskView) -> Body {
         .clone()
         .filter_map(|info| info.container.as_ref())
         .map(|Container::Docker(docker)| Cell::code(&docker.image));
-    let labels = info.clone().flat_map(|info| &info.labels).take(LABELS_MAX);
+    let labels = info.clone().flat_map(|info| listed_labels(info)).take(LABELS_MAX);
     Body::listed_facts([
         ("Name", info.clone().flat_map(|info| unless_empty(&info.name, Cell::text)).collect()),
         ("Part of", tasks::parent_link(context, key, task).into_iter().collect()),
@@ -163,6 +164,13 @@ fn facts(context: &PageContext, key: &TaskKey, task: &TaskView) -> Body {
         ("Exit code", task.latest.exit_code.iter().map(|code| Cell::text(code.to_string())).collect()),
         ("Labels", labels.map(|(name, value)| Cell::text(format!("{name}={value}"))).collect()),
     ])
+}
+
+/// The labels as the API lists them.
+fn listed_labels(task: &TaskInfo) -> Labels {
+    let mut labels = task.labels.clone();
+    old_forms::add_labels(&task.options, &mut labels);
+    labels
 }
 
 fn remembered_facts(context: &PageContext, end: &v1::HistoryEvent) -> Body {

@@ -61,7 +61,7 @@ fn row(context: &PageContext, key: &TaskKey, task: &TaskView) -> Vec<Cell> {
 
 /// The app or job that a task is part of.
 pub(super) fn parent(key: &TaskKey, task: &TaskView) -> Option<Subject> {
-    Subject::parent(&key.framework, &task.info.as_ref()?.labels)
+    Subject::parent(&key.framework, &task.info.as_ref()?.options)
 }
 
 pub(super) fn parent_link(context: &PageContext, key: &TaskKey, task: &TaskView) -> Option<Cell> {

@@ -82,7 +82,7 @@ fn described(kind: &str, moment: Wall, key: &TaskKey, task: &TaskView, ran_ms: O
     let (info, status) = (task.info.as_deref(), &task.latest);
     let subjects = [
         Some(Subject::task(key).named(name(task))),
-        info.and_then(|info| Subject::parent(&key.framework, &info.labels)),
+        info.and_then(|info| Subject::parent(&key.framework, &info.options)),
         Some(Subject::agent(&task.agent, &task.hostname)),
         Some(Subject::new(SubjectKind::Framework, &key.framework)),
     ];

@@ -133,6 +133,7 @@ mod tests {
             labels: proto_types::Labels::new(),
             data: Vec::new(),
             discovery: None,
+            options: Default::default(),
         };
         let shown = without_secrets(&task).command.unwrap().uris.remove(0);
         assert_eq!((shown.value.as_str(), shown.secret), ("", Some(Vec::new())));

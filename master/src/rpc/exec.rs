@@ -204,7 +204,7 @@ fn owns(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> bool {
     let visibility = Visibility::of(caller.identity());
     match snapshot.tasks.get(key).and_then(|task| task.info.as_ref()) {
         Some(info) if info.app_id().is_some() => {
-            visibility.owns_framework(snapshot, &key.framework) || tasks::is_for(caller, &info.labels)
+            visibility.owns_framework(snapshot, &key.framework) || tasks::is_for(caller, &info.options)
         }
         _ => visibility.owns_task(snapshot, key),
     }

@@ -66,7 +66,7 @@ pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>
 /// The smallest permission with which somebody else may kill a task and read its files.
 pub(crate) fn to_control(snapshot: &Snapshot, key: &TaskKey) -> Permission {
     let info = snapshot.tasks.get(key).and_then(|task| task.info.as_ref());
-    info.map_or(Permission::Operate, |info| tasks::to_control(&info.labels))
+    info.map_or(Permission::Operate, |info| tasks::to_control(&info.options))
 }
 
 pub(crate) fn forbidden(Forbidden(why): Forbidden) -> Status {

@@ -3,7 +3,7 @@
 use crate::read_model::Snapshot;
 use access::{Identity, Kind, Permission, tasks};
 use proffer_proto::v1;
-use proto_types::{FrameworkId, Labels, TaskKey};
+use proto_types::{FrameworkId, TaskKey, TaskOptions};
 use std::sync::Arc;
 
 /// What a caller may see: with `view` everything, otherwise their own frameworks, roles and tasks.
@@ -41,7 +41,7 @@ impl Visibility {
         self.is_complete
             || self.is(&task.principal)
             || self.caller.task.as_ref().is_some_and(is_itself)
-            || task.info.as_ref().is_some_and(|info| self.is_for(&info.labels))
+            || task.info.as_ref().is_some_and(|info| self.is_for(&ownership(info)))
     }
 
     pub(crate) fn owns_framework(&self, snapshot: &Snapshot, id: &FrameworkId) -> bool {
@@ -51,15 +51,20 @@ impl Visibility {
     /// Whether a task is of the caller's framework, or is run for the caller. They may kill it and read its files.
     pub(crate) fn owns_task(&self, snapshot: &Snapshot, key: &TaskKey) -> bool {
         let info = snapshot.tasks.get(key).and_then(|task| task.info.as_ref());
-        self.owns_framework(snapshot, &key.framework) || info.is_some_and(|info| self.is_for(&info.labels))
+        self.owns_framework(snapshot, &key.framework) || info.is_some_and(|info| self.is_for(&info.options))
     }
 
     fn is(&self, principal: &str) -> bool {
         self.caller.kind != Kind::Anonymous && self.caller.principal.as_str() == principal
     }
 
-    fn is_for(&self, labels: &Labels) -> bool {
-        tasks::is_for(&self.caller, labels)
-            || labels.contains_key(tasks::OWNER_LABEL) && self.caller.may(&Permission::AllJobs)
+    /// Whether the caller owns the tasks with these options.
+    pub(crate) fn is_for(&self, options: &TaskOptions) -> bool {
+        tasks::is_for(&self.caller, options) || options.owner.is_some() && self.caller.may(&Permission::AllJobs)
     }
+}
+
+fn ownership(task: &v1::TaskInfo) -> TaskOptions {
+    let [owner, app_id] = [&task.owner, &task.app_id].map(|name| (!name.is_empty()).then(|| name.clone()));
+    TaskOptions { owner, app_id, ..TaskOptions::default() }
 }

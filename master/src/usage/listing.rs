@@ -80,7 +80,7 @@ impl Listing<'_> {
 
     fn wants_task(&self, key: &TaskKey, task: &TaskView) -> bool {
         let is_within = |within: &Subject| {
-            let parent = task.info.as_ref().and_then(|info| Subject::parent(&key.framework, &info.labels));
+            let parent = task.info.as_ref().and_then(|info| Subject::parent(&key.framework, &info.options));
             parent.is_some_and(|parent| parent.kind == within.kind && parent.id == within.id)
                 && within.framework.as_ref().is_none_or(|framework| *framework == key.framework)
         };

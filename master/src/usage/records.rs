@@ -111,11 +111,7 @@ pub(super) fn sees_sum(snapshot: &Snapshot, visibility: &Visibility, key: &Subje
         _ if visibility.is_complete() => true,
         (SubjectKind::Role, _) => visibility.role(&key.id),
         (_, None) => key.id.parse().is_ok_and(|framework| visibility.owns_framework(snapshot, &framework)),
-        (_, Some(framework)) => {
-            let info = Some(v1::TaskInfo { labels: sum.owner.clone(), ..v1::TaskInfo::default() });
-            visibility.owns_framework(snapshot, framework)
-                || visibility.task(&v1::TaskRecord { info, ..v1::TaskRecord::default() })
-        }
+        (_, Some(framework)) => visibility.owns_framework(snapshot, framework) || visibility.is_for(&sum.owner),
     }
 }
 

@@ -8,9 +8,8 @@ use crate::read_model::Snapshot;
 use master_core::effect::TaskView;
 use proffer_proto::v1;
 use proto_types::{
-    FrameworkId, Labels, Now, Role, TaskKey, TaskState,
+    FrameworkId, Now, Role, TaskKey, TaskOptions, TaskState,
     subject::{Subject, SubjectKind},
-    task::{OWNER_LABEL, PATH_LABEL},
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -24,13 +23,13 @@ pub(super) struct Sums(pub(super) BTreeMap<Option<Subject>, Sum>);
 #[derive(Debug)]
 pub(super) struct Sum {
     pub(super) track: ObjectUsage,
-    /// The labels that say whose an app or job is.
-    pub(super) owner: Labels,
+    /// The options that say whose an app or job is.
+    pub(super) owner: TaskOptions,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Totals {
-    parents: BTreeMap<Subject, (Total, Labels)>,
+    parents: BTreeMap<Subject, (Total, TaskOptions)>,
     frameworks: BTreeMap<FrameworkId, Total>,
     roles: BTreeMap<Role, Total>,
 }
@@ -59,8 +58,8 @@ impl Totals {
         let total = Total { requested: v1::Usage::requested(|name| info.resources.scalar(name)), used };
         self.frameworks.entry(key.framework.clone()).or_default().add(&total);
         self.roles.entry(task.role.clone()).or_default().add(&total);
-        if let Some(parent) = Subject::parent(&key.framework, &info.labels) {
-            let new = || (Total::default(), owner(&info.labels));
+        if let Some(parent) = Subject::parent(&key.framework, &info.options) {
+            let new = || (Total::default(), info.options.ownership());
             self.parents.entry(parent).or_insert_with(new).0.add(&total);
         }
     }
@@ -75,7 +74,7 @@ impl Totals {
     }
 
     /// The sums of all objects. A role includes the roles below it.
-    fn finish(self, snapshot: &Snapshot) -> Vec<(Option<Subject>, Total, Labels)> {
+    fn finish(self, snapshot: &Snapshot) -> Vec<(Option<Subject>, Total, TaskOptions)> {
         let mut sums: Vec<_> =
             self.parents.into_iter().map(|(key, (total, owner))| (Some(key), total, owner)).collect();
         let mut roles: BTreeMap<Role, Total> = BTreeMap::new();
@@ -83,7 +82,7 @@ impl Totals {
             std::iter::successors(Some(role), Role::parent).for_each(|role| roles.entry(role).or_default().add(&total));
         }
         for (role, total) in roles {
-            sums.push((Some(Subject::new(SubjectKind::Role, role)), total, Labels::new()));
+            sums.push((Some(Subject::new(SubjectKind::Role, role)), total, TaskOptions::default()));
         }
         let nothing = v1::Usage::requested(|_| proto_types::Scalar::from_milli(0));
         let mut cluster =
@@ -94,16 +93,11 @@ impl Totals {
                 total.requested = v1::Usage::requested(|name| framework.used.get(name));
             }
             cluster.add(&total);
-            sums.push((Some(Subject::new(SubjectKind::Framework, id)), total, Labels::new()));
+            sums.push((Some(Subject::new(SubjectKind::Framework, id)), total, TaskOptions::default()));
         }
-        sums.push((None, cluster, Labels::new()));
+        sums.push((None, cluster, TaskOptions::default()));
         sums
     }
-}
-
-fn owner(labels: &Labels) -> Labels {
-    let found = [OWNER_LABEL, PATH_LABEL].into_iter().filter_map(|name| labels.get_key_value(name));
-    found.map(|(name, value)| (name.clone(), value.clone())).collect()
 }
 
 impl Sums {
@@ -113,8 +107,10 @@ impl Sums {
         let objects = self.0.len();
         for (key, Total { requested, used }, owner) in totals.finish(snapshot) {
             let latest = Latest { requested, used, time: now, lifetime: LIFETIME };
-            let sum =
-                self.0.entry(key).or_insert_with(|| Sum { track: ObjectUsage::new(latest), owner: Labels::new() });
+            let sum = self
+                .0
+                .entry(key)
+                .or_insert_with(|| Sum { track: ObjectUsage::new(latest), owner: TaskOptions::default() });
             sum.track.note(latest, objects);
             sum.owner = owner;
         }

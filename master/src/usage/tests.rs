@@ -7,8 +7,8 @@ use master_core::{
     effect::{AgentState, AgentView, TaskView},
 };
 use proto_types::{
-    ClusterId, Epoch, ExecutorId, Principal, Role, TaskInfo, TaskKey, TaskState, TaskStatus, agent::AdminState,
-    status::Source, subject::SubjectKind, task::PATH_LABEL,
+    ClusterId, Epoch, ExecutorId, Principal, Role, TaskInfo, TaskKey, TaskOptions, TaskState, TaskStatus,
+    agent::AdminState, status::Source, subject::SubjectKind,
 };
 
 struct World {
@@ -58,9 +58,10 @@ impl World {
             health_check: None,
             kill_policy: Default::default(),
             max_completion_time: None,
-            labels: [(PATH_LABEL.to_owned(), "/web".to_owned())].into(),
+            labels: [].into(),
             data: Vec::new(),
             discovery: None,
+            options: TaskOptions { app_id: Some("/web".to_owned()), ..TaskOptions::default() },
         };
         let view = TaskView {
             info: Some(Arc::new(info)),

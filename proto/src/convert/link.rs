@@ -18,12 +18,13 @@ use super::{
 };
 use crate::v1::{self, agent_message::Message as WireFromAgent, master_message::Message as WireFromMaster};
 use proto_types::{
-    Epoch, FrameworkId, TaskKey, TaskStatus,
+    Epoch, FrameworkId, Labels, TaskKey, TaskStatus,
     files::OpenData,
     link::{
         AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, PastTask, RefusedReason, Registration,
         ToAgent,
     },
+    old_forms,
     status::Source,
 };
 
@@ -77,7 +78,7 @@ fn from_agent_message(wire: v1::AgentMessage, at: &FieldPath<'_>) -> Result<From
     })
 }
 
-fn past_task(wire: v1::PastTask, at: &FieldPath<'_>) -> Result<PastTask, Invalid> {
+fn past_task(mut wire: v1::PastTask, at: &FieldPath<'_>) -> Result<PastTask, Invalid> {
     let latest = required_status(wire.latest, Source::Agent, &at.field("latest"))?;
     Ok(PastTask {
         key: TaskKey { framework: framework_id(&wire.framework_id, at)?, task: latest.task.clone() },
@@ -86,7 +87,7 @@ fn past_task(wire: v1::PastTask, at: &FieldPath<'_>) -> Result<PastTask, Invalid
         name: wire.name,
         resources: bag(wire.resources, &at.field("resources"))?,
         latest,
-        labels: wire.labels,
+        options: old_forms::take(&mut wire.labels, &mut Labels::new()),
     })
 }
 
@@ -290,6 +291,8 @@ impl From<AgentTask> for v1::AgentTask {
 
 impl From<PastTask> for v1::PastTask {
     fn from(past: PastTask) -> Self {
+        let mut labels = Labels::new();
+        old_forms::add_labels(&past.options, &mut labels);
         Self {
             framework_id: past.key.framework.to_string(),
             executor_id: past.executor.to_string(),
@@ -297,7 +300,7 @@ impl From<PastTask> for v1::PastTask {
             name: past.name,
             resources: resources_to_wire(&past.resources),
             latest: Some(past.latest.into()),
-            labels: past.labels,
+            labels,
         }
     }
 }

@@ -3,7 +3,8 @@
 use proffer_proto::{convert::Invalid, v1};
 use prost::Message;
 use proto_types::{
-    Labels, TaskInfo, TaskStatus, ipc::PrivateIpc, metering::Usage, reported_output::TaskOutput, task::Launch,
+    JobStart, Labels, TaskInfo, TaskStatus, ipc::PrivateIpc, metering::Usage, reported_output::TaskOutput,
+    task::Launch, weight::Weigh,
 };
 
 const LABELS: [(&str, &str); 5] = [
@@ -63,6 +64,7 @@ fn either_form_of_a_task_is_read_and_both_are_written() {
     let both = with_fields(old(&LABELS, &VARIABLES));
     for wire in [old(&LABELS, &VARIABLES), with_fields(old(&[], &[])), both.clone()] {
         let task = TaskInfo::try_from(wire).unwrap();
+        assert!(task.labels.is_empty() && task.command.environment.is_empty());
         assert!(task.exclusive_cores() && task.reports_usage() && task.reports_output());
         assert_eq!((task.successor_of(), task.keep_output_mib()), (Some("first"), Ok(Some(16))));
         assert_eq!(task.private_ipc(), Ok(Some(PrivateIpc { shm_size: 64, name: Some("a:b".to_owned()) })));
@@ -91,7 +93,7 @@ fn a_task_that_requests_nothing_gets_neither_form() {
 #[test]
 fn a_task_without_a_command_can_have_the_fields() {
     let task = TaskInfo::try_from(with_fields(v1::TaskInfo { command: None, ..old(&[], &[]) })).unwrap();
-    assert_eq!(task.command.environment, map(&VARIABLES));
+    assert_eq!(v1::TaskInfo::from(&task).command.unwrap().environment, map(&VARIABLES));
 }
 
 #[test]
@@ -183,4 +185,75 @@ fn an_output_has_no_old_form_and_keeps_every_byte_up_to_the_limit() {
     }
     let large = status(Some(v1::TaskOutput { stdout: every_byte, stderr: vec![0; rest + 1] }));
     assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(large).unwrap()), status(None));
+}
+
+#[test]
+fn an_option_replaces_an_inherited_variable() {
+    let mut task = TaskInfo::try_from(old(&[], &[("PROFFER_KEEP_OUTPUT", "much")])).unwrap();
+    assert!(task.keep_output_mib().is_err());
+    task.options.keep_output_mib = Some(3);
+    assert_eq!(v1::TaskInfo::from(&task).command.unwrap().environment, map(&[("PROFFER_KEEP_OUTPUT", "3")]));
+}
+
+#[test]
+fn an_old_form_is_validated_as_a_variable() {
+    assert!(refusal(old(&[], &[("PROFFER_PRIVATE_IPC", "1:\0")])).message.contains("NUL"));
+}
+
+#[test]
+fn options_weigh_as_much_as_their_old_forms() {
+    let [plain, full] = [old(&[], &[]), old(&LABELS, &VARIABLES)].map(|wire| TaskInfo::try_from(wire).unwrap());
+    assert_eq!(full.weight() - plain.weight(), map(&LABELS).weight() + map(&VARIABLES).weight());
+}
+
+#[test]
+fn only_a_job_has_details_for_prologs() {
+    let labels = [
+        ("proffer.job", "7"),
+        ("job_number", "9"),
+        ("job_index", "2"),
+        ("job_partition", "p"),
+        ("job_account", "a"),
+        ("job_qos", "q"),
+    ];
+    let [partition, account, qos] = ["p", "a", "q"].map(|name| Some(name.to_owned()));
+    let details = v1::JobDetails { number: Some(9), index: Some(2), partition, account, qos };
+    let typed = |task| v1::TaskInfo { job_id: Some(7), job_details: Some(details.clone()), ..task };
+    for wire in [old(&labels, &[]), typed(old(&[], &[]))] {
+        assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(wire).unwrap()), typed(old(&labels, &[])));
+    }
+    assert_eq!(refusal(typed(old(&[("job_qos", "other")], &[]))).field, "job_details.qos");
+    let other = TaskInfo::try_from(old(&labels[1..], &[])).unwrap();
+    assert_eq!((other.options.job_details, other.labels), (None, map(&labels[1..])));
+}
+
+#[test]
+fn a_job_is_recognised_by_its_field_or_by_its_old_line() {
+    let cases = [
+        ("exec \"$PROFFER_PROGRAM\" job-supervisor", 0, Some(JobStart::Supervisor)),
+        ("# job-output {}\ntrue", 0, Some(JobStart::Redirected)),
+        ("true", v1::JobStart::Supervisor.into(), Some(JobStart::Supervisor)),
+        ("true", 99, None),
+    ];
+    for (line, job_start, expected) in cases {
+        let mut wire = v1::TaskInfo { job_start, ..old(&[], &[]) };
+        wire.command.as_mut().unwrap().value = line.to_owned();
+        assert_eq!(TaskInfo::try_from(wire).unwrap().options.job_start, expected, "{line}");
+    }
+}
+
+#[test]
+fn either_form_of_a_node_failure_is_read_and_both_are_written() {
+    let status = |labels: &[(&str, &str)], why: &str| v1::TaskStatus {
+        task_id: "t".to_owned(),
+        state: v1::TaskState::TaskDropped.into(),
+        source: v1::Source::Executor.into(),
+        labels: map(labels),
+        node_failure: why.to_owned(),
+        ..Default::default()
+    };
+    let label = [("node_failure", "no disk")];
+    for wire in [status(&label, ""), status(&[], "no disk")] {
+        assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(wire).unwrap()), status(&label, "no disk"));
+    }
 }

@@ -10,6 +10,7 @@ mod cluster;
 pub mod framework;
 pub mod ids;
 mod offers;
+pub mod old_forms;
 mod protocol;
 pub mod resources;
 pub mod retry;
@@ -41,7 +42,11 @@ pub use protocol::scheduler_event::SchedulerEvent;
 pub use resources::{Resource, ResourceName, Resources, Scalar};
 pub use status::{TaskStatus, UpdateId};
 pub use task::{TaskInfo, TaskKey, TaskState};
-pub use tasks::{kill::KillPolicy, task_format::TASK_FORMAT};
+pub use tasks::{
+    kill::KillPolicy,
+    options::{JobDetails, JobStart, TaskOptions},
+    task_format::TASK_FORMAT,
+};
 pub use time::Now;
 pub use verdict::{Rejection, RejectionKind};
 

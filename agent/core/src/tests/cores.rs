@@ -1,7 +1,7 @@
 use super::world::{World, key, resources, status, task};
 use proto_types::{
     TaskInfo, TaskState,
-    metering::{self, CORES, EXCLUSIVE_CORES},
+    metering::{self, CORES},
 };
 use std::sync::Arc;
 
@@ -22,8 +22,8 @@ fn restart(world: &mut World) {
 /// A task that requests cores, and has inherited those of another task.
 fn pinned(name: &str, needs: &str) -> Arc<TaskInfo> {
     let mut task = task(name, needs);
-    let variables = [(EXCLUSIVE_CORES, "1"), (CORES, "99")].map(|(name, value)| (name.to_owned(), value.to_owned()));
-    Arc::make_mut(&mut task).command.environment = variables.into();
+    Arc::make_mut(&mut task).options.exclusive_cores = true;
+    Arc::make_mut(&mut task).command.environment.insert(CORES.to_owned(), "99".to_owned());
     task
 }
 

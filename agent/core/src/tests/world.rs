@@ -65,6 +65,7 @@ pub(crate) fn task(name: &str, needs: &str) -> Arc<TaskInfo> {
         labels: Labels::new(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     })
 }
 

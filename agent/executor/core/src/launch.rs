@@ -185,6 +185,7 @@ fn placeholder(id: TaskId) -> TaskLaunch {
         labels: Labels::default(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     };
     TaskLaunch { task: Arc::new(task), sandbox: PathBuf::new(), user: None, adopt: false, gpus: Vec::new() }
 }

@@ -26,7 +26,7 @@ mod termination;
 pub use control::{ControlAction, InvalidControl, PreemptionSignal, TaskControl};
 pub use input::{Adoption, Effect, Exit, Input};
 pub use memory::{oom_cause, task_oom_cause};
-pub use scripts::{Script, ScriptError, script_labels};
+pub use scripts::{Script, ScriptError};
 
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, Now, TaskId, TaskInfo, executor_messages::TaskLaunch, time::Monotonic,

@@ -5,22 +5,7 @@
 
 use crate::{Effect, Executor, status_updates::status, task::Phase};
 use proto_types::{TaskId, TaskState, TaskStatus, executor_messages::TaskLaunch, status::Reason};
-use script_labels::NODE_FAILURE;
 use std::sync::Arc;
-
-/// The labels through which the batch framework and the executor tell each other about scripts.
-pub mod script_labels {
-    /// Of a terminal update: why a script has failed. A job decides on its exit code and on parts of the message, but
-    /// never on these labels.
-    pub const NODE_FAILURE: &str = "node_failure";
-    /// Of a task: the number of its array element, if that has its own.
-    pub const NUMBER: &str = "job_number";
-    /// Of a task: the index of its array element.
-    pub const INDEX: &str = "job_index";
-    pub const PARTITION: &str = "job_partition";
-    pub const ACCOUNT: &str = "job_account";
-    pub const QOS: &str = "job_qos";
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Script {
@@ -66,7 +51,7 @@ impl Executor {
                 let why = format!("Prolog error: {why}");
                 let dropped = status(task, TaskState::Dropped, self.now.wall);
                 let mut status = dropped.because(Reason::ContainerLaunchFailed, why.clone());
-                status.labels.insert(NODE_FAILURE.to_owned(), why);
+                status.add_node_failure(why);
                 self.end(id, status);
             }
             (Phase::Prolog, _) if task.kill.is_some() => self.end_killed(id, None),
@@ -75,7 +60,7 @@ impl Executor {
             (Phase::Epilog(status), result) => {
                 let mut status = TaskStatus::clone(status);
                 if let Err(ScriptError::Failed(why)) = result {
-                    status.labels.entry(NODE_FAILURE.to_owned()).or_insert_with(|| format!("Epilog error: {why}"));
+                    status.add_node_failure(format!("Epilog error: {why}"));
                 }
                 self.report_end(id, status);
             }

@@ -36,6 +36,7 @@ fn task(name: &str) -> TaskInfo {
         labels: Default::default(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     }
 }
 

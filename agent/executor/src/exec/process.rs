@@ -2,7 +2,7 @@
 
 use super::{Error, ExecSession, client::supervised, request::Request};
 use crate::{
-    environment::with_machine,
+    environment::{own_variables, with_machine},
     host::users,
     layout::Layout,
     process::{
@@ -55,7 +55,7 @@ fn request(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>)
         directory: directory(sandbox, task.command.working_directory.as_deref()),
         environment: users::variables(user.as_ref())
             .into_iter()
-            .chain(with_machine(task.command.environment.clone(), sandbox))
+            .chain(with_machine(own_variables(task), sandbox))
             .collect(),
         ..Request::default()
     })

@@ -10,7 +10,10 @@ use crate::{
     },
     layout::Layout,
 };
-use proffer_proto::storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser};
+use proffer_proto::{
+    storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser},
+    v1,
+};
 use proto_types::{ResourceName, Scalar, executor_messages::TaskLaunch, task::Rlimit};
 use std::path::Path;
 
@@ -61,6 +64,7 @@ pub(crate) async fn spec(
         pids_max: Some(command.pids_max.unwrap_or(context.pids_max)),
         memory_bytes: task.memory_limit().map_or(0, Scalar::milli).saturating_mul(1024 * 1024 / 8) / 125,
         cpu_limit_milli: task.cpu_limit().map_or(0, Scalar::milli),
+        job_start: v1::JobStart::from(task.options.job_start).into(),
         oom_score: oom_score::of(task).unwrap_or(0),
     };
     mounts::wrap(&mut spec, launch, ipc)?;

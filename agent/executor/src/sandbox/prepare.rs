@@ -77,6 +77,7 @@ mod tests {
             labels: Default::default(),
             data: Vec::new(),
             discovery: None,
+            options: Default::default(),
         };
         Arc::new(TaskLaunch {
             task: Arc::new(task),

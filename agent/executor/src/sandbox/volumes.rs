@@ -416,6 +416,7 @@ mod tests {
             labels: Default::default(),
             data: Vec::new(),
             discovery: None,
+            options: Default::default(),
         };
         TaskLaunch { task: Arc::new(task), sandbox, user: None, adopt: false, gpus: Vec::new() }
     }

@@ -1,8 +1,5 @@
 use super::*;
-use proto_types::{
-    KillPolicy, TaskInfo,
-    task::{Command, JOB_LABEL},
-};
+use proto_types::{JobDetails, KillPolicy, TaskInfo, TaskOptions, task::Command};
 use std::{
     fs::Permissions,
     os::unix::fs::{PermissionsExt, symlink},
@@ -35,9 +32,10 @@ fn task() -> TaskInfo {
         health_check: None,
         kill_policy: KillPolicy::default(),
         max_completion_time: None,
-        labels: [(JOB_LABEL.to_owned(), "7".to_owned())].into(),
+        labels: [].into(),
         data: Vec::new(),
         discovery: None,
+        options: TaskOptions { job_id: Some(7), ..TaskOptions::default() },
     }
 }
 
@@ -55,8 +53,9 @@ async fn a_script_gets_nothing_from_a_job_but_short_texts() {
     let own = [("PATH", "/nowhere"), ("BASH_ENV", "/nowhere"), ("SLURM_JOB_ID", "1"), ("SLURM_JOB_UID", "1")];
     task.command.environment.extend(own.map(|(name, value)| (name.to_owned(), value.to_owned())));
     task.command.working_directory = Some("/nowhere".to_owned());
-    let labels = [("job_number", "9"), ("job_index", "1"), ("job_account", "../etc"), ("job_partition", "gpu")];
-    task.labels.extend(labels.map(|(name, value)| (name.to_owned(), value.to_owned())));
+    let [account, partition] = ["../etc", "gpu"].map(|name| Some(name.to_owned()));
+    task.options.job_details =
+        JobDetails { number: Some(9), index: Some(1), account, partition, qos: None }.unless_empty();
     assert_eq!(run(&scripts, task).await, Ok(()));
     let seen = fs::read_to_string(directory.path().join("prolog.env")).unwrap();
     let uid = format!("SLURM_JOB_UID={}\n", crate::host::users::own());

@@ -1,7 +1,7 @@
 //! The environment of a prolog or an epilog. Nothing in it comes from the task's own environment.
 
 use crate::host::users;
-use executor_core::{Script, ScriptError, script_labels};
+use executor_core::{Script, ScriptError};
 use proto_types::executor_messages::TaskLaunch;
 
 pub(super) type Variables = Vec<(&'static str, String)>;
@@ -15,11 +15,12 @@ const CHARACTERS_MAX: usize = 200;
 pub(super) fn of(script: Script, launch: &TaskLaunch, host: &str) -> Result<Variables, ScriptError> {
     let (task, user) = (&launch.task, user(launch)?);
     let job = task.job_id().map(|job| job.to_string());
-    let number = |label: &str| Some(task.labels.get(label)?.parse::<u64>().ok()?.to_string());
-    let name = |label: &str| task.labels.get(label).filter(|name| is_plain(name)).cloned();
+    let details = task.options.job_details.as_deref().cloned().unwrap_or_default();
+    let number = |number: Option<u64>| number.map(|number| number.to_string());
+    let name = |name: Option<String>| name.filter(|name| is_plain(name));
     let gpus: Vec<String> = launch.gpus.iter().map(ToString::to_string).collect();
     let context = if script == Script::Prolog { "prolog_slurmd" } else { "epilog_slurmd" };
-    let (id, index) = (number(script_labels::NUMBER).or_else(|| job.clone()), number(script_labels::INDEX));
+    let (id, index) = (number(details.number).or_else(|| job.clone()), number(details.index));
     let all = [
         ("PATH", Some(PATH.to_owned())),
         ("SLURM_SCRIPT_CONTEXT", Some(context.to_owned())),
@@ -32,9 +33,9 @@ pub(super) fn of(script: Script, launch: &TaskLaunch, host: &str) -> Result<Vari
         ("SLURM_JOB_USER", Some(user.variables.get("USER").cloned().unwrap_or_else(|| user.user.to_string()))),
         ("SLURM_JOB_UID", Some(user.user.to_string())),
         ("SLURM_JOB_GID", Some(user.group.to_string())),
-        ("SLURM_JOB_PARTITION", name(script_labels::PARTITION)),
-        ("SLURM_JOB_ACCOUNT", name(script_labels::ACCOUNT)),
-        ("SLURM_JOB_QOS", name(script_labels::QOS)),
+        ("SLURM_JOB_PARTITION", name(details.partition)),
+        ("SLURM_JOB_ACCOUNT", name(details.account)),
+        ("SLURM_JOB_QOS", name(details.qos)),
         ("SLURM_JOB_GPUS", (!gpus.is_empty()).then(|| gpus.join(","))),
         ("PROFFER_TASK_ID", Some(task.id.to_string())),
     ];

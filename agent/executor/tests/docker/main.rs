@@ -17,7 +17,6 @@ use proffer_server::shutdown::CancellationToken;
 use proto_types::{
     KillPolicy, Resource, ResourceName, Resources, Scalar, TaskInfo,
     container::{self, EngineOption, Mount, Network, PortMapping, Protocol},
-    metering::{CORES, EXCLUSIVE_CORES},
     task::{Command, Directory, DirectorySource},
 };
 use std::{
@@ -158,6 +157,7 @@ fn task(command: Command, resources: &[(ResourceName, u64)]) -> TaskInfo {
         labels: HashMap::new().into_iter().collect(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     }
 }
 
@@ -229,8 +229,9 @@ async fn a_container_runs_on_its_exclusive_cores() {
     let bench = Bench::new().await;
     let core = nix::sched::sched_getcpu().unwrap();
     let mut spec = bench.spec("grep Cpus_allowed_list /proc/self/status");
-    let variables = [(EXCLUSIVE_CORES.to_owned(), "1".to_owned()), (CORES.to_owned(), core.to_string())];
-    Arc::make_mut(&mut spec.task).command.environment = variables.into();
+    let task = Arc::make_mut(&mut spec.task);
+    task.options.exclusive_cores = true;
+    task.set_assigned_cores(&[u32::try_from(core).unwrap()]);
     assert_eq!(bench.run(&spec).await.1, format!("Cpus_allowed_list:\t{core}\n"));
     bench.end().await;
 }

@@ -99,6 +99,7 @@ pub(crate) fn shell(name: &str, line: &str) -> TaskInfo {
         labels: Default::default(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     }
 }
 

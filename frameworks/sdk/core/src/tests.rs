@@ -275,6 +275,7 @@ fn task(id: &str) -> Arc<TaskInfo> {
         labels: Labels::new(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     })
 }
 

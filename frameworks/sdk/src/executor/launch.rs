@@ -1,6 +1,7 @@
 //! A task as an executor is asked to start it.
 
-use proto_types::{TaskInfo, executor_messages};
+use crate::TaskInfo;
+use proto_types::executor_messages;
 use std::{path::PathBuf, sync::Arc};
 
 /// One task to start. The environment of its command names the GPUs that it may use.
@@ -22,7 +23,7 @@ pub struct TaskLaunch {
 impl From<executor_messages::TaskLaunch> for TaskLaunch {
     fn from(launch: executor_messages::TaskLaunch) -> Self {
         let executor_messages::TaskLaunch { task, sandbox, user, adopt, gpus: _ } = launch;
-        Self { task, sandbox, user, adopt }
+        Self { task: Arc::new(TaskInfo::from_typed(Arc::unwrap_or_clone(task))), sandbox, user, adopt }
     }
 }
 
@@ -35,7 +36,8 @@ mod tests {
     fn programs_that_name_all_fields_compile() {
         let task = Arc::new(crate::task("t").cpus(1).command(["true"]).build().unwrap());
         let (sandbox, gpus) = (PathBuf::from("/sandbox"), vec![GpuDevice::from_index(0)]);
-        let launch = executor_messages::TaskLaunch { task: Arc::clone(&task), sandbox, user: None, adopt: true, gpus };
+        let typed = Arc::new(TaskInfo::clone(&task).into_typed());
+        let launch = executor_messages::TaskLaunch { task: typed, sandbox, user: None, adopt: true, gpus };
         let TaskLaunch { task: launched, sandbox, user, adopt } = launch.into();
         assert_eq!((launched, sandbox, user, adopt), (task, PathBuf::from("/sandbox"), None, true));
     }

@@ -1,7 +1,8 @@
 //! What a test knows and decides about simulated tasks.
 
+use crate::TaskInfo;
 use executor_core::Exit;
-use proto_types::{TaskInfo, TaskStatus, reported_output::TaskOutput};
+use proto_types::{TaskStatus, reported_output::TaskOutput};
 use std::sync::Arc;
 
 /// A task that an agent has started.

@@ -4,6 +4,7 @@ use proto_types::{
     Labels, TaskInfo,
     container::{Container, Docker, Network},
     health::Probe,
+    old_forms,
     task::{Command, Directory, DirectorySource},
     weight::BASE,
 };
@@ -24,7 +25,7 @@ pub(super) fn task_size(task: &TaskInfo) -> usize {
         Some(Probe::Http { path, .. }) => path.len(),
         _ => 0,
     };
-    FIXED + pairs(&task.labels) + command(&task.command) + container + ports + check
+    FIXED + pairs(&task.labels) + old_forms::weight(&task.options) + command(&task.command) + container + ports + check
 }
 
 fn command(command: &Command) -> usize {

@@ -73,6 +73,7 @@ impl World {
             labels: BTreeMap::new(),
             data: Vec::new(),
             discovery: None,
+            options: Default::default(),
         };
         let view = TaskView {
             info: Some(Arc::new(info)),

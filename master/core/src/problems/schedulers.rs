@@ -5,7 +5,6 @@ use proto_types::{
     FrameworkId, Now, TaskKey,
     problem::{Problem, ProblemKind, Severity},
     subject::{Subject, SubjectKind},
-    task::JOB_LABEL,
     time::Wall,
     wording::{count, shell_word, span},
 };
@@ -117,5 +116,5 @@ impl Schedulers {
 
 /// The batch framework acknowledges the end of a task only when all tasks of its job have ended.
 fn is_ended_part_of_job(task: &TaskView) -> bool {
-    task.latest.state.is_terminal() && task.info.as_ref().is_some_and(|info| info.labels.contains_key(JOB_LABEL))
+    task.latest.state.is_terminal() && task.info.as_ref().is_some_and(|info| info.job_id().is_some())
 }

@@ -122,9 +122,10 @@ fn view(mut past: PastTask, agent: &AgentId, hostname: &str, principal: Principa
         health_check: None,
         kill_policy: KillPolicy::default(),
         max_completion_time: None,
-        labels: past.labels,
+        labels: BTreeMap::new(),
         data: Vec::new(),
         discovery: None,
+        options: past.options,
     };
     TaskView {
         info: Some(Arc::new(info)),

@@ -1,6 +1,6 @@
 //! Finished tasks are only kept to be shown, so the master drops their scripts and other large parts.
 
-use proto_types::{TaskInfo, TaskStatus, weight::Weigh};
+use proto_types::{TaskInfo, TaskOptions, TaskStatus, weight::Weigh};
 use std::sync::Arc;
 
 /// The most that is kept of each part, in bytes.
@@ -10,11 +10,12 @@ pub(crate) fn description(info: &mut Arc<TaskInfo>) {
     if info.weight() <= PART_MAX {
         return;
     }
-    let TaskInfo { command, labels, data, .. } = Arc::make_mut(info);
+    let TaskInfo { command, labels, options, data, .. } = Arc::make_mut(info);
     // Lists never show the environment.
     command.environment.clear();
     shorten(&mut command.value);
     labels.values_mut().for_each(shorten);
+    shorten_options(options);
     keep_first(&mut command.arguments, String::len);
     command.arguments.iter_mut().for_each(shorten);
     keep_first(&mut command.uris, |uri| uri.value.len());
@@ -25,6 +26,12 @@ pub(crate) fn description(info: &mut Arc<TaskInfo>) {
 pub(crate) fn status(status: &mut TaskStatus) {
     shorten(&mut status.message);
     drop_if_large(&mut status.data);
+}
+
+fn shorten_options(options: &mut TaskOptions) {
+    let details = options.job_details.iter_mut().flat_map(|job| [&mut job.partition, &mut job.account, &mut job.qos]);
+    let ipc = options.private_ipc.iter_mut().map(|ipc| &mut ipc.name);
+    details.chain(ipc).chain([&mut options.owner, &mut options.app_id]).flatten().for_each(shorten);
 }
 
 fn shorten(text: &mut String) {

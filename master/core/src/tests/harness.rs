@@ -89,6 +89,7 @@ pub(super) fn task(id: &str, resources: &str) -> Arc<TaskInfo> {
         labels: BTreeMap::new(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     })
 }
 

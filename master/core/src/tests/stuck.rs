@@ -5,9 +5,7 @@ use super::{
     problems::Monitored,
 };
 use crate::{Input, OperatorCall};
-use proto_types::{
-    KillPolicy, TaskInfo, TaskKey, TaskState, problem::ProblemKind, scheduling::Call, successors::SUCCESSOR_OF,
-};
+use proto_types::{KillPolicy, TaskInfo, TaskKey, TaskOptions, TaskState, problem::ProblemKind, scheduling::Call};
 use std::{sync::Arc, time::Duration};
 
 fn with_task() -> (Monitored, AgentHandle, Scheduler, TaskKey) {
@@ -38,9 +36,9 @@ fn a_successor_may_wait_for_its_turn() {
     let mut monitored = Monitored::new();
     let (agent, scheduler) = (monitored.world.agent("cpus:1;mem:64"), monitored.world.scheduler("f", &["*"]));
     monitored.world.allocate();
-    let labels = [(SUCCESSOR_OF.to_owned(), "t".to_owned())].into();
+    let options = TaskOptions { successor_of: Some("t".to_owned()), ..TaskOptions::default() };
     let tasks =
-        [task("t", "cpus:1;mem:64"), Arc::new(TaskInfo { labels, ..TaskInfo::clone(&task("next", "cpus:1;mem:64")) })];
+        [task("t", "cpus:1;mem:64"), Arc::new(TaskInfo { options, ..TaskInfo::clone(&task("next", "cpus:1;mem:64")) })];
     let offers = monitored.world.offers(&scheduler);
     monitored.world.accept(&scheduler, &offers, vec![launch(&tasks)]);
     let key = TaskKey { framework: scheduler.id.clone(), task: tasks[0].id.clone() };

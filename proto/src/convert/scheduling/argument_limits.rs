@@ -14,6 +14,7 @@ use proto_types::{
     TaskInfo,
     container::Container,
     health::Probe,
+    ipc::PRIVATE_IPC,
     task::{ARGUMENT_BYTES_MAX, Command, ExecutorInfo},
 };
 use std::{collections::BTreeMap, sync::Arc};
@@ -26,6 +27,9 @@ pub(super) fn task(wire: v1::TaskInfo, own_executor: bool, at: &FieldPath<'_>) -
     }
     check("PROFFER_TASK_NAME=".len() + task.name.len(), &at.field("name"))?;
     check_command(&task.command, &at.field("command"))?;
+    if let Some(ipc) = &task.options.private_ipc {
+        check(format!("{PRIVATE_IPC}={ipc}").len(), &at.field("private_ipc"))?;
+    }
     if let Some(Container::Docker(docker)) = &task.container {
         let entrypoint = docker.entrypoint.as_deref().unwrap_or_default();
         check_arguments(entrypoint, &at.field("container").field("docker").field("entrypoint"))?;

@@ -3,7 +3,7 @@
 pub(crate) mod command;
 pub(crate) mod container;
 pub(crate) mod health;
-mod old_forms;
+mod options;
 pub(crate) mod status;
 
 use super::{
@@ -18,7 +18,7 @@ use command::{Runner, command};
 use container::container;
 use health::health_check;
 use proto_types::{
-    ResourceName, Resources, TaskId, TaskInfo,
+    ResourceName, Resources, TaskId, TaskInfo, TaskOptions,
     task::{Command, Discovery, DiscoveryPort, ExecutorInfo, Launch},
 };
 use std::sync::Arc;
@@ -45,20 +45,19 @@ pub(crate) fn asked_task(
     own_executor: bool,
     at: &FieldPath<'_>,
 ) -> Result<Arc<TaskInfo>, Invalid> {
-    // The size counts the old forms and not the fields, so that masters and agents of 0.2 and 0.3 measure the same.
-    old_forms::read_task(&mut wire, at)?;
-    text::check_size(&wire, MESSAGE_BYTES_MAX, at)?;
+    let options = options::take(&mut wire, at)?;
+    options::check_size(&wire, &options, at)?;
     let place = if own_executor { Runner::OwnExecutor } else { Runner::Process };
-    task(wire, place, at).map(Arc::new)
+    task(wire, options, place, at).map(Arc::new)
 }
 
 /// A task that was launched before; its executor is said elsewhere.
 pub(crate) fn known_task(mut wire: v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskInfo, Invalid> {
-    old_forms::read_task(&mut wire, at)?;
-    task(wire, Runner::OwnExecutor, at)
+    let options = options::take(&mut wire, at)?;
+    task(wire, options, Runner::OwnExecutor, at)
 }
 
-fn task(wire: v1::TaskInfo, place: Runner, at: &FieldPath<'_>) -> Result<TaskInfo, Invalid> {
+fn task(wire: v1::TaskInfo, options: TaskOptions, place: Runner, at: &FieldPath<'_>) -> Result<TaskInfo, Invalid> {
     let id: TaskId = id(&wire.id, &at.field("id"))?;
     let name = if wire.name.is_empty() { wire.id } else { wire.name };
     let resources = task_resources(wire.resources, &at.field("resources"))?;
@@ -85,6 +84,7 @@ fn task(wire: v1::TaskInfo, place: Runner, at: &FieldPath<'_>) -> Result<TaskInf
         labels: text::labels(wire.labels, &at.field("labels"))?,
         data: wire.data,
         discovery: found.transpose()?,
+        options,
         name,
     })
 }
@@ -154,7 +154,7 @@ pub(crate) fn required_task(wire: Option<v1::TaskInfo>, at: &FieldPath<'_>) -> R
 
 impl From<&TaskInfo> for v1::TaskInfo {
     fn from(task: &TaskInfo) -> Self {
-        Self {
+        let wire = Self {
             id: task.id.to_string(),
             name: task.name.clone(),
             resources: resources_to_wire(&task.resources),
@@ -167,8 +167,9 @@ impl From<&TaskInfo> for v1::TaskInfo {
             data: task.data.clone(),
             discovery: task.discovery.as_ref().map(Into::into),
             kill_drain_ms: task.kill_policy.drain.map(to_millis),
-            ..old_forms::task_fields(task)
-        }
+            ..options::fields(&task.options)
+        };
+        options::with_old_forms(wire, &task.options)
     }
 }
 

@@ -1,6 +1,6 @@
 //! Converts status updates.
 
-use super::old_forms;
+use super::options::contradiction;
 use crate::{
     convert::{
         Invalid,
@@ -12,6 +12,8 @@ use crate::{
 };
 use proto_types::{
     TaskState, TaskStatus,
+    metering::Usage,
+    old_forms::{self, Contradiction},
     reported_output::TaskOutput,
     status::{ContainerStatus, Reason, Source},
     time::Wall,
@@ -39,7 +41,7 @@ pub(crate) fn required_status(
 }
 
 fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> Result<TaskStatus, Invalid> {
-    old_forms::read_status(&mut wire, at)?;
+    move_into_labels(&mut wire).map_err(|why| contradiction(&why, at))?;
     let mut status = TaskStatus {
         task: id(&wire.task_id, &at.field("task_id"))?,
         state: state(wire.state, &at.field("state"))?,
@@ -72,6 +74,21 @@ fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> 
         status.set_output(&TaskOutput::new(output.stdout, output.stderr));
     }
     Ok(status)
+}
+
+/// Moves the fields that [`TaskStatus`] lacks into their old forms.
+fn move_into_labels(wire: &mut v1::TaskStatus) -> Result<(), Contradiction> {
+    if let Some(v1::TaskUsage { cpu_user_ms, cpu_system_ms, memory_peak_bytes }) = wire.usage.take() {
+        old_forms::merge_usage(Usage { cpu_user_ms, cpu_system_ms, memory_peak_bytes }, &mut wire.labels)?;
+    }
+    if !wire.node_failure.is_empty() {
+        old_forms::merge_node_failure(std::mem::take(&mut wire.node_failure), &mut wire.labels)?;
+    }
+    Ok(())
+}
+
+fn usage_to_wire(Usage { cpu_user_ms, cpu_system_ms, memory_peak_bytes }: Usage) -> v1::TaskUsage {
+    v1::TaskUsage { cpu_user_ms, cpu_system_ms, memory_peak_bytes }
 }
 
 fn state(number: i32, at: &FieldPath<'_>) -> Result<TaskState, Invalid> {
@@ -157,7 +174,8 @@ impl From<TaskStatus> for v1::TaskStatus {
     fn from(mut status: TaskStatus) -> Self {
         Self {
             output: status.take_output().map(|output| v1::TaskOutput { stdout: output.stdout, stderr: output.stderr }),
-            usage: old_forms::usage_field(&status),
+            usage: status.usage().map(usage_to_wire),
+            node_failure: status.node_failure().unwrap_or_default().to_owned(),
             task_id: status.task.to_string(),
             state: v1::TaskState::from(status.state).into(),
             sequence: status.sequence,

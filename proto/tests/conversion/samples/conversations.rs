@@ -7,6 +7,7 @@ use proptest::{
 };
 use proto_types::{
     Epoch, ExecutorId, FrameworkId, GpuDevice, Rejection, RejectionKind, SessionId, TaskId, TaskInfo, TaskKey,
+    TaskOptions,
     agent::Drain,
     drain::{AgentNotice, AgentNotices, DrainPolicy},
     executor_messages::{FromExecutor, NumberedStatus, Subscription, TaskLaunch, ToExecutor},
@@ -256,7 +257,7 @@ fn past_task() -> impl Strategy<Value = PastTask> {
             key: TaskKey { framework, task: latest.task.clone() },
             executor,
             role,
-            labels: [("proffer.owner".to_owned(), name.clone())].into(),
+            options: TaskOptions { owner: Some(name.clone()), ..TaskOptions::default() },
             name,
             resources,
             latest,

@@ -228,6 +228,7 @@ pub(crate) fn task_info() -> impl Strategy<Value = TaskInfo> {
                         labels,
                         data,
                         discovery,
+                        options: Default::default(),
                     }
                 },
             )

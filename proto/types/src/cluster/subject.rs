@@ -1,9 +1,6 @@
 //! Names one object of the cluster in problems, the history and usage.
 
-use crate::{
-    AgentId, FrameworkId, Labels, TaskKey,
-    task::{JOB_LABEL, PATH_LABEL},
-};
+use crate::{AgentId, FrameworkId, TaskKey, TaskOptions};
 
 /// What sort of object a [`Subject`] is.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -96,11 +93,12 @@ impl Subject {
         Self::new(SubjectKind::Task, &key.task).of(&key.framework)
     }
 
-    /// The app or job that a task with these labels is part of.
+    /// The app or job that a task with these options is part of.
     #[must_use]
-    pub fn parent(framework: &FrameworkId, labels: &Labels) -> Option<Self> {
-        let labelled = |label, kind| labels.get(label).map(|id| Self::new(kind, id).of(framework));
-        labelled(PATH_LABEL, SubjectKind::App).or_else(|| labelled(JOB_LABEL, SubjectKind::Job))
+    pub fn parent(framework: &FrameworkId, options: &TaskOptions) -> Option<Self> {
+        let app = options.app_id.as_ref().map(|id| Self::new(SubjectKind::App, id));
+        let job = || options.job_id.map(|id| Self::new(SubjectKind::Job, id));
+        Some(app.or_else(job)?.of(framework))
     }
 
     /// The same object in this framework.

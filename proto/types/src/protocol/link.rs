@@ -2,8 +2,8 @@
 
 use crate::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Resources, Role, TaskInfo, TaskKey,
-    TaskStatus, VolumeId,
-    task::{ExecutorInfo, JOB_LABEL, Launch, OWNER_LABEL, PATH_LABEL},
+    TaskOptions, TaskStatus, VolumeId,
+    task::{ExecutorInfo, Launch},
 };
 use std::{sync::Arc, time::Duration};
 
@@ -53,8 +53,8 @@ pub struct PastTask {
     pub resources: Resources,
     /// How it ended.
     pub latest: TaskStatus,
-    /// Those of its labels that say whose it is, so that they can still read its files.
-    pub labels: crate::Labels,
+    /// Those of its options that say whose it is, so that they can still read its files.
+    pub options: TaskOptions,
 }
 
 impl PastTask {
@@ -76,10 +76,10 @@ impl PastTask {
         latest.labels.clear();
         let name = info.map(|info| crate::weight::shortened(info.name.clone(), Self::MESSAGE_MAX)).unwrap_or_default();
         let resources = info.map(|info| info.resources.clone()).unwrap_or_default();
-        let label = |name: &str| info?.labels.get_key_value(name).filter(|(_, value)| value.len() <= Self::MESSAGE_MAX);
-        let labels = [OWNER_LABEL, PATH_LABEL, JOB_LABEL].into_iter().filter_map(label);
-        let labels = labels.map(|(name, value)| (name.clone(), value.clone())).collect();
-        Self { key, executor, role, name, resources, latest, labels }
+        let mut options = info.map(|info| info.options.ownership()).unwrap_or_default();
+        options.owner.take_if(|owner| owner.len() > Self::MESSAGE_MAX);
+        options.app_id.take_if(|app| app.len() > Self::MESSAGE_MAX);
+        Self { key, executor, role, name, resources, latest, options }
     }
 }
 

@@ -8,6 +8,7 @@ use crate::{
     executor_messages::NumberedStatus,
     health::{HealthCheck, Probe},
     link::{AgentExecutor, AgentLaunch, AgentTask, Registration},
+    old_forms,
     reconcile::Answer,
     resources::{Ranges, Resource, Value},
     scheduling::{Event, NumberedEvent},
@@ -136,7 +137,7 @@ impl Weigh for ExecutorInfo {
 
 impl Weigh for TaskInfo {
     fn weight(&self) -> usize {
-        let described = self.name.len() + self.labels.weight() + self.data.len();
+        let described = self.name.len() + self.labels.weight() + old_forms::weight(&self.options) + self.data.len();
         let more = self.container.as_ref().map_or(0, Weigh::weight)
             + self.discovery.as_ref().map_or(0, Weigh::weight)
             + self.health_check.as_ref().map_or(0, Weigh::weight);

@@ -1,9 +1,9 @@
 //! Private shared memory, semaphores and message queues for process tasks.
 
-use crate::{TaskInfo, task::Command};
+use crate::{TaskInfo, old_forms, task::Command};
 use std::{fmt, num::NonZeroU32, str::FromStr};
 
-/// The variable that holds [`TaskInfo::private_ipc`]: `MIB` or `MIB:NAME`.
+/// The variable that is the old form of [`TaskInfo::private_ipc`]: `MIB` or `MIB:NAME`.
 pub const PRIVATE_IPC: &str = "PROFFER_PRIVATE_IPC";
 
 /// An IPC namespace and a `/dev/shm` apart from those of the agent's machine.
@@ -54,6 +54,9 @@ impl TaskInfo {
     /// # Errors
     /// The task has a malformed [`PRIVATE_IPC`].
     pub fn private_ipc(&self) -> Result<Option<PrivateIpc>, InvalidIpc> {
-        self.command.environment.get(PRIVATE_IPC).map(|text| text.parse()).transpose()
+        match &self.options.private_ipc {
+            Some(ipc) => Ok(Some(ipc.clone())),
+            None => old_forms::private_ipc(&self.command.environment),
+        }
     }
 }

@@ -1,9 +1,9 @@
 //! How much CPU and memory a task may use above the resources that it requests.
 
-use crate::{ResourceName, Scalar, TaskInfo};
+use crate::{ResourceName, Scalar, TaskInfo, old_forms};
 use std::{fmt, str::FromStr};
 
-/// The label that holds [`TaskInfo::limits`], such as `cpus:2;mem:unlimited`.
+/// The label that is the old form of [`TaskInfo::limits`], such as `cpus:2;mem:unlimited`.
 pub const LIMITS: &str = "proffer.limits";
 
 /// The most that a task may use of one resource.
@@ -133,19 +133,15 @@ impl TaskInfo {
     /// # Errors
     /// Its [`LIMITS`] is malformed, or a limit is below its resources.
     pub fn limits(&self) -> Result<ResourceLimits, InvalidLimits> {
-        let Some(text) = self.labels.get(LIMITS) else { return Ok(ResourceLimits::default()) };
-        let limits: ResourceLimits = text.parse()?;
+        let limits =
+            if self.options.limits.is_empty() { old_forms::limits(&self.labels)? } else { self.options.limits };
         limits.check(self.resources.scalar(&ResourceName::Cpus), self.resources.scalar(&ResourceName::Mem))?;
         Ok(limits)
     }
 
     /// Sets [`Self::limits`].
     pub fn set_limits(&mut self, limits: ResourceLimits) {
-        if limits.is_empty() {
-            self.labels.remove(LIMITS);
-        } else {
-            self.labels.insert(LIMITS.to_owned(), limits.to_string());
-        }
+        self.options.limits = limits;
     }
 
     /// The most cpus that the task may use. None: all idle ones. Invalid limits count as absent.
@@ -176,6 +172,8 @@ mod tests {
     use proptest::prelude::*;
 
     fn task(limits: &str) -> TaskInfo {
+        let mut labels = [(LIMITS.to_owned(), limits.to_owned())].into();
+        let options = old_forms::take(&mut labels, &mut [].into());
         TaskInfo {
             id: TaskId::new("t").unwrap(),
             name: String::new(),
@@ -185,9 +183,10 @@ mod tests {
             health_check: None,
             kill_policy: KillPolicy::default(),
             max_completion_time: None,
-            labels: [(LIMITS.to_owned(), limits.to_owned())].into(),
+            labels,
             data: Vec::new(),
             discovery: None,
+            options,
         }
     }
 

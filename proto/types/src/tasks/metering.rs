@@ -2,11 +2,11 @@
 
 use crate::{TaskInfo, TaskStatus};
 
-/// The variable that holds [`TaskInfo::exclusive_cores`].
+/// The variable that is the old form of [`TaskInfo::exclusive_cores`].
 pub const EXCLUSIVE_CORES: &str = "PROFFER_EXCLUSIVE_CORES";
 /// Variable in which the agent lists a task's exclusive cores, such as `2,3`. Missing: the task got none.
 pub const CORES: &str = "PROFFER_CORES";
-/// The variable that holds [`TaskInfo::reports_usage`].
+/// The variable that is the old form of [`TaskInfo::reports_usage`].
 pub const REPORT_USAGE: &str = "PROFFER_REPORT_USAGE";
 
 /// Label with the CPU time in user mode, in milliseconds.
@@ -37,12 +37,7 @@ impl TaskInfo {
     /// Whether the task requests one exclusive core per cpu.
     #[must_use]
     pub fn exclusive_cores(&self) -> bool {
-        self.switch(EXCLUSIVE_CORES)
-    }
-
-    /// Sets [`Self::exclusive_cores`].
-    pub fn set_exclusive_cores(&mut self, on: bool) {
-        self.set_switch(EXCLUSIVE_CORES, on);
+        self.options.exclusive_cores
     }
 
     /// The cores that the agent assigned to the task. Empty: the task is not pinned.
@@ -65,20 +60,7 @@ impl TaskInfo {
     /// Whether the task requests [`TaskStatus::usage`] in its terminal update.
     #[must_use]
     pub fn reports_usage(&self) -> bool {
-        self.switch(REPORT_USAGE)
-    }
-
-    /// Sets [`Self::reports_usage`].
-    pub fn set_report_usage(&mut self, on: bool) {
-        self.set_switch(REPORT_USAGE, on);
-    }
-
-    fn switch(&self, variable: &str) -> bool {
-        self.command.environment.get(variable).is_some_and(|value| is_on(value))
-    }
-
-    fn set_switch(&mut self, variable: &str, on: bool) {
-        self.command.environment.insert(variable.to_owned(), u8::from(on).to_string());
+        self.options.report_usage
     }
 }
 

@@ -6,6 +6,7 @@ pub mod ipc;
 pub(crate) mod kill;
 pub mod limits;
 pub mod metering;
+pub(crate) mod options;
 pub mod output;
 pub mod reported_output;
 mod secret_file;

@@ -1,9 +1,9 @@
 //! A task's own limit on how much of its output is kept.
 
-use crate::TaskInfo;
+use crate::{TaskInfo, old_forms};
 
-/// The variable that holds [`TaskInfo::keep_output_mib`]. Agents also use it to tell their executors what applies to the
-/// other tasks.
+/// The variable that is the old form of [`TaskInfo::keep_output_mib`]. Agents also use it to tell their executors
+/// what applies to the other tasks.
 pub const KEEP_OUTPUT: &str = "PROFFER_KEEP_OUTPUT";
 
 /// The value of [`KEEP_OUTPUT`] is malformed.
@@ -30,11 +30,8 @@ impl TaskInfo {
     /// # Errors
     /// The task has a malformed [`KEEP_OUTPUT`].
     pub fn keep_output_mib(&self) -> Result<Option<u32>, InvalidOutputLimit> {
-        self.command.environment.get(KEEP_OUTPUT).map(|text| parse_limit(text)).transpose()
-    }
-
-    /// Sets [`Self::keep_output_mib`].
-    pub fn set_keep_output_mib(&mut self, mebibytes: u32) {
-        self.command.environment.insert(KEEP_OUTPUT.to_owned(), mebibytes.to_string());
+        self.options
+            .keep_output_mib
+            .map_or_else(|| old_forms::keep_output_mib(&self.command.environment), |kept| Ok(Some(kept)))
     }
 }

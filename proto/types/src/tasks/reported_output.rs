@@ -1,8 +1,8 @@
 //! Small outputs that travel with a task's terminal update, so that its scheduler need not fetch them.
 
-use crate::{TaskInfo, TaskStatus, metering::is_on};
+use crate::{TaskInfo, TaskStatus};
 
-/// The label that holds [`TaskInfo::reports_output`]. A variable would be inherited by the jobs that a task submits.
+/// The label that is the old form of [`TaskInfo::reports_output`].
 pub const REPORT_OUTPUT: &str = "proffer.report_output";
 
 /// The label that holds [`TaskStatus::output`] in memory, because `TaskStatus` belongs to the SDK and keeps its shape.
@@ -48,12 +48,12 @@ impl TaskInfo {
     /// Whether the task requests [`TaskStatus::output`] in its terminal update.
     #[must_use]
     pub fn reports_output(&self) -> bool {
-        self.labels.get(REPORT_OUTPUT).is_some_and(|value| is_on(value))
+        self.options.report_output
     }
 
     /// Sets [`Self::reports_output`].
     pub fn set_report_output(&mut self, on: bool) {
-        self.labels.insert(REPORT_OUTPUT.to_owned(), u8::from(on).to_string());
+        self.options.report_output = on;
     }
 }
 

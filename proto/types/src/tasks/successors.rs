@@ -5,7 +5,7 @@
 use crate::{TaskId, TaskInfo};
 use std::time::Duration;
 
-/// The label that holds [`TaskInfo::successor_of`].
+/// The label that is the old form of [`TaskInfo::successor_of`].
 pub const SUCCESSOR_OF: &str = "proffer.successor_of";
 
 /// How long a successor waits on its agent before it is dropped. A chain cannot keep resources from other frameworks for
@@ -16,11 +16,11 @@ impl TaskInfo {
     /// The id of the first task of its chain. None: it is not a successor.
     #[must_use]
     pub fn successor_of(&self) -> Option<&str> {
-        self.labels.get(SUCCESSOR_OF).map(String::as_str)
+        self.options.successor_of.as_deref()
     }
 
     /// Makes it a successor in the chain that begins with this task.
     pub fn follow(&mut self, first: &TaskId) {
-        self.labels.insert(SUCCESSOR_OF.to_owned(), first.to_string());
+        self.options.successor_of = Some(first.to_string());
     }
 }

@@ -1,21 +1,21 @@
 //! The descriptions and states of tasks.
 
 use crate::{
-    DirectoryId, ExecutorId, FrameworkId, KillPolicy, Labels, Resources, TaskId, VolumeId, container::Container,
-    health::HealthCheck,
+    DirectoryId, ExecutorId, FrameworkId, KillPolicy, Labels, Resources, TaskId, TaskOptions, VolumeId,
+    container::Container, health::HealthCheck,
 };
 use std::{collections::BTreeMap, fmt, time::Duration};
 
 /// The longest argument or `NAME=value` in bytes: Linux's `MAX_ARG_STRLEN` without the final NUL.
 pub const ARGUMENT_BYTES_MAX: usize = 128 * 1024 - 1;
 
-/// The label of a task that names the user for whom a framework runs it. That user may see it and read its files.
+/// The label that is the old form of [`TaskOptions::owner`].
 pub const OWNER_LABEL: &str = "proffer.owner";
 
-/// The label of a task that names its app or pod. Who may deploy there may see it and read its files.
+/// The label that is the old form of [`TaskOptions::app_id`].
 pub const PATH_LABEL: &str = "proffer.path";
 
-/// The label of a task that holds the number of its job.
+/// The label that is the old form of [`TaskOptions::job_id`].
 pub const JOB_LABEL: &str = "proffer.job";
 
 /// A task among all tasks: ids are unique within a framework.
@@ -149,8 +149,7 @@ impl fmt::Display for TaskState {
 
 /// A task as its framework describes it.
 ///
-/// Some fields of the protocol are methods here, such as [`Self::successor_of`] and [`Self::exclusive_cores`]. Their
-/// values are kept in the labels and the environment, so that this struct keeps the fields that programs already fill.
+/// The SDK has its own type of this name, so this one can grow.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct TaskInfo {
     /// Its id, never used before by its framework.
@@ -175,25 +174,27 @@ pub struct TaskInfo {
     pub data: Vec<u8>,
     /// How others find it.
     pub discovery: Option<Discovery>,
+    /// Its optional features.
+    pub options: TaskOptions,
 }
 
 impl TaskInfo {
-    /// The user for whom the framework runs the task. See [`OWNER_LABEL`].
+    /// The user for whom the framework runs the task.
     #[must_use]
     pub fn owner(&self) -> Option<&str> {
-        self.labels.get(OWNER_LABEL).map(String::as_str)
+        self.options.owner.as_deref()
     }
 
-    /// The id of the task's app or pod. See [`PATH_LABEL`].
+    /// The id of the task's app or pod.
     #[must_use]
     pub fn app_id(&self) -> Option<&str> {
-        self.labels.get(PATH_LABEL).map(String::as_str)
+        self.options.app_id.as_deref()
     }
 
     /// The number of the task's batch job.
     #[must_use]
     pub fn job_id(&self) -> Option<u64> {
-        self.labels.get(JOB_LABEL)?.parse().ok()
+        self.options.job_id
     }
 
     /// The persistent volumes among the task's resources.

@@ -3,7 +3,7 @@
 use crate::{
     TaskInfo,
     container::{Container, EngineOption},
-    limits::LIMITS,
+    limits::ResourceLimits,
 };
 
 /// Version of the task descriptions that this release's agents can read. Agents of the first release don't report it,
@@ -38,7 +38,7 @@ impl TaskInfo {
         let of_third = || (format < 3 && self.successor_of().is_some()).then(|| "successors".to_owned());
         let has_secret_files = || self.command.secret_files().next().is_some();
         let of_fourth = || (format < 4 && has_secret_files()).then(|| "secret files".to_owned());
-        let has_limits = || !own_executor && self.labels.contains_key(LIMITS);
+        let has_limits = || !own_executor && self.limits() != Ok(ResourceLimits::default());
         let of_fifth = || (format < 5 && has_limits()).then(|| "resource limits".to_owned());
         of_first.or_else(of_second).or_else(of_third).or_else(of_fourth).or_else(of_fifth)
     }

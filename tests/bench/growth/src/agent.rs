@@ -108,6 +108,7 @@ fn tasks(count: usize) -> Result<Vec<Arc<TaskInfo>>> {
             labels: Labels::new(),
             data: Vec::new(),
             discovery: None,
+            options: Default::default(),
         }))
     };
     (1..=count as u64).map(task).collect()

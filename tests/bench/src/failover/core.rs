@@ -170,5 +170,6 @@ fn info(id: TaskId) -> Result<TaskInfo> {
         labels: BTreeMap::new(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     })
 }

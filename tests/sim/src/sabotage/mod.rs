@@ -13,7 +13,7 @@ use agent_core::Fact;
 use coordination_core::Request;
 use master_core::{Body, Config, Effect, Input, OperatorCall};
 use proto_types::{
-    Epoch, Labels, Resource, ResourceName, Resources, Scalar,
+    Epoch, Resource, ResourceName, Resources, Scalar,
     executor_messages::ToExecutor,
     link::{FromAgent, ToAgent},
     registry::{self, RegistryChange},
@@ -183,7 +183,7 @@ impl World {
                 let Body::ToAgent(_, ToAgent::Launch(order)) = &mut effect.body else { return Some(effect) };
                 for task in order.launch.tasks.iter_mut().filter(|task| task.successor_of().is_some()) {
                     let task = Arc::make_mut(task);
-                    (task.labels, task.resources) = (Labels::new(), tiny());
+                    (task.options.successor_of, task.resources) = (None, tiny());
                 }
             }
             _ => {}

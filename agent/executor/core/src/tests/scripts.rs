@@ -1,13 +1,13 @@
 use super::*;
-use crate::{Script, ScriptError, script_labels::NODE_FAILURE};
-use proto_types::task::{JOB_LABEL, PATH_LABEL};
+use crate::{Script, ScriptError};
+use proto_types::TaskOptions;
 
 /// A world with both scripts, in which the prolog of the task `t` runs.
 fn in_prolog() -> World {
     let mut world = World::new();
     world.executor.set_scripts(vec![Script::Prolog, Script::Epilog]);
-    let labels = [(JOB_LABEL.to_owned(), "1".to_owned())].into();
-    world.launch(&[TaskInfo { labels, ..task("t") }], false, false);
+    let options = TaskOptions { job_id: Some(1), ..TaskOptions::default() };
+    world.launch(&[TaskInfo { options, ..task("t") }], false, false);
     assert_eq!(actions(&world), ["prolog"]);
     world
 }
@@ -29,7 +29,7 @@ fn script_ends(world: &mut World, result: Result<(), ScriptError>) -> Vec<&'stat
 }
 
 fn end(world: &World) -> (TaskState, Option<&str>) {
-    (world.last("t").state, world.last("t").labels.get(NODE_FAILURE).map(String::as_str))
+    (world.last("t").state, world.last("t").node_failure())
 }
 
 #[test]
@@ -81,8 +81,8 @@ fn an_unknown_user_only_fails_the_task() {
 fn an_app_with_the_label_of_a_job_gets_no_script() {
     let mut world = World::new();
     world.executor.set_scripts(vec![Script::Prolog, Script::Epilog]);
-    let labels = [(JOB_LABEL, "1"), (PATH_LABEL, "/web")].map(|(name, value)| (name.to_owned(), value.to_owned()));
-    world.launch(&[TaskInfo { labels: labels.into(), ..task("t") }], false, false);
+    let options = TaskOptions { job_id: Some(1), app_id: Some("/web".to_owned()), ..TaskOptions::default() };
+    world.launch(&[TaskInfo { options, ..task("t") }], false, false);
     assert_eq!(actions(&world), ["start"]);
     world.started(&id("t"));
     world.exited("t", Exit::Code(0));

@@ -89,6 +89,7 @@ impl Bench {
             labels: Default::default(),
             data: Vec::new(),
             discovery: None,
+            options: Default::default(),
         };
         Arc::new(TaskLaunch {
             task: Arc::new(info),

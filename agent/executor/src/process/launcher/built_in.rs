@@ -17,6 +17,7 @@ use nix::{
     unistd::{Pid, chdir, getpid, getppid, pipe2, write},
 };
 use proffer_proto::storage::v1::ProcessSpec;
+use proto_types::JobStart;
 use std::{
     collections::BTreeMap,
     ffi::CString,
@@ -37,21 +38,24 @@ const NOT_EXECUTED: i32 = 127;
 /// The exit code of a Rust program that panics.
 const PANICKED: i32 = 101;
 
-/// Code of this binary that has the same effect as certain shell lines.
+/// Code of this binary that has the same effect as the shell lines of batch jobs.
 #[derive(Debug, Clone, Copy)]
 pub struct BuiltIn {
-    /// Whether this is one of the lines.
-    pub accepts: fn(line: &str) -> bool,
     /// Runs first, as the agent's user. It may create files that all tasks share.
-    pub prepare: fn(line: &str, work_directory: &Path, program: &Path),
+    pub prepare: fn(start: JobStart, work_directory: &Path, program: &Path),
     /// Runs as the task. It must start no threads, and must end or execute a program within a second.
     pub run: Run,
 }
 
 /// Returns the exit code, or None if the shell must run the line after all. `score` is the process's `oom_score_adj`,
 /// which it could not open itself.
-type Run =
-    fn(line: &str, variables: &BTreeMap<String, String>, work_directory: &Path, score: Option<File>) -> Option<i32>;
+type Run = fn(
+    start: JobStart,
+    line: &str,
+    variables: &BTreeMap<String, String>,
+    work_directory: &Path,
+    score: Option<File>,
+) -> Option<i32>;
 
 /// The code, and the path by which tasks know this binary.
 static REGISTERED: OnceLock<(BuiltIn, PathBuf)> = OnceLock::new();
@@ -69,20 +73,21 @@ impl BuiltIn {
 pub(super) struct Fork<'a> {
     built_in: BuiltIn,
     program: &'a Path,
+    start: JobStart,
     line: &'a str,
     spec: &'a ProcessSpec,
 }
 
 impl<'a> Fork<'a> {
-    /// None if the task has another command, or expects another binary.
+    /// None if the task is no batch job, or expects another binary.
     pub(super) fn of(spec: &'a ProcessSpec) -> Option<Self> {
         let (built_in, program) = REGISTERED.get()?;
+        let start = Option::<JobStart>::from(spec.job_start())?;
         let [_, option, line] = &spec.arguments[..] else { return None };
         let applies = spec.program == "/bin/sh"
             && option == "-c"
-            && (built_in.accepts)(line)
             && spec.environment.get("PROFFER_PROGRAM").is_some_and(|named| Path::new(named) == program);
-        applies.then_some(Self { built_in: *built_in, program, line, spec })
+        applies.then_some(Self { built_in: *built_in, program, start, line, spec })
     }
 
     /// Forks, and waits until the fork has its session and user. Returns its pid, and why it has failed if it has.
@@ -118,7 +123,7 @@ impl<'a> Fork<'a> {
             return NOT_EXECUTED;
         }
         let layout = Layout::around(Path::new(&self.spec.sandbox));
-        (self.built_in.prepare)(self.line, layout.root(), self.program);
+        (self.built_in.prepare)(self.start, layout.root(), self.program);
         let score = File::options().read(true).write(true).open("/proc/self/oom_score_adj").ok();
         let entered = spawn::enter_task(prepared).and_then(|()| match self.spec.user {
             // The kernel has done this already, unless fs.suid_dumpable is 1.
@@ -131,7 +136,7 @@ impl<'a> Fork<'a> {
         }
         drop(report);
         let score = close_all_but(score);
-        if let Some(code) = (self.built_in.run)(self.line, &self.spec.environment, layout.root(), score) {
+        if let Some(code) = (self.built_in.run)(self.start, self.line, &self.spec.environment, layout.root(), score) {
             return code;
         }
         umask::set_default();

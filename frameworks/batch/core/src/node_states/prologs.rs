@@ -2,28 +2,26 @@
 
 use super::{Outage, one_line};
 use crate::{Batch, Job, RankId, listing::NodeReason};
-use executor_core::script_labels;
-use proto_types::TaskStatus;
+use proto_types::{JobDetails, TaskStatus};
 
 impl Job {
-    /// The labels from which the executor makes a prolog's variables. A task's variables are the owner's to choose.
-    pub(crate) fn script_labels(&self, index: u32) -> impl Iterator<Item = (String, String)> {
+    /// The details from which the executor makes a prolog's variables. A task's variables are the owner's to choose.
+    pub(crate) fn prolog_details(&self, index: u32) -> JobDetails {
         let (spec, number) = (&self.spec, self.number(index));
-        let labels = [
-            (script_labels::NUMBER, (number != self.id.0).then(|| number.to_string())),
-            (script_labels::INDEX, spec.array.as_ref().map(|_| index.to_string())),
-            (script_labels::PARTITION, spec.partition().map(|name| one_line(name, 128))),
-            (script_labels::ACCOUNT, spec.account().map(|name| one_line(name, 128))),
-            (script_labels::QOS, spec.qos().map(|name| one_line(name, 128))),
-        ];
-        labels.into_iter().filter_map(|(name, value)| value.map(|value| (name.to_owned(), value)))
+        JobDetails {
+            number: (number != self.id.0).then_some(number),
+            index: spec.array.as_ref().map(|_| index.into()),
+            partition: spec.partition().map(|name| one_line(name, 128)),
+            account: spec.account().map(|name| one_line(name, 128)),
+            qos: spec.qos().map(|name| one_line(name, 128)),
+        }
     }
 }
 
 impl Batch {
     /// Drains the agent if this update says that a prolog or an epilog has failed there. An earlier reason stays.
     pub(crate) fn note_node_failure(&mut self, status: &TaskStatus) {
-        let Some(why) = status.labels.get(script_labels::NODE_FAILURE) else { return };
+        let Some(why) = status.node_failure() else { return };
         let Some((agent, host)) = self.place_of(status).filter(|(_, host)| self.view.is_in_service(host)) else {
             return;
         };

@@ -3,9 +3,6 @@
 use super::{Inherited, Warning};
 use serde::{Deserialize, Serialize};
 
-/// The shell line of a supervisor's task. Agents recognise exactly this text, and then start the script without a shell.
-pub const SUPERVISOR_LINE: &str = "exec \"$PROFFER_PROGRAM\" job-supervisor";
-
 pub const SUPERVISOR_CONFIG: &str = "PROFFER_BRIEFING";
 
 pub const SCRIPT: &str = "PROFFER_SCRIPT";

@@ -3,7 +3,7 @@
 use super::{Attempt, program, redirection::Redirection};
 use crate::Spec;
 use crate::slurm::Placeholders;
-use proto_types::task::Command;
+use proto_types::{JobStart, task::Command};
 use std::fmt::Write;
 
 /// Where the script lies in the sandbox.
@@ -87,7 +87,7 @@ fn hostfile(attempt: &Attempt<'_>) -> String {
 }
 
 /// What one task runs. A mere program needs no shell, which its image may not have.
-pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
+pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> (Command, Option<JobStart>) {
     let spec = &attempt.job.spec;
     let serves = attempt.has_launcher() && rank > 0;
     let mut line = String::new();
@@ -101,7 +101,7 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
     if serves {
         // It is asked to start processes, whose output goes to whoever asks.
         line.push_str("exec \"$PROFFER_PROGRAM\" step-server");
-        return shell(line);
+        return (shell(line), None);
     }
     if attempt.has_launcher() {
         line.push_str(REMOTE_SHELL);
@@ -146,25 +146,33 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> Command {
         );
     }
     if line.is_empty() {
-        return program(&spec.command);
+        return (program(&spec.command), None);
     }
     run_last(line, spec, is_gang, [output, error])
 }
 
 /// Ends a line with the job's own command.
-fn run_last(mut line: String, spec: &Spec, is_gang: bool, [output, error]: [Option<String>; 2]) -> Command {
+fn run_last(
+    mut line: String,
+    spec: &Spec,
+    is_gang: bool,
+    [output, error]: [Option<String>; 2],
+) -> (Command, Option<JobStart>) {
     let script = spec.script.as_ref().map(|_| SCRIPT.to_owned());
     let words: Vec<String> = script.into_iter().chain(spec.command.iter().map(|word| quoted(word))).collect();
     if output.is_none() && error.is_none() {
         let _ = write!(line, "exec {}", words.join(" "));
-        return shell(line);
+        return (shell(line), None);
     }
     let _ = write!(line, "{THROUGH_PIPES}exec \"$@\" {}", words.join(" "));
     if is_gang || spec.docker.is_some() || spec.long_script().is_some() {
-        return shell(line);
+        return (shell(line), None);
     }
     let (command, directory) = (spec.command.clone(), spec.directory.clone());
-    shell(Redirection { command, has_script: spec.script.is_some(), directory, output, error }.before(line))
+    match (Redirection { command, has_script: spec.script.is_some(), directory, output, error }).before(&line) {
+        Some(described) => (shell(described), Some(JobStart::Redirected)),
+        None => (shell(line), None),
+    }
 }
 
 /// What an exit code means if the line itself has returned it. The job's own program may use the same code.

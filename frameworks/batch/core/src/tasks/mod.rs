@@ -19,14 +19,13 @@ use crate::{
     ANONYMOUS, Element, ElementId, Job, Rank, RankId,
     slurm::{SCRIPT, SCRIPT_JOB, Variables},
 };
-use access::tasks::OWNER_LABEL;
 use proto_types::{
-    KillPolicy, ResourceName, Resources, TaskInfo,
+    JobStart, KillPolicy, ResourceName, Resources, TaskInfo, TaskOptions,
     container::{Container, Docker},
     metering,
-    task::{Command, JOB_LABEL},
+    task::Command,
 };
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 /// Where a part of an attempt runs: one task, or several that the first one starts.
 #[derive(Debug, Clone, PartialEq)]
@@ -72,14 +71,17 @@ impl Attempt<'_> {
     fn task(&self, rank: u32, placement: &Placement) -> TaskInfo {
         let spec = &self.job.spec;
         let id = RankId { element: self.id, attempt: self.element.attempt, rank };
-        let mut command = match &spec.slurm {
-            Some(slurm) => supervised::command(self, slurm, rank),
-            None => Command { environment: environment::environment(self, rank), ..command_line::command(self, rank) },
+        let (mut command, start) = match &spec.slurm {
+            Some(slurm) => (supervised::command(self, slurm, rank), Some(JobStart::Supervisor)),
+            None => {
+                let (command, start) = command_line::command(self, rank);
+                (Command { environment: environment::environment(self, rank), ..command }, start)
+            }
         };
         command.user.clone_from(&spec.run_as);
         command.uris.extend(self.job.secret_files());
         let grace = spec.kill_grace_seconds.map(Duration::from_secs);
-        let mut task = TaskInfo {
+        TaskInfo {
             id: id.task(spec.array.is_some()),
             name: spec.title().to_owned(),
             resources: placement.resources.clone(),
@@ -88,21 +90,26 @@ impl Attempt<'_> {
             health_check: None,
             kill_policy: KillPolicy { drain: None, grace },
             max_completion_time: spec.time_limit(),
-            labels: self.labels(),
+            labels: [("job".to_owned(), self.job.id.to_string())].into(),
             data: Vec::new(),
             discovery: None,
-        };
-        // A job has both, unless its own environment turns them off.
-        let is_on = |variable: &str| spec.environment.get(variable).is_none_or(|value| metering::is_on(value));
-        task.set_exclusive_cores(is_on(metering::EXCLUSIVE_CORES));
-        task.set_report_usage(is_on(metering::REPORT_USAGE));
-        task
+            options: self.options(start),
+        }
     }
 
-    fn labels(&self) -> BTreeMap<String, String> {
-        let owner = (self.job.user != ANONYMOUS).then(|| (OWNER_LABEL.to_owned(), self.job.user.clone()));
-        let job = ["job", JOB_LABEL].map(|label| (label.to_owned(), self.job.id.to_string()));
-        owner.into_iter().chain(job).chain(self.job.script_labels(self.id.index)).collect()
+    fn options(&self, job_start: Option<JobStart>) -> TaskOptions {
+        let job = self.job;
+        // A job has exclusive cores and a usage report, unless its own environment turns them off.
+        let is_on = |variable: &str| job.spec.environment.get(variable).is_none_or(|value| metering::is_on(value));
+        TaskOptions {
+            owner: (job.user != ANONYMOUS).then(|| job.user.clone()),
+            job_id: Some(job.id.0),
+            job_details: job.prolog_details(self.id.index).unless_empty(),
+            job_start,
+            exclusive_cores: is_on(metering::EXCLUSIVE_CORES),
+            report_usage: is_on(metering::REPORT_USAGE),
+            ..TaskOptions::default()
+        }
     }
 
     /// The variables that hold the script, or say where to download it.

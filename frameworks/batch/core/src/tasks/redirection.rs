@@ -2,9 +2,8 @@
 //!
 //! The description is a comment at the start of the line. Containers and earlier agents run the rest.
 
+use proto_types::old_forms::REDIRECTION_COMMENT;
 use serde::{Deserialize, Serialize};
-
-const COMMENT: &str = "# job-output ";
 
 /// Longer lines get no description, which could take them over the limit of an argument.
 const LINE_BYTES_MAX: usize = 8 << 10;
@@ -29,22 +28,14 @@ impl Redirection {
     /// The name of the script in the sandbox.
     pub const SCRIPT_FILE: &str = "job-script";
 
-    /// Whether a line has a description.
-    #[must_use]
-    pub fn is_in(line: &str) -> bool {
-        line.starts_with(COMMENT)
-    }
-
     #[must_use]
     pub fn of(line: &str) -> Option<Self> {
-        serde_json::from_str(line.strip_prefix(COMMENT)?.split_once('\n')?.0).ok()
+        serde_json::from_str(line.strip_prefix(REDIRECTION_COMMENT)?.split_once('\n')?.0).ok()
     }
 
-    /// Puts the description before its line.
-    pub(super) fn before(&self, line: String) -> String {
-        match serde_json::to_string(self) {
-            Ok(text) if line.len() <= LINE_BYTES_MAX => format!("{COMMENT}{text}\n{line}"),
-            _ => line,
-        }
+    /// Puts the description before its line. None: the line is too long.
+    pub(super) fn before(&self, line: &str) -> Option<String> {
+        let text = serde_json::to_string(self).ok().filter(|_| line.len() <= LINE_BYTES_MAX)?;
+        Some(format!("{REDIRECTION_COMMENT}{text}\n{line}"))
     }
 }

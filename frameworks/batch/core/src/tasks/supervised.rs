@@ -3,9 +3,9 @@
 use super::Attempt;
 use crate::{
     Rank,
-    slurm::{EXPORTED, STEP_KEY, SUPERVISOR_CONFIG, SUPERVISOR_LINE, Script, Slurm, SupervisorConfig, Variables},
+    slurm::{EXPORTED, STEP_KEY, SUPERVISOR_CONFIG, Script, Slurm, SupervisorConfig, Variables},
 };
-use proto_types::task::Command;
+use proto_types::{old_forms::SUPERVISOR_LINE, task::Command};
 
 /// The command of the supervisor on one agent. The other agents get the job's environment with each step.
 pub(super) fn command(attempt: &Attempt<'_>, slurm: &Slurm, node: u32) -> Command {

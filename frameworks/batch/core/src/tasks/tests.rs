@@ -36,7 +36,12 @@ fn a_program_needs_no_shell() {
 
 #[test]
 fn the_line_of_a_single_task_with_output_files_describes_itself() {
-    let described = |spec: &str, slots| Redirection::of(&tasks(spec, &[(0, "n1", slots)])[0].command.value);
+    let described = |spec: &str, slots| {
+        let task = tasks(spec, &[(0, "n1", slots)]).remove(0);
+        let description = Redirection::of(&task.command.value);
+        assert_eq!(task.options.job_start, description.as_ref().map(|_| JobStart::Redirected));
+        description
+    };
     let expected = Redirection {
         command: vec!["echo".to_owned(), "a\nb".to_owned()],
         output: Some("/o/7".to_owned()),

@@ -2,7 +2,7 @@
 
 use crate::world::World;
 use batch_core::Command;
-use proto_types::{TaskState, task::JOB_LABEL};
+use proto_types::TaskState;
 
 fn summaries(world: &World) -> Vec<&str> {
     world.events.iter().map(|event| event.summary.as_str()).collect()
@@ -12,7 +12,7 @@ fn summaries(world: &World) -> Vec<&str> {
 fn a_job_is_followed_from_its_submission_to_its_end() {
     let mut world = World::new(&[("a", "cpus:1;mem:512")]);
     let job = world.submit("ann", r#"{"command": ["train"], "retries": 1, "retry_delay_seconds": 2}"#);
-    assert_eq!(world.tasks["1.1.0"].info.labels[JOB_LABEL], "1");
+    assert_eq!(world.tasks["1.1.0"].info.job_id(), Some(1));
     assert_eq!(world.job(job).requested.cpus_milli, 1000);
     world.end("1.1.0", TaskState::Failed, None);
     world.settle();

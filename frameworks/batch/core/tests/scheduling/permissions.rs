@@ -1,7 +1,7 @@
 //! What the callers of a secured cluster may do.
 
 use crate::world::World;
-use access::{Identity, Kind, tasks::OWNER_LABEL};
+use access::{Identity, Kind};
 use batch_core::{
     Answer, Caller, Command, DeriveKey, JobId, Progress, Refused, Update, listing::Selection, slurm::STEP_KEY,
 };
@@ -53,7 +53,7 @@ fn a_job_gets_its_submitters_names_and_no_token() {
     assert_eq!((job.user.as_str(), job.spec.run_as.as_deref()), ("ann", Some("unix-ann")));
     assert_eq!(job.spec.environment.keys().collect::<Vec<_>>(), ["SLURM_X"]);
     let task = &world.tasks.values().next().unwrap().info;
-    assert_eq!((task.labels[OWNER_LABEL].as_str(), task.command.user.as_deref()), ("ann", Some("unix-ann")));
+    assert_eq!((task.owner().unwrap(), task.command.user.as_deref()), ("ann", Some("unix-ann")));
     ask(&mut world, &user("op", "operator"), submit("ann", r#"{"docker": "image"}"#)).unwrap();
     let job = world.job(JobId(3));
     assert_eq!((job.user.as_str(), job.spec.run_as.as_deref()), ("ann", Some("unix-op")));

@@ -11,22 +11,14 @@ pub(crate) mod running;
 pub(crate) mod spawn;
 
 use crate::{job_output, supervisor, symlinks};
-use batch_core::{
-    Redirection,
-    slurm::{SUPERVISOR_LINE, Variables},
-};
+use batch_core::{Redirection, slurm::Variables};
 use nix::unistd::{AccessFlags, eaccess};
+use proto_types::JobStart;
 use std::{fs::File, io::ErrorKind, path::Path};
 
-/// Whether [`run`] knows this shell line.
-#[must_use]
-pub fn accepts(line: &str) -> bool {
-    line == SUPERVISOR_LINE || Redirection::is_in(line)
-}
-
 /// Creates the links to Slurm's commands that the jobs of an agent share. Without them, each job creates its own.
-pub fn prepare(line: &str, work_directory: &Path, program: &Path) {
-    if line == SUPERVISOR_LINE {
+pub fn prepare(start: JobStart, work_directory: &Path, program: &Path) {
+    if start == JobStart::Supervisor {
         let _ = symlinks::share(work_directory, program);
     }
 }
@@ -34,13 +26,18 @@ pub fn prepare(line: &str, work_directory: &Path, program: &Path) {
 /// Does what the shell line would do, and returns the exit code. None: the command has not been started.
 /// `score` is this process's `oom_score_adj`.
 #[must_use]
-pub fn run(line: &str, variables: &Variables, work_directory: &Path, score: Option<File>) -> Option<i32> {
+pub fn run(
+    start: JobStart,
+    line: &str,
+    variables: &Variables,
+    work_directory: &Path,
+    score: Option<File>,
+) -> Option<i32> {
     // The handover would fail if the job's user may not execute this binary.
     eaccess("/proc/self/exe", AccessFlags::X_OK).ok()?;
-    if line == SUPERVISOR_LINE {
-        supervisor::forked::run(variables, work_directory, score)
-    } else {
-        job_output::run_forked(&Redirection::of(line)?, variables, score)
+    match start {
+        JobStart::Supervisor => supervisor::forked::run(variables, work_directory, score),
+        JobStart::Redirected => job_output::run_forked(&Redirection::of(line)?, variables, score),
     }
 }
 

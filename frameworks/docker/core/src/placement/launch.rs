@@ -11,7 +11,7 @@ use crate::{
     containers::{Progress, SETTLE, signed_labels},
     store::Object,
 };
-use proto_types::{AgentId, KillPolicy, Labels, Resources, TaskId, TaskInfo, task::OWNER_LABEL};
+use proto_types::{AgentId, KillPolicy, Labels, Resources, TaskId, TaskInfo};
 use std::{sync::Arc, time::Duration};
 
 /// What `docker stop` gives a container by default.
@@ -38,6 +38,7 @@ fn task(id: String, name: &str, resources: Resources) -> TaskInfo {
         labels: Labels::new(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     }
 }
 
@@ -155,9 +156,9 @@ impl Pool {
         };
         resources.add(&ports);
         let mut task = task(id, &container.name, resources);
-        // The master reads this label as the name of a user, not as a principal.
+        // The master reads the owner as the name of a user, not as a principal.
         let owner = container.owner.strip_prefix("user:").unwrap_or(&container.owner);
-        task.labels.insert(OWNER_LABEL.to_owned(), owner.to_owned());
+        task.options.owner = Some(owner.to_owned());
         task.data = container.key.0.clone().into_bytes();
         let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports };
         let offered = self.offers.held.get_mut(&container.agent)?;

@@ -107,7 +107,8 @@ impl Executor {
 
     fn start_process(&mut self, launch: &TaskLaunch, environment: &mut Environment) {
         let (task, number) = (launch.task.id.clone(), environment.started.len());
-        environment.started.push(StartedTask { info: launch.task.clone(), hostname: self.hostname.clone() });
+        let info = crate::TaskInfo::from_typed((*launch.task).clone()).into();
+        environment.started.push(StartedTask { info, hostname: self.hostname.clone() });
         self.processes.insert(task.clone(), Process { number, is_healthy: true, ignores_sigterm: false });
         self.push(Input::Started { task, container: ContainerStatus::default() });
     }

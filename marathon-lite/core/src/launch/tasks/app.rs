@@ -10,7 +10,7 @@ use crate::{
     instances::Instance,
 };
 use proto_types::{
-    Resources, TaskInfo,
+    Resources, TaskInfo, TaskOptions,
     container::Container,
     task::{Command, Discovery},
 };
@@ -48,9 +48,12 @@ pub(super) fn task(
         container::set_options(docker, &mut command);
     }
     let ipc = app.container.as_ref().and_then(|container| container.linux_info.as_ref()?.private_ipc());
-    if let Some(ipc) = ipc.filter(|_| container.is_none()) {
-        ipc.add_to(&mut command);
-    }
+    let options = TaskOptions {
+        app_id: Some(app.id.to_string()),
+        limits: app.limits(),
+        private_ipc: ipc.filter(|_| container.is_none()),
+        ..TaskOptions::default()
+    };
     Ok(TaskInfo {
         id: instance.id.clone(),
         name: app.id.host_name(),
@@ -60,7 +63,8 @@ pub(super) fn task(
         health_check: health::of_app(app, &ports),
         kill_policy: app.kill_policy(),
         max_completion_time: None,
-        labels: task_labels(app.labels.clone(), &app.id),
+        labels: task_labels(app.labels.clone()),
+        options,
         data: Vec::new(),
         discovery: Some(Discovery {
             name: app.id.host_name(),

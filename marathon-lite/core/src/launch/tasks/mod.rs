@@ -17,13 +17,16 @@ use super::{
     offers::{offered_resources::OfferedResources, take},
 };
 use crate::{
-    app::{AppResources, PathId, Timestamp},
+    app::{AppResources, Timestamp},
     instances::Instance,
     reservations::Reservation,
     run_spec::RunSpec,
 };
-use access::tasks::{OWNER_LABEL, PATH_LABEL};
-use proto_types::{Labels, Resources, TaskId};
+use proto_types::{
+    Labels, Resources, TaskId,
+    limits::LIMITS,
+    task::{OWNER_LABEL, PATH_LABEL},
+};
 use std::sync::Arc;
 
 pub(crate) use error::LaunchError;
@@ -80,8 +83,7 @@ fn with_tasks(
         RunSpec::App(app) => {
             let resources = take(&app.resources, &instance.host_ports).ok_or(LaunchError::ResourcesTaken)?;
             instance.health = vec![Default::default(); app.health_checks.len()];
-            let mut task = app::task(app, &instance, ports, resources, context)?;
-            task.set_limits(app.limits());
+            let task = app::task(app, &instance, ports, resources, context)?;
             Ok(NewInstance { instance, tasks: vec![Arc::new(task)], group: false })
         }
         RunSpec::Pod(pod) => {
@@ -92,10 +94,11 @@ fn with_tasks(
     }
 }
 
-/// The labels of a task. The master decides by two of them who may read its files, so a definition cannot set those.
-fn task_labels(mut labels: Labels, path: &PathId) -> Labels {
-    labels.remove(OWNER_LABEL);
-    labels.insert(PATH_LABEL.to_owned(), path.to_string());
+/// The labels of a task. A definition cannot use old forms to set its limits, or to decide who may read its files.
+fn task_labels(mut labels: Labels) -> Labels {
+    for name in [OWNER_LABEL, PATH_LABEL, LIMITS] {
+        labels.remove(name);
+    }
     labels
 }
 

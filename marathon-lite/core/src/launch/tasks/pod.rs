@@ -13,7 +13,7 @@ use crate::{
     pods::{PodCommand, PodContainer, PodDefinition, PodVolume, PodVolumeSource, VolumeMount},
 };
 use proto_types::{
-    DirectoryId, KillPolicy, Labels, Resources, TaskId, TaskInfo,
+    DirectoryId, KillPolicy, Labels, Resources, TaskId, TaskInfo, TaskOptions,
     container::{Container, Docker, Mount, Network, PortMapping},
     task::{Command, Directory, DirectorySource, Discovery},
 };
@@ -58,14 +58,13 @@ pub(super) fn tasks(
         let pull_secret = container.image.as_ref().and_then(|image| image.pull_secret.as_ref());
         let credentials = pull_secret.map(|secret| secrets::held(secret, &pod.secrets, context.secrets));
         let mut task = task(pod, container, id, ports, resources, environment);
-        task.set_limits(container.resource_limits);
         task.command.directories = directories(pod, container, instance)?;
         task.command.uris.extend(secrets::files_of_pod(pod, container, context.secrets)?);
         if let Some(Container::Docker(docker)) = &mut task.container {
             docker.credentials = credentials.transpose()?;
             shared.apply(pod, container, &task.id, docker, &published);
-        } else if let Some(ipc) = sharing::ipc_of_process(pod, container, &instance.id) {
-            ipc.add_to(&mut task.command);
+        } else {
+            task.options.private_ipc = sharing::ipc_of_process(pod, container, &instance.id);
         }
         tasks.push(Arc::new(task));
     }
@@ -105,7 +104,12 @@ fn task(
         health_check: container.health_check.as_ref().and_then(|check| health::of_container(check, ports)),
         kill_policy: KillPolicy { grace: container.kill_grace, ..pod.kill_policy() },
         max_completion_time: None,
-        labels: task_labels(labels, &pod.id),
+        labels: task_labels(labels),
+        options: TaskOptions {
+            app_id: Some(pod.id.to_string()),
+            limits: container.resource_limits,
+            ..TaskOptions::default()
+        },
         data: Vec::new(),
         discovery: Some(Discovery {
             name: pod.id.host_name(),

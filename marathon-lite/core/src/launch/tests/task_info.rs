@@ -61,7 +61,8 @@ fn a_process_gets_all_that_its_app_says() {
         ("http://h/a.tgz", true, true, Some("a"))
     );
     assert_eq!((task.kill_policy.grace, task.container.is_none()), (Some(Duration::from_secs(7)), true));
-    assert_eq!(task.labels, [("a".into(), "b".into()), ("proffer.path".into(), "/shop/web".into())].into());
+    assert_eq!(task.labels, [("a".into(), "b".into())].into());
+    assert_eq!((task.app_id(), task.owner()), (Some("/shop/web"), None));
     let check = task.health_check.as_ref().unwrap();
     assert_eq!(check.probe, Probe::Http { scheme: "http".into(), port: second, path: "/x".into() });
     assert_eq!(
@@ -235,7 +236,7 @@ fn profiles_and_private_ipc_reach_only_agents_that_know_them() {
     assert_eq!(docker(&confined).options[0].seccomp_profile(), Some("mine.json"));
     let container = json!({"type": "MESOS", "linuxInfo": {"ipcInfo": {"mode": "PRIVATE"}}});
     let process = task(json!({"id": "/a", "cmd": "x", "container": container}));
-    assert_eq!(process.command.environment["PROFFER_PRIVATE_IPC"], "64");
+    assert_eq!(process.options.private_ipc.as_ref().unwrap().to_string(), "64");
     for task in [confined, process] {
         assert_eq!([0, 1, 2].map(|format| task.unreadable(format, false).is_some()), [true, true, false]);
     }
@@ -268,7 +269,7 @@ fn processes_of_a_pod_share_its_memory_unless_they_have_their_own() {
         "id": "/p", "containers": [container("a", "SHARE_PARENT"), container("b", "PRIVATE")],
         "linuxInfo": {"ipcInfo": {"mode": "PRIVATE", "shmSize": 8}},
     })));
-    let asked = launched.tasks.iter().map(|task| task.command.environment["PROFFER_PRIVATE_IPC"].clone());
+    let asked = launched.tasks.iter().map(|task| task.options.private_ipc.as_ref().unwrap().to_string());
     assert_eq!(asked.collect::<Vec<_>>(), [format!("8:{}", launched.instance.id), "64".to_owned()]);
 }
 

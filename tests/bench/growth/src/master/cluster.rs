@@ -254,5 +254,6 @@ pub(super) fn task(number: usize, resources: &str) -> Result<Arc<TaskInfo>> {
         labels: Labels::new(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     }))
 }

@@ -50,6 +50,7 @@ pub fn task_info(id: TaskId, resources: Resources, command: String) -> TaskInfo 
         labels: BTreeMap::new(),
         data: Vec::new(),
         discovery: None,
+        options: Default::default(),
     }
 }
 

@@ -1,0 +1,100 @@
+//! Converts between the public types of a launch and those of the cores and the wire.
+
+use super::{Acceptance, Launch, TaskInfo};
+use proffer_proto::{convert::Invalid, v1};
+use proto_types::{old_forms, scheduling, task};
+use std::sync::Arc;
+
+impl TaskInfo {
+    pub(crate) fn into_typed(mut self) -> task::TaskInfo {
+        let options = old_forms::take(&mut self.labels, &mut self.command.environment);
+        task::TaskInfo {
+            id: self.id,
+            name: self.name,
+            resources: self.resources,
+            command: self.command,
+            container: self.container,
+            health_check: self.health_check,
+            kill_policy: self.kill_policy,
+            max_completion_time: self.max_completion_time,
+            labels: self.labels,
+            data: self.data,
+            discovery: self.discovery,
+            options,
+        }
+    }
+
+    pub(crate) fn from_typed(mut task: task::TaskInfo) -> Self {
+        old_forms::add_labels(&task.options, &mut task.labels);
+        old_forms::add_variables(&task.options, &mut task.command.environment);
+        Self {
+            id: task.id,
+            name: task.name,
+            resources: task.resources,
+            command: task.command,
+            container: task.container,
+            health_check: task.health_check,
+            kill_policy: task.kill_policy,
+            max_completion_time: task.max_completion_time,
+            labels: task.labels,
+            data: task.data,
+            discovery: task.discovery,
+        }
+    }
+}
+
+impl Launch {
+    fn into_typed(self) -> task::Launch {
+        let tasks = self.tasks.into_iter().map(|task| Arc::new(Arc::unwrap_or_clone(task).into_typed()));
+        task::Launch { executor: self.executor, tasks: tasks.collect(), group: self.group }
+    }
+}
+
+impl Acceptance {
+    pub(crate) fn into_typed(self) -> scheduling::Acceptance {
+        let launches = self.launches.into_iter().map(Launch::into_typed).collect();
+        scheduling::Acceptance { offers: self.offers, launches, filters: self.filters }
+    }
+}
+
+impl TryFrom<v1::TaskInfo> for TaskInfo {
+    type Error = Invalid;
+
+    fn try_from(wire: v1::TaskInfo) -> Result<Self, Invalid> {
+        task::TaskInfo::try_from(wire).map(Self::from_typed)
+    }
+}
+
+impl From<&TaskInfo> for v1::TaskInfo {
+    fn from(task: &TaskInfo) -> Self {
+        Self::from(&task.clone().into_typed())
+    }
+}
+
+impl From<&Launch> for v1::Launch {
+    fn from(launch: &Launch) -> Self {
+        Self::from(&launch.clone().into_typed())
+    }
+}
+
+impl From<Acceptance> for v1::OfferAcceptance {
+    fn from(acceptance: Acceptance) -> Self {
+        acceptance.into_typed().into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn settings_become_options_and_come_back_unchanged() {
+        let built = crate::task("t").cpus(1).shell("true").owner("ann").exclusive_cores().cpus_limit(2.0);
+        let public = built.label("team", "a").env("PROFFER_KEEP_OUTPUT", "much").build().unwrap();
+        let typed = public.clone().into_typed();
+        assert!(typed.options.exclusive_cores && typed.keep_output_mib().is_err());
+        assert_eq!((typed.owner(), typed.labels.len(), Ok(typed.options.limits)), (Some("ann"), 1, public.limits()));
+        assert_eq!(TaskInfo::from_typed(typed), public);
+        assert_eq!(TaskInfo::try_from(v1::TaskInfo::from(&public)), Ok(public));
+    }
+}

@@ -1,0 +1,215 @@
+//! The public description of a task.
+
+use proto_types::{
+    KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId, VolumeId,
+    container::Container,
+    health::HealthCheck,
+    ipc::{InvalidIpc, PrivateIpc},
+    limits::{InvalidLimits, LIMITS, Limit, ResourceLimits},
+    metering::{CORES, EXCLUSIVE_CORES, REPORT_USAGE, core_list, is_on},
+    old_forms,
+    output::{InvalidOutputLimit, KEEP_OUTPUT},
+    reported_output::REPORT_OUTPUT,
+    successors::SUCCESSOR_OF,
+    task::{Command, DirectorySource, Discovery, JOB_LABEL, OWNER_LABEL, PATH_LABEL},
+};
+use std::time::Duration;
+
+/// A task as its framework describes it.
+///
+/// This struct will never get new fields, so programs can construct and destructure it. Other settings are methods, such
+/// as [`Self::successor_of`] and [`Self::exclusive_cores`]. The labels and the environment hold their values.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TaskInfo {
+    /// Its id, never used before by its framework.
+    pub id: TaskId,
+    /// For people.
+    pub name: String,
+    /// What it gets.
+    pub resources: Resources,
+    /// What it runs.
+    pub command: Command,
+    /// What it runs in; none: a process of the agent.
+    pub container: Option<Container>,
+    /// How its health is found out.
+    pub health_check: Option<HealthCheck>,
+    /// How long it gets to end.
+    pub kill_policy: KillPolicy,
+    /// After so long it is killed and FAILED.
+    pub max_completion_time: Option<Duration>,
+    /// Free-form.
+    pub labels: Labels,
+    /// For the framework's own executor.
+    pub data: Vec<u8>,
+    /// How others find it.
+    pub discovery: Option<Discovery>,
+}
+
+impl TaskInfo {
+    /// The user for whom the framework runs the task.
+    #[must_use]
+    pub fn owner(&self) -> Option<&str> {
+        self.labels.get(OWNER_LABEL).map(String::as_str)
+    }
+
+    /// The id of the task's app or pod.
+    #[must_use]
+    pub fn app_id(&self) -> Option<&str> {
+        self.labels.get(PATH_LABEL).map(String::as_str)
+    }
+
+    /// The number of the task's batch job.
+    #[must_use]
+    pub fn job_id(&self) -> Option<u64> {
+        self.labels.get(JOB_LABEL)?.parse().ok()
+    }
+
+    /// The persistent volumes among the task's resources.
+    pub fn own_volumes(&self) -> impl Iterator<Item = &VolumeId> {
+        self.resources.iter().filter_map(|resource| resource.kind.volume.as_ref())
+    }
+
+    /// The persistent volumes that the task mounts although they are among the resources of another task of its group.
+    pub fn borrowed_volumes(&self) -> impl Iterator<Item = &VolumeId> {
+        let mounted = self.command.directories.iter().filter_map(|directory| match &directory.source {
+            DirectorySource::Volume(id) => Some(id),
+            DirectorySource::Host(_) | DirectorySource::Shared(_) => None,
+        });
+        mounted.filter(|id| self.own_volumes().all(|own| own != *id))
+    }
+
+    /// The id of the first task of its chain. None: it is not a successor.
+    #[must_use]
+    pub fn successor_of(&self) -> Option<&str> {
+        self.labels.get(SUCCESSOR_OF).map(String::as_str)
+    }
+
+    /// Makes it a successor in the chain that begins with this task.
+    pub fn follow(&mut self, first: &TaskId) {
+        self.labels.insert(SUCCESSOR_OF.to_owned(), first.to_string());
+    }
+
+    /// How much the task may use above its resources.
+    ///
+    /// # Errors
+    /// Its [`LIMITS`] is malformed, or a limit is below its resources.
+    pub fn limits(&self) -> Result<ResourceLimits, InvalidLimits> {
+        let limits = old_forms::limits(&self.labels)?;
+        limits.check(self.resources.scalar(&ResourceName::Cpus), self.resources.scalar(&ResourceName::Mem))?;
+        Ok(limits)
+    }
+
+    /// Sets [`Self::limits`].
+    pub fn set_limits(&mut self, limits: ResourceLimits) {
+        if limits.is_empty() {
+            self.labels.remove(LIMITS);
+        } else {
+            self.labels.insert(LIMITS.to_owned(), limits.to_string());
+        }
+    }
+
+    /// The most cpus that the task may use. None: all idle ones. Invalid limits count as absent.
+    #[must_use]
+    pub fn cpu_limit(&self) -> Option<Scalar> {
+        self.limits().ok()?.cpus?.amount()
+    }
+
+    /// The most MiB that the task may use: its limit, or else its `mem`. None: unlimited.
+    #[must_use]
+    pub fn memory_limit(&self) -> Option<Scalar> {
+        let requested = Limit::Amount(self.resources.scalar(&ResourceName::Mem));
+        self.limits().unwrap_or_default().mem.unwrap_or(requested).amount().filter(|amount| *amount > Scalar::ZERO)
+    }
+
+    /// Whether its limits allow more memory than it requests. Such tasks are killed first if the machine's memory is full.
+    #[must_use]
+    pub fn may_exceed_memory(&self) -> bool {
+        let limit = self.limits().unwrap_or_default().mem;
+        limit.is_some_and(|limit| limit != Limit::Amount(self.resources.scalar(&ResourceName::Mem)))
+    }
+
+    /// Whether the task requests one exclusive core per cpu.
+    #[must_use]
+    pub fn exclusive_cores(&self) -> bool {
+        self.switch(EXCLUSIVE_CORES)
+    }
+
+    /// Sets [`Self::exclusive_cores`].
+    pub fn set_exclusive_cores(&mut self, on: bool) {
+        self.set_switch(EXCLUSIVE_CORES, on);
+    }
+
+    /// The cores that the agent assigned to the task. Empty: the task is not pinned.
+    #[must_use]
+    pub fn assigned_cores(&self) -> Vec<u32> {
+        let list = self.command.environment.get(CORES).filter(|_| self.exclusive_cores());
+        list.and_then(|list| list.split(',').map(|core| core.parse().ok()).collect()).unwrap_or_default()
+    }
+
+    /// Sets [`Self::assigned_cores`]. This is for agents, which replace whatever a framework has set.
+    pub fn set_assigned_cores(&mut self, cores: &[u32]) {
+        if cores.is_empty() {
+            // A job may have inherited the variable from the job that submitted it.
+            self.command.environment.remove(CORES);
+        } else {
+            self.command.environment.insert(CORES.to_owned(), core_list(cores));
+        }
+    }
+
+    /// Whether the task requests [`crate::TaskStatus::usage`] in its terminal update.
+    #[must_use]
+    pub fn reports_usage(&self) -> bool {
+        self.switch(REPORT_USAGE)
+    }
+
+    /// Sets [`Self::reports_usage`].
+    pub fn set_report_usage(&mut self, on: bool) {
+        self.set_switch(REPORT_USAGE, on);
+    }
+
+    fn switch(&self, variable: &str) -> bool {
+        self.command.environment.get(variable).is_some_and(|value| is_on(value))
+    }
+
+    fn set_switch(&mut self, variable: &str, on: bool) {
+        self.command.environment.insert(variable.to_owned(), u8::from(on).to_string());
+    }
+
+    /// Whether the task requests [`crate::TaskStatus::output`] in its terminal update.
+    #[must_use]
+    pub fn reports_output(&self) -> bool {
+        self.labels.get(REPORT_OUTPUT).is_some_and(|value| is_on(value))
+    }
+
+    /// Sets [`Self::reports_output`].
+    pub fn set_report_output(&mut self, on: bool) {
+        self.labels.insert(REPORT_OUTPUT.to_owned(), u8::from(on).to_string());
+    }
+
+    /// How many MiB are kept of each of stdout and stderr. None: the agent's setting.
+    ///
+    /// # Errors
+    /// The task has a malformed [`KEEP_OUTPUT`].
+    pub fn keep_output_mib(&self) -> Result<Option<u32>, InvalidOutputLimit> {
+        old_forms::keep_output_mib(&self.command.environment)
+    }
+
+    /// Sets [`Self::keep_output_mib`].
+    pub fn set_keep_output_mib(&mut self, mebibytes: u32) {
+        self.command.environment.insert(KEEP_OUTPUT.to_owned(), mebibytes.to_string());
+    }
+
+    /// The private IPC namespace that the task requests. None: it requests none.
+    ///
+    /// # Errors
+    /// The task has a malformed [`PRIVATE_IPC`].
+    pub fn private_ipc(&self) -> Result<Option<PrivateIpc>, InvalidIpc> {
+        old_forms::private_ipc(&self.command.environment)
+    }
+
+    /// The part of this task that an agent with this task format cannot read, for people.
+    #[must_use]
+    pub fn unreadable(&self, format: u32, own_executor: bool) -> Option<String> {
+        self.clone().into_typed().unreadable(format, own_executor)
+    }
+}

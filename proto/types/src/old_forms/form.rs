@@ -1,0 +1,113 @@
+//! Reads and writes a single label or variable.
+
+use crate::Labels;
+use std::{
+    fmt::{self, Display, Write},
+    str::FromStr,
+};
+
+/// The label or variable that is the old form of a field.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Form {
+    field: &'static str,
+    kind: &'static str,
+    name: &'static str,
+}
+
+/// A field and its old form have different values.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+#[error("contradicts its old form, the {kind} {name}={text}; leave out the {kind}")]
+pub struct Contradiction {
+    /// The field's name in the protocol.
+    pub field: &'static str,
+    kind: &'static str,
+    name: &'static str,
+    text: String,
+}
+
+/// A value that has a text.
+pub(super) trait Value: Display {
+    fn is_meant_by(&self, text: &str) -> bool;
+}
+
+impl<T: Display + FromStr + PartialEq> Value for T {
+    fn is_meant_by(&self, text: &str) -> bool {
+        text.parse::<T>().is_ok_and(|value| value == *self)
+    }
+}
+
+impl Form {
+    pub(super) const fn label(field: &'static str, name: &'static str) -> Self {
+        Self { field, kind: "label", name }
+    }
+
+    pub(super) const fn variable(field: &'static str, name: &'static str) -> Self {
+        Self { field, kind: "variable", name }
+    }
+
+    /// Returns the value of the field or of its old form. Removes the old form if writing restores it exactly.
+    pub(super) fn read<T: Display + FromStr + PartialEq>(
+        self,
+        field: Option<T>,
+        texts: &mut Labels,
+    ) -> Result<Option<T>, Contradiction> {
+        let Some(text) = texts.get(self.name) else { return Ok(field) };
+        let value = text.parse::<T>().ok();
+        if field.is_some() && field != value {
+            return Err(self.contradiction(text));
+        }
+        // A NUL stays for the validation of variables to find.
+        if !text.is_empty() && !text.contains('\0') && value.as_ref().is_some_and(|value| is_spelled(value, text)) {
+            texts.remove(self.name);
+        }
+        Ok(value)
+    }
+
+    /// Sets the old form. One that already has this value keeps its spelling.
+    pub(super) fn write(self, value: &dyn Value, texts: &mut Labels) {
+        if !texts.get(self.name).is_some_and(|text| value.is_meant_by(text)) {
+            texts.insert(self.name.to_owned(), value.to_string());
+        }
+    }
+
+    /// Adds the old form. One that is already there must have this value.
+    pub(super) fn merge(self, value: &dyn Value, texts: &mut Labels) -> Result<(), Contradiction> {
+        match texts.get(self.name) {
+            Some(text) if !value.is_meant_by(text) => return Err(self.contradiction(text)),
+            Some(_) => {}
+            None => self.write(value, texts),
+        }
+        Ok(())
+    }
+
+    /// What the old form adds to the weight of labels or variables.
+    pub(super) fn weight(self, value: &dyn Value) -> usize {
+        let mut bytes = self.name.len() + 4;
+        for_each_piece(value, |piece| bytes += piece.len());
+        bytes
+    }
+
+    fn contradiction(self, text: &str) -> Contradiction {
+        Contradiction { field: self.field, kind: self.kind, name: self.name, text: text.to_owned() }
+    }
+}
+
+fn is_spelled(value: &dyn Value, text: &str) -> bool {
+    let mut rest = Some(text);
+    for_each_piece(value, |piece| rest = rest.and_then(|rest| rest.strip_prefix(piece)));
+    rest == Some("")
+}
+
+/// Formats a value without allocating, because each launch does so several times.
+fn for_each_piece(value: &dyn Value, visit: impl FnMut(&str)) {
+    struct Pieces<F>(F);
+
+    impl<F: FnMut(&str)> Write for Pieces<F> {
+        fn write_str(&mut self, piece: &str) -> fmt::Result {
+            self.0(piece);
+            Ok(())
+        }
+    }
+
+    let _ = write!(Pieces(visit), "{value}");
+}

@@ -1,0 +1,201 @@
+//! The old forms of a task's options.
+//!
+//! Reading moves each old form into its option, and writing adds it again. An unusual spelling also stays where it was,
+//! so it travels unchanged. A malformed old form sets no option. It travels on, and fails where the option is used.
+
+use super::form::{Contradiction, Form, Value};
+use crate::{
+    JobDetails, JobStart, Labels, TaskOptions,
+    ipc::{InvalidIpc, PRIVATE_IPC, PrivateIpc},
+    limits::{InvalidLimits, LIMITS, ResourceLimits},
+    metering::{self, EXCLUSIVE_CORES, REPORT_USAGE},
+    output::{self, InvalidOutputLimit, KEEP_OUTPUT},
+    reported_output::REPORT_OUTPUT,
+    successors::SUCCESSOR_OF,
+    task::{JOB_LABEL, OWNER_LABEL, PATH_LABEL},
+};
+use std::{fmt, str::FromStr};
+
+/// The shell line by which agents of 0.3 recognise [`JobStart::Supervisor`].
+pub const SUPERVISOR_LINE: &str = "exec \"$PROFFER_PROGRAM\" job-supervisor";
+
+/// The start of a shell line by which agents of 0.3 recognise [`JobStart::Redirected`].
+pub const REDIRECTION_COMMENT: &str = "# job-output ";
+
+const OWNER: Form = Form::label("owner", OWNER_LABEL);
+const APP: Form = Form::label("app_id", PATH_LABEL);
+const JOB: Form = Form::label("job_id", JOB_LABEL);
+const SUCCESSOR: Form = Form::label("successor_of", SUCCESSOR_OF);
+const RESOURCE_LIMITS: Form = Form::label("limits", LIMITS);
+const OUTPUT: Form = Form::label("report_output", REPORT_OUTPUT);
+const NUMBER: Form = Form::label("job_details.number", "job_number");
+const INDEX: Form = Form::label("job_details.index", "job_index");
+const PARTITION: Form = Form::label("job_details.partition", "job_partition");
+const ACCOUNT: Form = Form::label("job_details.account", "job_account");
+const QOS: Form = Form::label("job_details.qos", "job_qos");
+const CORES: Form = Form::variable("exclusive_cores", EXCLUSIVE_CORES);
+const USAGE: Form = Form::variable("report_usage", REPORT_USAGE);
+const IPC: Form = Form::variable("private_ipc", PRIVATE_IPC);
+const KEPT_OUTPUT: Form = Form::variable("keep_output_mib", KEEP_OUTPUT);
+
+/// Takes the options out of a task's labels and variables.
+pub fn take(labels: &mut Labels, variables: &mut Labels) -> TaskOptions {
+    // Without fields, there is nothing to contradict.
+    merge(TaskOptions::default(), labels, variables).unwrap_or_default()
+}
+
+/// Like [`take`], for a task that also has fields.
+///
+/// # Errors
+/// A field is set, and its old form has another value.
+pub fn merge(fields: TaskOptions, labels: &mut Labels, variables: &mut Labels) -> Result<TaskOptions, Contradiction> {
+    let job_id = JOB.read(fields.job_id, labels)?;
+    let limits = Some(fields.limits).filter(|limits| !limits.is_empty());
+    Ok(TaskOptions {
+        owner: OWNER.read(fields.owner, labels)?,
+        app_id: APP.read(fields.app_id, labels)?,
+        job_id,
+        // These labels have no prefix, so other tasks may use them freely.
+        job_details: if job_id.is_some() { merge_details(fields.job_details, labels)? } else { None },
+        successor_of: SUCCESSOR.read(fields.successor_of, labels)?,
+        limits: RESOURCE_LIMITS.read(limits, labels)?.unwrap_or_default(),
+        report_output: OUTPUT.read(fields.report_output.then_some(On), labels)?.is_some(),
+        report_usage: USAGE.read(fields.report_usage.then_some(On), variables)?.is_some(),
+        exclusive_cores: CORES.read(fields.exclusive_cores.then_some(On), variables)?.is_some(),
+        private_ipc: IPC.read(fields.private_ipc, variables)?,
+        keep_output_mib: KEPT_OUTPUT.read(fields.keep_output_mib.map(Mebibytes), variables)?.map(|kept| kept.0),
+        ..fields
+    })
+}
+
+fn merge_details(
+    fields: Option<Box<JobDetails>>,
+    labels: &mut Labels,
+) -> Result<Option<Box<JobDetails>>, Contradiction> {
+    let fields = fields.map_or_else(JobDetails::default, |fields| *fields);
+    let details = JobDetails {
+        number: NUMBER.read(fields.number, labels)?,
+        index: INDEX.read(fields.index, labels)?,
+        partition: PARTITION.read(fields.partition, labels)?,
+        account: ACCOUNT.read(fields.account, labels)?,
+        qos: QOS.read(fields.qos, labels)?,
+    };
+    Ok(details.unless_empty())
+}
+
+/// Recognises the shell line of a job whose scheduler, master or agent lacks the field.
+#[must_use]
+pub fn job_start(line: &str) -> Option<JobStart> {
+    if line == SUPERVISOR_LINE {
+        return Some(JobStart::Supervisor);
+    }
+    line.starts_with(REDIRECTION_COMMENT).then_some(JobStart::Redirected)
+}
+
+/// Adds the labels that are old forms of these options.
+pub fn add_labels(options: &TaskOptions, labels: &mut Labels) {
+    for_each_label(options, &mut |form, value| form.write(value, labels));
+}
+
+/// Adds the variables that are old forms of these options. They replace inherited ones with other values.
+pub fn add_variables(options: &TaskOptions, variables: &mut Labels) {
+    for_each_variable(options, &mut |form, value| form.write(value, variables));
+}
+
+/// The weight of the old forms of these options.
+#[must_use]
+pub fn weight(options: &TaskOptions) -> usize {
+    let mut bytes = 0;
+    for_each_label(options, &mut |form, value| bytes += form.weight(value));
+    for_each_variable(options, &mut |form, value| bytes += form.weight(value));
+    bytes
+}
+
+type Visitor<'a> = &'a mut dyn FnMut(Form, &dyn Value);
+
+fn for_each_label(options: &TaskOptions, visitor: Visitor<'_>) {
+    visit(OWNER, options.owner.as_ref(), visitor);
+    visit(APP, options.app_id.as_ref(), visitor);
+    visit(JOB, options.job_id.as_ref(), visitor);
+    visit(SUCCESSOR, options.successor_of.as_ref(), visitor);
+    visit(RESOURCE_LIMITS, (!options.limits.is_empty()).then_some(&options.limits), visitor);
+    visit(OUTPUT, options.report_output.then_some(&On), visitor);
+    let Some(details) = &options.job_details else { return };
+    visit(NUMBER, details.number.as_ref(), visitor);
+    visit(INDEX, details.index.as_ref(), visitor);
+    visit(PARTITION, details.partition.as_ref(), visitor);
+    visit(ACCOUNT, details.account.as_ref(), visitor);
+    visit(QOS, details.qos.as_ref(), visitor);
+}
+
+fn for_each_variable(options: &TaskOptions, visitor: Visitor<'_>) {
+    visit(CORES, options.exclusive_cores.then_some(&On), visitor);
+    visit(USAGE, options.report_usage.then_some(&On), visitor);
+    visit(IPC, options.private_ipc.as_ref(), visitor);
+    visit(KEPT_OUTPUT, options.keep_output_mib.map(Mebibytes).as_ref(), visitor);
+}
+
+fn visit(form: Form, value: Option<&impl Value>, visitor: Visitor<'_>) {
+    if let Some(value) = value {
+        visitor(form, value);
+    }
+}
+
+/// Reads the old form of the limits.
+///
+/// # Errors
+/// It is malformed.
+pub fn limits(labels: &Labels) -> Result<ResourceLimits, InvalidLimits> {
+    labels.get(LIMITS).map_or(Ok(ResourceLimits::default()), |text| text.parse())
+}
+
+/// Reads the old form of the private IPC namespace.
+///
+/// # Errors
+/// It is malformed.
+pub fn private_ipc(variables: &Labels) -> Result<Option<PrivateIpc>, InvalidIpc> {
+    variables.get(PRIVATE_IPC).map(|text| text.parse()).transpose()
+}
+
+/// Reads the old form of the limit on kept output.
+///
+/// # Errors
+/// It is malformed.
+pub fn keep_output_mib(variables: &Labels) -> Result<Option<u32>, InvalidOutputLimit> {
+    variables.get(KEEP_OUTPUT).map(|text| output::parse_limit(text)).transpose()
+}
+
+/// A switch that is on. One that is off needs no old form.
+#[derive(PartialEq)]
+struct On;
+
+impl FromStr for On {
+    type Err = ();
+
+    fn from_str(text: &str) -> Result<Self, ()> {
+        metering::is_on(text).then_some(Self).ok_or(())
+    }
+}
+
+impl fmt::Display for On {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("1")
+    }
+}
+
+#[derive(PartialEq)]
+struct Mebibytes(u32);
+
+impl FromStr for Mebibytes {
+    type Err = InvalidOutputLimit;
+
+    fn from_str(text: &str) -> Result<Self, InvalidOutputLimit> {
+        output::parse_limit(text).map(Self)
+    }
+}
+
+impl fmt::Display for Mebibytes {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}

@@ -1,0 +1,72 @@
+//! The optional features of a task. A new feature gets a field here.
+
+use crate::{ipc::PrivateIpc, limits::ResourceLimits};
+
+/// The optional features of a task. `TaskInfo` in `proto/v1/types.proto` describes each in full.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct TaskOptions {
+    /// The user for whom the framework runs the task.
+    pub owner: Option<String>,
+    /// The id of the task's app or pod.
+    pub app_id: Option<String>,
+    /// The number of the task's batch job.
+    pub job_id: Option<u64>,
+    /// What prologs and epilogs learn about that job.
+    pub job_details: Option<Box<JobDetails>>,
+    /// How the agent may start that job without a shell.
+    pub job_start: Option<JobStart>,
+    /// The id of the first task of its chain. The master checks that there is such a task.
+    pub successor_of: Option<String>,
+    /// How much the task may use above its resources.
+    pub limits: ResourceLimits,
+    /// Whether the terminal update carries a small output.
+    pub report_output: bool,
+    /// Whether the terminal update carries the CPU time and peak memory.
+    pub report_usage: bool,
+    /// Whether the task gets one exclusive core per cpu.
+    pub exclusive_cores: bool,
+    /// The task's own IPC namespace.
+    pub private_ipc: Option<PrivateIpc>,
+    /// How many MiB the agent keeps of each of stdout and stderr.
+    pub keep_output_mib: Option<u32>,
+}
+
+/// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct JobDetails {
+    /// The number of the array element, if it differs from the job's.
+    pub number: Option<u64>,
+    /// The index of the array element.
+    pub index: Option<u64>,
+    /// The job's partition.
+    pub partition: Option<String>,
+    /// The job's account.
+    pub account: Option<String>,
+    /// The job's quality of service.
+    pub qos: Option<String>,
+}
+
+/// A kind of shell line of the batch framework. The agent's launcher can do the same work in a fork of itself.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum JobStart {
+    /// The line executes the supervisor of a job that follows Slurm's conventions.
+    Supervisor,
+    /// The line runs a command with output files, and begins with a comment that describes them.
+    Redirected,
+}
+
+impl TaskOptions {
+    /// Only the options that say whose the task is.
+    #[must_use]
+    pub fn ownership(&self) -> Self {
+        Self { owner: self.owner.clone(), app_id: self.app_id.clone(), job_id: self.job_id, ..Self::default() }
+    }
+}
+
+impl JobDetails {
+    /// The value for [`TaskOptions::job_details`].
+    #[must_use]
+    pub fn unless_empty(self) -> Option<Box<Self>> {
+        (self != Self::default()).then(|| Box::new(self))
+    }
+}
