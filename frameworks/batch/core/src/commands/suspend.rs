@@ -22,9 +22,6 @@ impl Batch {
             Some((ElementId { job: job.id, index }, Element::clone(element)))
         });
         let (changed, others): (Vec<_>, Vec<_>) = running.partition(|(_, element)| element.is_suspended() != suspends);
-        if let Some(why) = changed.iter().find_map(|(_, element)| self.outdated_agent(element)) {
-            return Err(Refused::Conflict(why));
-        }
         if changed.is_empty() {
             let why = match (suspends, others.is_empty()) {
                 _ if job.is_over() => "Job has already finished",

@@ -177,8 +177,6 @@ impl Batch {
             || ((renames || update.resources.is_some()) && job.tally.active > 0)
         {
             Some("Job is no longer pending execution".to_owned())
-        } else if update.time_limit_seconds.is_some() || update.add_seconds.is_some() {
-            job.active().find_map(|element| self.outdated_agent(element))
         } else {
             None
         }

@@ -12,12 +12,6 @@ use std::{
     collections::{BTreeMap, BTreeSet},
 };
 
-/// Agents of this version cannot supervise jobs that follow Slurm's conventions.
-const VERSION_WITHOUT_SUPERVISOR: &str = "0.1.0";
-
-/// Agents of these versions cannot download long scripts.
-const VERSIONS_WITHOUT_DOWNLOAD: [&str; 2] = ["0.1.0", "0.2.0"];
-
 /// MiB per cpu for [`Memory::Share`] and [`Memory::All`] while a master of an earlier release hides the agents' sizes.
 const MEM_PER_CPU_UNKNOWN: u64 = 512;
 
@@ -46,7 +40,6 @@ pub(crate) struct Demand<'a> {
     pub(crate) needs_port: bool,
     pub(crate) constraints: &'a [NodeConstraint],
     required_hosts: Option<&'a BTreeSet<String>>,
-    has_long_script: bool,
     tasks_by_host: Option<&'a BTreeMap<String, u32>>,
     /// Conditions of which all its agents must meet the same one.
     matching: &'a [NodeConstraint],
@@ -65,7 +58,6 @@ pub(crate) struct Shape {
     slurm: Option<(Memory, u32, Option<u32>)>,
     gpu_spread: Option<GpuSpread>,
     required_hosts: BTreeSet<String>,
-    has_long_script: bool,
     tasks_by_host: BTreeMap<String, u32>,
     matching: Vec<NodeConstraint>,
     counted: Vec<(NodeConstraint, u32)>,
@@ -90,7 +82,6 @@ impl Shape {
             tasks_by_host: spec.slurm.as_ref().map(|slurm| slurm.tasks_by_host.clone()).unwrap_or_default(),
             matching: spec.slurm.as_ref().map(|slurm| slurm.matching.clone()).unwrap_or_default(),
             counted: spec.slurm.as_ref().map(|slurm| slurm.counted.clone()).unwrap_or_default(),
-            has_long_script: spec.long_script().is_some(),
         }
     }
 }
@@ -123,7 +114,6 @@ impl<'a> Demand<'a> {
             tasks_by_host: spec.slurm.as_ref().map(|slurm| &slurm.tasks_by_host).filter(|counts| !counts.is_empty()),
             matching: spec.slurm.as_ref().map(|slurm| slurm.matching.as_slice()).unwrap_or_default(),
             counted: spec.slurm.as_ref().map(|slurm| slurm.counted.as_slice()).unwrap_or_default(),
-            has_long_script: spec.long_script().is_some(),
         }
     }
 
@@ -131,11 +121,7 @@ impl<'a> Demand<'a> {
     pub(crate) fn fits(&self, room: &NodeResources<'_>) -> u32 {
         let is_admitted = self.constraints.iter().all(|constraint| constraint.admits(room.info));
         let (each, fixed) = self.parts_on(room.info);
-        if !is_admitted
-            || self.needs_upgrade(room.info)
-            || (self.exclusive && !room.is_whole)
-            || !fixed.fits_in(room.free)
-        {
+        if !is_admitted || (self.exclusive && !room.is_whole) || !fixed.fits_in(room.free) {
             return 0;
         }
         let left = room.free.minus(&fixed);
@@ -149,12 +135,6 @@ impl<'a> Demand<'a> {
         let most = self.nodes_max.or(self.nodes).unwrap_or(u32::MAX).min(self.tasks).min(agents);
         let may_widen = !self.spreads_gpus && most > self.nodes.unwrap_or(1);
         Self { nodes: if may_widen { Some(most) } else { self.nodes }, ..self.clone() }
-    }
-
-    /// Whether the agent is too old for this job.
-    pub(crate) fn needs_upgrade(&self, agent: &AgentInfo) -> bool {
-        (self.memory.is_some() && agent.version == VERSION_WITHOUT_SUPERVISOR)
-            || (self.has_long_script && VERSIONS_WITHOUT_DOWNLOAD.contains(&agent.version.as_str()))
     }
 
     /// What each task needs on an agent, and what all of them need once.

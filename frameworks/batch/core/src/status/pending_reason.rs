@@ -184,10 +184,8 @@ impl Job {
         let cpu = if cpus.milli() == 1000 { "cpu" } else { "cpus" };
         let gpu = if gpus.milli() == 1000 { "GPU" } else { "GPUs" };
         let suitable = fits.iter().filter(|(_, count)| *count > 0).count();
-        let old = agents.clone().filter(|info| demand.needs_upgrade(info)).count();
-        let upgrade = if old > 0 { format!("{old} must be upgraded to run this job, ") } else { String::new() };
         Some(format!(
-            "{}: {suitable} of {} can run one of its tasks, {upgrade}and none has more than {cpus} {cpu}, {mem} MiB or \
+            "{}: {suitable} of {} can run one of its tasks, and none has more than {cpus} {cpu}, {mem} MiB or \
              {gpus} {gpu}, so it will never start",
             needs(self),
             wording::count(fits.len() as u64, "agent")

@@ -11,9 +11,6 @@ pub(super) const REPEAT_EVERY: Duration = Duration::from_secs(10);
 /// The agents' usual time between SIGTERM and SIGKILL.
 pub(crate) const KILL_GRACE_SECONDS: u64 = 5;
 
-/// The executors of these versions ignore the messages.
-const VERSIONS_WITHOUT_CONTROL: [&str; 2] = ["0.1.0", "0.2.0"];
-
 impl Preempted {
     const fn signal(&self) -> PreemptionSignal {
         PreemptionSignal { signal: self.signal, grace_seconds: self.grace_seconds }
@@ -62,12 +59,5 @@ impl Batch {
             }
             None => KillPolicy::default(),
         }
-    }
-
-    /// Why the tasks of an element cannot be changed while they run.
-    pub(crate) fn outdated_agent(&self, element: &Element) -> Option<String> {
-        let mut agents = element.ranks.iter().filter_map(|rank| self.known.get(&AgentId::new(&rank.agent).ok()?));
-        let old = agents.find(|agent| VERSIONS_WITHOUT_CONTROL.contains(&agent.version.as_str()))?;
-        Some(format!("agent {} has version {}, which cannot change running jobs", old.hostname, old.version))
     }
 }

@@ -75,9 +75,6 @@ impl Cluster {
             return Some(format!("It needs an agent with {constraints:.200}. {whole} has {all}, and none matches."));
         }
         let like = if constraints.is_empty() { String::new() } else { format!(" with {constraints:.200}") };
-        if admitted.iter().all(|agent| demand.needs_upgrade(agent)) {
-            return Some(format!("Every agent{like} needs an upgrade to run this job."));
-        }
         let least = job.spec.least_resources().quantities();
         let most = |name| admitted.iter().map(|agent| agent.resources.scalar(name)).max().unwrap_or_default();
         if let Some((name, needed)) = least.iter().find(|(name, needed)| *needed > most(name)) {
