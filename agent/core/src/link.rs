@@ -9,6 +9,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, ClusterId, Epoch, TASK_FORMAT, TaskKey,
+    capabilities::Capabilities,
     link::{AgentExecutor, AgentTask, FromAgent, REGISTRATION_PING, RefusedReason, Registration, ToAgent},
     task::ExecutorInfo,
 };
@@ -101,6 +102,7 @@ impl Agent {
             }
             ToAgent::ShutdownFramework(framework) => self.on_shutdown_framework(&framework, FrameworkState::ShutDown),
             ToAgent::Message(message) => self.on_message_for_executor(message),
+            ToAgent::ControlTask(framework, control) => self.on_control_task(&framework, control),
             ToAgent::WipeVolumes(volumes) => self.on_wipe(volumes),
         }
     }
@@ -242,6 +244,7 @@ impl Agent {
             tasks,
             executors,
             task_format: TASK_FORMAT,
+            capabilities: Capabilities::AGENT,
         };
         self.send_to_master(written, FromAgent::Register(Box::new(registration)));
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {

@@ -84,6 +84,7 @@ mod tests {
             tasks: (0..tasks).map(task).collect(),
             executors: Vec::new(),
             task_format: 0,
+            capabilities: Default::default(),
         }))
     }
 

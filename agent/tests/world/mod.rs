@@ -220,6 +220,7 @@ impl Executor {
             task_ids: has.iter().map(|task| (*task).to_owned()).collect(),
             unacknowledged: Vec::new(),
             pid: 1,
+            capabilities: Vec::new(),
         };
         calls.send(ExecutorCall { call: Some(executor_call::Call::Subscribe(subscribe)) }).await.unwrap();
         let mut client = ExecutorServiceClient::new(channel);

@@ -77,9 +77,7 @@ impl Shell for BatchShell {
             Body::Accept { acceptances, all_or_nothing } => context.accept_typed(acceptances, all_or_nothing),
             Body::Decline(offers, refuse) => context.decline_for(offers, refuse),
             Body::Kill(tasks, policy) => context.kill_all(tasks, policy),
-            Body::Control(agent, control) => {
-                context.send_message(agent, proto_types::ExecutorId::built_in(), control.to_string().into_bytes());
-            }
+            Body::Control(agent, control) => context.control_task(agent, control),
             Body::Acknowledge(status) => context.acknowledge(&status),
             Body::Suppress => context.suppress(),
             Body::Revive => context.revive(),

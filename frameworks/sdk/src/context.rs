@@ -4,6 +4,7 @@ use crate::{Acceptance, Handle, TaskInfo, timers::Timers};
 use framework_core::{Question, Ticket, UserCall};
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, Offer, OfferId, Role, TaskId, TaskStatus,
+    control::TaskControl,
     offer::REFUSE_DEFAULT,
     reconcile::Query,
     scheduling::{self, Wants},
@@ -118,6 +119,12 @@ impl Context<'_> {
     pub fn send_message(&mut self, agent: AgentId, executor: ExecutorId, data: Vec<u8>) {
         // Nobody waits for the answer.
         self.calls.push(UserCall::Ask { ticket: Ticket(0), question: Question::Message { agent, executor, data } });
+    }
+
+    /// Changes a running task. It is for the built-in frameworks, and may change in any release.
+    #[doc(hidden)]
+    pub fn control_task(&mut self, agent: AgentId, control: TaskControl) {
+        self.calls.push(UserCall::Ask { ticket: Ticket(0), question: Question::ControlTask { agent, control } });
     }
 
     /// Replaces the framework's description and the offers that it wants.

@@ -61,7 +61,11 @@ impl Item for LinkMessage {
             Self::Control(ToAgent::Message(message)) => message.data.len(),
             Self::Control(ToAgent::WipeVolumes(volumes)) => volumes.len() * BASE,
             Self::Control(
-                ToAgent::Registered { .. } | ToAgent::Refused { .. } | ToAgent::Ping(_) | ToAgent::ShutdownFramework(_),
+                ToAgent::Registered { .. }
+                | ToAgent::Refused { .. }
+                | ToAgent::Ping(_)
+                | ToAgent::ControlTask(..)
+                | ToAgent::ShutdownFramework(_),
             )
             | Self::OpenData(_) => BASE,
         }

@@ -1,10 +1,10 @@
 //! Converts the messages between an agent and an executor.
 
 use super::{
-    Invalid, MESSAGE_BYTES_MAX,
+    Invalid, MESSAGE_BYTES_MAX, capabilities,
     field_path::{FieldPath, list, required},
     readable,
-    task::{required_task, status::required_status},
+    task::{control::task_control, required_task, status::required_status},
     text::{self, executor_id, filled, framework_id, id, ids, kill_policy, message_data, millis, texts, to_millis},
 };
 use crate::v1::{self, executor_call::Call as WireCall, executor_event::Event as WireEvent};
@@ -39,6 +39,7 @@ fn subscription(wire: v1::ExecutorSubscribe, at: &FieldPath<'_>) -> Result<Subsc
         tasks: ids(wire.task_ids, &at.field("task_ids"))?,
         unacknowledged: list(wire.unacknowledged, &at.field("unacknowledged"), numbered)?,
         pid: wire.pid,
+        capabilities: capabilities::from_wire(&wire.capabilities),
     })
 }
 
@@ -84,6 +85,7 @@ fn to_executor(wire: v1::ExecutorEvent, at: &FieldPath<'_>) -> Result<ToExecutor
             ToExecutor::Acknowledged(list(wire.acknowledgements, &at.field("acknowledgements"), acknowledgement)?)
         }
         WireEvent::Message(data) => ToExecutor::Message(message_data(data, &at.field("message"))?),
+        WireEvent::Control(wire) => ToExecutor::ControlTask(task_control(wire, &at.field("control"))?),
         WireEvent::Shutdown(wire) if wire.framework_removed => ToExecutor::FrameworkRemoved,
         WireEvent::Shutdown(wire) => ToExecutor::Shutdown { grace: wire.grace_ms.map(millis) },
     })
@@ -129,6 +131,7 @@ impl From<Subscription> for v1::ExecutorSubscribe {
             task_ids: texts(subscription.tasks),
             unacknowledged: subscription.unacknowledged.into_iter().map(Into::into).collect(),
             pid: subscription.pid,
+            capabilities: capabilities::to_wire(subscription.capabilities),
         }
     }
 }
@@ -163,6 +166,7 @@ impl From<ToExecutor> for v1::ExecutorEvent {
                 WireEvent::Acknowledged(v1::ExecutorAcknowledged { acknowledgements })
             }
             ToExecutor::Message(data) => WireEvent::Message(data),
+            ToExecutor::ControlTask(control) => WireEvent::Control(control.into()),
             ToExecutor::Shutdown { grace } => {
                 WireEvent::Shutdown(v1::ExecutorShutdown { grace_ms: grace.map(to_millis), framework_removed: false })
             }

@@ -3,11 +3,13 @@
 use super::{
     Invalid,
     agent::own_agent_info,
+    capabilities,
     field_path::{FieldPath, list, required},
     files::open_data,
     readable,
     resources::{bag, resources_to_wire},
     task::{
+        control::task_control,
         known_executor, launch, required_task,
         status::{from_agent, required_status},
     },
@@ -104,6 +106,7 @@ fn registration(wire: v1::Register, at: &FieldPath<'_>) -> Result<Registration, 
         tasks: list(wire.tasks, &at.field("tasks"), agent_task)?,
         executors: list(wire.executors, &at.field("executors"), agent_executor)?,
         task_format: wire.task_format,
+        capabilities: capabilities::from_wire(&wire.capabilities),
     })
 }
 
@@ -198,6 +201,7 @@ fn from_master_message(wire: v1::MasterMessage, at: &FieldPath<'_>) -> Result<(E
         WireFromMaster::ExecutorMessage(wire) => {
             ToAgent::Message(executor_message(wire, &at.field("executor_message"))?)
         }
+        WireFromMaster::Control(wire) => agent_control(wire, &at.field("control"))?,
         WireFromMaster::WipeVolumes(wire) => {
             ToAgent::WipeVolumes(ids(wire.volume_ids, &at.field("wipe_volumes").field("volume_ids"))?)
         }
@@ -207,6 +211,11 @@ fn from_master_message(wire: v1::MasterMessage, at: &FieldPath<'_>) -> Result<(E
         }
     };
     Ok((epoch, FromMaster::Control(control)))
+}
+
+fn agent_control(wire: v1::AgentTaskControl, at: &FieldPath<'_>) -> Result<ToAgent, Invalid> {
+    let control = task_control(required(wire.control, &at.field("control"))?, &at.field("control"))?;
+    Ok(ToAgent::ControlTask(framework_id(&wire.framework_id, at)?, control))
 }
 
 fn agent_launch(wire: v1::AgentLaunch, at: &FieldPath<'_>) -> Result<AgentLaunch, Invalid> {
@@ -271,6 +280,7 @@ impl From<Registration> for v1::Register {
             tasks: registration.tasks.into_iter().map(Into::into).collect(),
             executors: registration.executors.into_iter().map(Into::into).collect(),
             task_format: registration.task_format,
+            capabilities: capabilities::to_wire(registration.capabilities),
         }
     }
 }
@@ -369,6 +379,10 @@ impl From<(Epoch, ToAgent)> for v1::MasterMessage {
                 WireFromMaster::ShutdownFramework(v1::ShutdownFramework { framework_id: framework.to_string() })
             }
             ToAgent::Message(message) => WireFromMaster::ExecutorMessage(message.into()),
+            ToAgent::ControlTask(framework, control) => WireFromMaster::Control(v1::AgentTaskControl {
+                framework_id: framework.to_string(),
+                control: Some(control.into()),
+            }),
             ToAgent::WipeVolumes(volumes) => {
                 WireFromMaster::WipeVolumes(v1::AgentVolumes { volume_ids: texts(volumes) })
             }

@@ -5,6 +5,7 @@
 //! moved; what the domain shares behind an `Arc` is written from a reference.
 
 mod agent;
+mod capabilities;
 pub mod executor_messages;
 mod field_path;
 pub mod files;

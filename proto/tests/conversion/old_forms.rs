@@ -257,3 +257,16 @@ fn either_form_of_a_node_failure_is_read_and_both_are_written() {
         assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(wire).unwrap()), status(&label, "no disk"));
     }
 }
+
+#[test]
+fn a_scheduler_sends_a_control_in_both_forms() {
+    use proffer_proto::convert::scheduling::Request;
+    use proto_types::{SessionId, old_forms::parse_control, scheduling::Call};
+    let text = b"control t 2 limit=60 preempt=10,5 suspended";
+    let call = Call::ControlTask { agent: "a".parse().unwrap(), control: parse_control(text).unwrap() };
+    let Request::SendMessage(wire) = Request::from((SessionId::new("s").unwrap(), call)) else {
+        panic!("it is a message")
+    };
+    assert_eq!((wire.executor_id.as_str(), wire.data.as_slice()), ("built-in", text.as_slice()));
+    assert_eq!(wire.control.unwrap().time_limit_seconds, Some(60));
+}

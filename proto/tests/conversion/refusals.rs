@@ -411,7 +411,14 @@ fn other_calls() {
         agent_id: "a".to_owned(),
         executor_id: "e".to_owned(),
         data: vec![0; 512 * 1024 + 1],
+        control: None,
     };
+    let control =
+        v1::TaskControl { task_id: "t".to_owned(), preemption: Some(Default::default()), ..Default::default() };
+    let custom = v1::SendMessageRequest { control: Some(control), ..message.clone() };
+    let built_in = v1::SendMessageRequest { executor_id: "built-in".to_owned(), ..custom.clone() };
+    refuses(<(SessionId, Call)>::try_from(custom), "control", "only for the executor");
+    refuses(<(SessionId, Call)>::try_from(built_in), "control.preemption.signal", "0 is not a signal");
     refuses(<(SessionId, Call)>::try_from(message), "data", "524289 bytes, at most 524288");
     let shape = v1::TaskShape { resources: vec![ports(3, 2)], role: String::new() };
     let explain =

@@ -23,8 +23,8 @@ pub mod wording;
 pub use agents::{agent, attributes, drain};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, offer, verdict};
-pub use protocol::{executor_messages, files, link, reconcile, scheduling, weight};
-pub use tasks::{container, health, ipc, limits, metering, output, reported_output, status, successors, task};
+pub use protocol::{capabilities, executor_messages, files, link, reconcile, scheduling, weight};
+pub use tasks::{container, control, health, ipc, limits, metering, output, reported_output, status, successors, task};
 
 pub use agent::AgentInfo;
 pub use agents::{

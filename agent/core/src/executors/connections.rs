@@ -6,6 +6,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey,
+    capabilities::Capabilities,
     executor_messages::{FromExecutor, Subscription, ToExecutor},
     link::{ExecutorMessage, FromAgent},
 };
@@ -54,7 +55,7 @@ impl Agent {
     }
 
     fn on_subscribe(&mut self, connection: ConnectionId, subscription: Subscription) {
-        let Subscription { framework, executor: id, token, tasks, unacknowledged, pid } = subscription;
+        let Subscription { framework, executor: id, token, tasks, unacknowledged, pid, capabilities } = subscription;
         let Some(executor) = self.frameworks.executor(&framework, &id) else {
             self.send_to_executor(None, connection, ToExecutor::Shutdown { grace: None });
             self.close_executor(connection, ExecutorCloseReason::Unknown);
@@ -68,7 +69,7 @@ impl Agent {
             self.connections.remove(&old);
             self.close_executor(old, ExecutorCloseReason::Replaced);
         }
-        self.bind(connection, &framework, &id, pid);
+        self.bind(connection, &framework, &id, pid, capabilities);
         self.send_subscribed(connection);
         if !unacknowledged.is_empty() {
             self.on_updates(connection, &framework, &id, unacknowledged);
@@ -77,11 +78,19 @@ impl Agent {
         self.resume_executor(&framework, &id);
     }
 
-    fn bind(&mut self, connection: ConnectionId, framework: &FrameworkId, id: &ExecutorId, pid: u32) {
+    fn bind(
+        &mut self,
+        connection: ConnectionId,
+        framework: &FrameworkId,
+        id: &ExecutorId,
+        pid: u32,
+        capabilities: Capabilities,
+    ) {
         self.connections.insert(connection, (framework.clone(), id.clone()));
         let now = self.now.monotonic;
         let Some(executor) = self.frameworks.change_executor(framework, id) else { return };
         executor.pid = pid;
+        executor.capabilities = capabilities;
         executor.connected_at = Some(now);
         if let Phase::ShuttingDown(_) = executor.phase {
             executor.phase = Phase::ShuttingDown(Some(connection));

@@ -6,6 +6,7 @@ mod lifecycle;
 use crate::{ConnectionId, effect::ExecutorView, journal::fact::ExecutorStart, timers::TimerKey};
 use proto_types::{
     ExecutorId, GpuDevice, Role, TaskId,
+    capabilities::Capabilities,
     retry::Backoff,
     status::Reason,
     task::{Command, ExecutorInfo},
@@ -42,6 +43,7 @@ pub(crate) struct Executor {
     /// Starts in a row that came to nothing.
     pub(crate) restarts: u32,
     pub(crate) pid: u32,
+    pub(crate) capabilities: Capabilities,
     /// Why its process is being killed, for the reports on its tasks.
     pub(crate) fault: Option<(Reason, String)>,
     /// How its process ended, while what it said last is still on its way.
@@ -62,6 +64,7 @@ impl Executor {
             tasks: BTreeSet::new(),
             restarts: 0,
             pid: 0,
+            capabilities: Capabilities::default(),
             fault: None,
             exited: None,
             connected_at: None,

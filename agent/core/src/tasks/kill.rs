@@ -8,8 +8,8 @@ use crate::{
     timers::Timer,
 };
 use proto_types::{
-    FrameworkId, KillPolicy, TaskId, TaskKey, TaskState, executor_messages::ToExecutor, link::ExecutorMessage,
-    status::Reason,
+    ExecutorId, FrameworkId, KillPolicy, TaskId, TaskKey, TaskState, capabilities::Capability, control::TaskControl,
+    executor_messages::ToExecutor, link::ExecutorMessage, old_forms, status::Reason,
 };
 use std::{collections::BTreeMap, time::Duration};
 
@@ -131,6 +131,18 @@ impl Agent {
         for (policy, tasks) in kills {
             self.send_to_executor(None, connection, ToExecutor::Kill { tasks, policy });
         }
+    }
+
+    /// An executor outlives an upgrade of its agent, so it may only know the text form.
+    pub(crate) fn on_control_task(&mut self, framework: &FrameworkId, control: TaskControl) {
+        let Some(executor) = self.frameworks.executor(framework, &ExecutorId::built_in()) else { return };
+        let Some(connection) = executor.connection() else { return };
+        let message = if executor.capabilities.contains(Capability::TaskControl) {
+            ToExecutor::ControlTask(control)
+        } else {
+            ToExecutor::Message(old_forms::control_text(&control).into_bytes())
+        };
+        self.send_to_executor(None, connection, message);
     }
 
     pub(crate) fn on_message_for_executor(&mut self, message: ExecutorMessage) {

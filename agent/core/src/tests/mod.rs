@@ -1,5 +1,6 @@
 //! Tests of the whole core.
 
+mod controls;
 mod cores;
 mod executors;
 mod gpus;

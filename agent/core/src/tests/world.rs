@@ -8,6 +8,7 @@ use crate::{
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Labels, Now, Resources, Role, TaskId,
     TaskInfo, TaskKey, TaskState, TaskStatus,
+    capabilities::Capabilities,
     executor_messages::{FromExecutor, NumberedStatus, Subscription, ToExecutor},
     link::{AgentLaunch, FromAgent, ToAgent},
     status::{Reason, Source},
@@ -21,6 +22,7 @@ pub(crate) struct World {
     pub(crate) config: Config,
     pub(crate) now: Now,
     pub(crate) epoch: u64,
+    pub(crate) executor_capabilities: Capabilities,
     pub(crate) journal: Vec<Fact>,
     /// What was done since it was last asked for.
     done: Vec<String>,
@@ -120,6 +122,7 @@ impl World {
             config,
             now,
             epoch: 1,
+            executor_capabilities: Capabilities::EXECUTOR,
             journal: Vec::new(),
             done: Vec::new(),
             tokens: Vec::new(),
@@ -250,6 +253,7 @@ impl World {
             tasks: has.iter().map(|task| id(task)).collect(),
             unacknowledged,
             pid: 42,
+            capabilities: self.executor_capabilities,
         };
         self.give(Input::FromExecutor { connection, message: FromExecutor::Subscribe(subscription) });
         connection
@@ -449,6 +453,7 @@ fn executor_line(message: &ToExecutor) -> String {
             let list = list.iter().map(|(task, number)| format!("{task}:{number}"));
             format!("safe {}", list.collect::<Vec<_>>().join(" "))
         }
+        ToExecutor::ControlTask(control) => format!("control {}", control.task),
         ToExecutor::Message(_) => "message".to_owned(),
         ToExecutor::Shutdown { .. } | ToExecutor::FrameworkRemoved => "shutdown".to_owned(),
     }

@@ -6,26 +6,13 @@ use crate::{
     Effect, Executor,
     task::{KillReason, Phase, Task},
 };
-use proto_types::{KillPolicy, TaskId, time::Monotonic};
-use std::{fmt, str::FromStr, time::Duration};
-
-/// The wanted state of a task. It travels as the text of a framework's message.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct TaskControl {
-    pub task: TaskId,
-    pub number: u32,
-    /// Seconds from its start until it is killed. This replaces the limit of its launch.
-    pub time_limit_seconds: Option<u64>,
-    pub is_suspended: bool,
-    pub preemption: Option<PreemptionSignal>,
-}
-
-/// How a task is told to give up its resources.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct PreemptionSignal {
-    pub signal: i32,
-    pub grace_seconds: u64,
-}
+use proto_types::{
+    TaskId,
+    control::{PreemptionSignal, TaskControl},
+    old_forms,
+    time::Monotonic,
+};
+use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ControlAction {
@@ -34,73 +21,6 @@ pub enum ControlAction {
     Suspend,
     Resume,
     Signal(i32),
-}
-
-/// A message that is no [`TaskControl`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct InvalidControl;
-
-impl TaskControl {
-    /// The file in a task's sandbox with the latest one.
-    pub const FILE: &str = ".proffer-control";
-}
-
-impl PreemptionSignal {
-    pub const TERM: i32 = 15;
-
-    /// The kill that goes with it. After another signal than SIGTERM, the usual kill follows the grace period.
-    #[must_use]
-    pub const fn kill_policy(self) -> KillPolicy {
-        let grace = Some(Duration::from_secs(self.grace_seconds));
-        if self.signal == Self::TERM {
-            KillPolicy { drain: None, grace }
-        } else {
-            KillPolicy { drain: grace, grace: None }
-        }
-    }
-}
-
-impl fmt::Display for TaskControl {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "control {} {}", self.task, self.number)?;
-        if let Some(seconds) = self.time_limit_seconds {
-            write!(f, " limit={seconds}")?;
-        }
-        if let Some(PreemptionSignal { signal, grace_seconds }) = self.preemption {
-            write!(f, " preempt={signal},{grace_seconds}")?;
-        }
-        f.write_str(if self.is_suspended { " suspended" } else { "" })
-    }
-}
-
-impl FromStr for TaskControl {
-    type Err = InvalidControl;
-
-    fn from_str(text: &str) -> Result<Self, InvalidControl> {
-        parse(text).ok_or(InvalidControl)
-    }
-}
-
-fn parse(text: &str) -> Option<TaskControl> {
-    // Longer times could overflow a clock.
-    let seconds = |text: &str| text.parse::<u64>().ok().map(|seconds| seconds.min(u32::MAX.into()));
-    let mut words = text.strip_prefix("control ")?.split(' ');
-    let (task, number) = (TaskId::new(words.next()?).ok()?, words.next()?.parse().ok()?);
-    let mut control = TaskControl { task, number, time_limit_seconds: None, is_suspended: false, preemption: None };
-    for word in words {
-        match word.split_once('=').unwrap_or((word, "")) {
-            ("limit", value) => control.time_limit_seconds = Some(seconds(value)?),
-            ("suspended", _) => control.is_suspended = true,
-            ("preempt", value) => {
-                let (signal, grace) = value.split_once(',')?;
-                control.preemption =
-                    Some(PreemptionSignal { signal: signal.parse().ok()?, grace_seconds: seconds(grace)? });
-            }
-            // A later release may say more.
-            _ => {}
-        }
-    }
-    Some(control)
 }
 
 /// What a task was told, and how much of that is done.
@@ -122,8 +42,14 @@ impl Task {
 }
 
 impl Executor {
+    /// Earlier schedulers, masters and agents send a control as text.
     pub(crate) fn on_message(&mut self, data: &[u8]) {
-        let Some(control) = str::from_utf8(data).ok().and_then(parse) else { return };
+        if let Some(control) = old_forms::parse_control(data) {
+            self.on_control(control);
+        }
+    }
+
+    pub(crate) fn on_control(&mut self, control: TaskControl) {
         let id = control.task.clone();
         let Some(task) = self.tasks.get_mut(&id).filter(|task| !task.has_exited()) else { return };
         if task.control.wanted.as_ref().is_none_or(|known| known.number < control.number) {

@@ -29,6 +29,7 @@ impl Executor {
             }
             ToExecutor::Acknowledged(numbers) => self.on_acknowledged(numbers),
             ToExecutor::Message(data) => self.on_message(&data),
+            ToExecutor::ControlTask(control) => self.on_control(control),
             ToExecutor::Shutdown { grace } => {
                 self.unknown = !self.subscribed;
                 self.on_shutdown(grace);

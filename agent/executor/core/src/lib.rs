@@ -23,7 +23,7 @@ mod task;
 mod tasks;
 mod termination;
 
-pub use control::{ControlAction, InvalidControl, PreemptionSignal, TaskControl};
+pub use control::ControlAction;
 pub use input::{Adoption, Effect, Exit, Input};
 pub use memory::{oom_cause, task_oom_cause};
 pub use scripts::{Script, ScriptError};

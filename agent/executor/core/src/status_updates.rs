@@ -6,6 +6,7 @@ use crate::{
 };
 use proto_types::{
     TaskId, TaskState, TaskStatus,
+    capabilities::Capabilities,
     executor_messages::{FromExecutor, NumberedStatus, Subscription},
     status::Source,
     time::Wall,
@@ -41,6 +42,7 @@ impl Executor {
             tasks: running.map(|(id, _)| id.clone()).collect(),
             unacknowledged: self.tasks.values().flat_map(|task| task.updates.iter().cloned()).collect(),
             pid: self.identity.pid,
+            capabilities: Capabilities::EXECUTOR,
         };
         self.send(FromExecutor::Subscribe(subscription));
     }

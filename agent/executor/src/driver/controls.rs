@@ -1,9 +1,9 @@
 //! Keeps what a framework has changed about its running tasks, and carries it out.
 
 use crate::{docker::tasks::Containers, process::Client};
-use executor_core::{ControlAction, TaskControl};
+use executor_core::ControlAction;
 use nix::sys::signal::Signal;
-use proto_types::TaskId;
+use proto_types::{TaskId, control::TaskControl, old_forms};
 use std::{
     collections::BTreeSet,
     fs::{self, File},
@@ -26,7 +26,7 @@ impl Controls {
     /// Also puts a copy into the sandbox, which is never read back: the task can change it.
     pub(super) fn store(&mut self, control: &TaskControl, sandbox: &Path) {
         self.stored.insert(control.task.clone());
-        let text = control.to_string();
+        let text = old_forms::control_text(control);
         let own = fs::create_dir_all(&self.directory).and_then(|()| replace(&self.path(&control.task), &text));
         if let Err(error) = own.and(replace(&sandbox.join(TaskControl::FILE), &text)) {
             tracing::warn!(%error, task = %control.task, "cannot store the change of a task");

@@ -19,8 +19,9 @@ impl Session {
         self.link.note_activity(self.now);
         let NumberedEvent { number, epoch, event } = event;
         match event {
-            Event::Subscribed { framework, session, cluster, heartbeat_interval, resumed, .. } => {
+            Event::Subscribed { framework, session, cluster, heartbeat_interval, resumed, capabilities, .. } => {
                 self.epoch = epoch;
+                self.master_capabilities = capabilities;
                 self.link.open(stream, heartbeat_interval, self.now);
                 self.keep(&framework, &cluster);
                 self.deliver(SchedulerEvent::Subscribed { framework, resumed });

@@ -2,6 +2,7 @@
 
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId,
+    control::TaskControl,
     reconcile::Query,
     scheduling::{Acceptance, Call, NumberedEvent, Refusal, Reply, Subject, Wants},
     time::Monotonic,
@@ -126,6 +127,8 @@ pub enum Question {
     Explain(Subject),
     /// Sends bytes to an executor, at most once.
     Message { agent: AgentId, executor: ExecutorId, data: Vec<u8> },
+    /// Changes a running task of the built-in executor, at most once.
+    ControlTask { agent: AgentId, control: TaskControl },
     /// Reserves resources on an agent for one of the framework's roles.
     Reserve {
         agent: AgentId,
@@ -147,6 +150,7 @@ impl Question {
         match self.clone() {
             Self::Explain(subject) => Call::Explain(subject),
             Self::Message { agent, executor, data } => Call::SendMessage { agent, executor, data },
+            Self::ControlTask { agent, control } => Call::ControlTask { agent, control },
             Self::Reserve { agent, reservation } => Call::Reserve { agent, reservation },
             Self::Unreserve { agent, reservation } => Call::Unreserve { agent, reservation },
         }

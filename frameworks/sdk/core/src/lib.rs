@@ -35,7 +35,7 @@ pub use packing::{Packing, usable};
 
 use calls::Calls;
 use link::Link;
-use proto_types::{AgentId, Epoch, OfferId, SchedulerEvent, SessionId, time::Monotonic};
+use proto_types::{AgentId, Epoch, OfferId, SchedulerEvent, SessionId, capabilities::Capabilities, time::Monotonic};
 use reconcile::PendingQueries;
 use std::{collections::BTreeMap, time::Duration};
 use tasks::Tasks;
@@ -55,6 +55,7 @@ pub struct Session {
     adopted: bool,
     /// The highest epoch seen; events of lower ones are dropped.
     epoch: Epoch,
+    master_capabilities: Capabilities,
     link: Link,
     subscription: Option<Subscription>,
     offers: BTreeMap<OfferId, AgentId>,
@@ -98,6 +99,7 @@ impl Session {
             adopted: config.framework.id.is_some(),
             config,
             epoch: Epoch::default(),
+            master_capabilities: Capabilities::default(),
             link: Link::default(),
             subscription: None,
             offers: BTreeMap::new(),
@@ -153,6 +155,12 @@ impl Session {
     #[must_use]
     pub fn task_counts(&self) -> (usize, usize) {
         self.tasks.counts()
+    }
+
+    /// The capabilities of the master of the latest subscription.
+    #[must_use]
+    pub fn master_capabilities(&self) -> Capabilities {
+        self.master_capabilities
     }
 
     fn on_start(&mut self) {

@@ -4,6 +4,7 @@ use crate::{CallEnd, CallId, Config, Effect, Input, Moment, Outcome, Session, St
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, Filters, FrameworkId, FrameworkInfo, KillPolicy, Labels, Offer, OfferId,
     Rejection, RejectionKind, Resources, Role, SchedulerEvent, SessionId, TaskId, TaskInfo, TaskState, TaskStatus,
+    capabilities::Capabilities,
     reconcile::{Answer, Query},
     scheduling::{Acceptance, Call, CloseReason, Event, NumberedEvent, Refusal, Reply, Subscribe, Wants},
     status::Source,
@@ -155,6 +156,7 @@ impl World {
             heartbeat_interval: HEARTBEAT,
             resumed,
             version: String::new(),
+            capabilities: Capabilities::MASTER,
         };
         self.raw_event(self.number, event);
     }

@@ -105,6 +105,7 @@ fn user_call(line: &Line) -> UserCall {
         Call::Acknowledge(updates) => UserCall::Acknowledge { task: updates[0].0.clone(), sequence: updates[0].1 },
         Call::Reconcile { queries, .. } => UserCall::Reconcile(queries),
         Call::SendMessage { agent, executor, data } => ask(Question::Message { agent, executor, data }),
+        Call::ControlTask { agent, control } => ask(Question::ControlTask { agent, control }),
         Call::Reserve { agent, reservation } => ask(Question::Reserve { agent, reservation }),
         Call::Unreserve { agent, reservation } => ask(Question::Unreserve { agent, reservation }),
         Call::Explain(subject) => ask(Question::Explain(subject)),

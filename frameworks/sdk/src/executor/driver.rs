@@ -7,6 +7,7 @@ use proffer_proto::{
     v1::{self, executor_service_client::ExecutorServiceClient},
 };
 use proto_types::{
+    capabilities::Capabilities,
     executor_messages::{FromExecutor, Subscription, ToExecutor},
     retry::Backoff,
 };
@@ -109,6 +110,7 @@ impl<E: Executor> Driver<'_, E> {
             tasks: self.updates.active(),
             unacknowledged: self.updates.unacknowledged(),
             pid: std::process::id(),
+            capabilities: Capabilities::default(),
         }
     }
 
@@ -161,6 +163,8 @@ impl<E: Executor> Driver<'_, E> {
                 }
             }
             ToExecutor::Message(data) => self.call_handler(|executor, context| executor.message(context, data)),
+            // Only the built-in executor gets these.
+            ToExecutor::ControlTask(_) => {}
             ToExecutor::Shutdown { grace } => self.call_handler(|executor, context| executor.shutdown(context, grace)),
             ToExecutor::FrameworkRemoved => self.call_handler(|executor, context| executor.framework_removed(context)),
         }

@@ -106,6 +106,7 @@ pub(crate) fn subscribed(number: u64, session: &str, resumed: bool) -> v1::Event
         heartbeat_interval_ms: 15_000,
         resumed,
         master_version: String::new(),
+        capabilities: Vec::new(),
     };
     event(number, WireEvent::Subscribed(subscribed))
 }

@@ -26,6 +26,7 @@ use proto_types::{
     AgentId, AgentInfo, ExecutorId, FrameworkId, KillPolicy, OfferId, Principal, ReservationId, ReservationInfo,
     Resources, Role, TaskId, TaskKey, VolumeId,
     agent::{AdminState, Unavailability},
+    capabilities::Capabilities,
     link::AgentExecutor,
     resources::Quantities,
     time::Wall,
@@ -86,6 +87,7 @@ pub(crate) struct Agent {
     pub(crate) link: Option<LinkId>,
     /// Which descriptions of tasks it can read.
     pub(crate) task_format: u32,
+    pub(crate) capabilities: Capabilities,
     /// Its disk is full: what is free of it is not offered.
     pub(crate) disk_full: bool,
     /// The last write about it: what is said about it must not leave before.
@@ -162,6 +164,7 @@ impl Agent {
             drain_timer: None,
             link: None,
             task_format: 0,
+            capabilities: Capabilities::default(),
             disk_full: false,
             written: None,
             known: false,

@@ -60,6 +60,7 @@ impl Master {
         self.link(&id, link);
         if let Some(agent) = self.agents.change(&id) {
             agent.task_format = registration.task_format;
+            agent.capabilities = registration.capabilities;
         }
         let message = ToAgent::Registered {
             id: id.clone(),
@@ -294,6 +295,7 @@ impl Master {
                 acknowledged,
                 received: acknowledged,
                 master_sequence: 0,
+                control_number: None,
                 charged: false,
                 lost: false,
                 waits: false,
@@ -427,8 +429,16 @@ mod tests {
         let mut master = Master::recover(config, ClusterId::new("c").unwrap(), Epoch(1), [], now);
         let info = AgentInfo { hostname: "host".to_owned(), version: version.to_owned(), ..AgentInfo::default() };
         let (tasks, executors) = (Vec::new(), Vec::new());
-        let registration =
-            Registration { id: None, cluster: None, info, epoch: Epoch(0), tasks, executors, task_format: 0 };
+        let registration = Registration {
+            id: None,
+            cluster: None,
+            info,
+            epoch: Epoch(0),
+            tasks,
+            executors,
+            task_format: 0,
+            capabilities: Default::default(),
+        };
         let (message, mut effects) = (FromAgent::Register(Box::new(registration)), Vec::new());
         master.handle(now, Input::Agent { link: LinkId(1), principal: Principal::anonymous(), message }, &mut effects);
         let stores = effects.iter().any(|effect| matches!(effect.body, Body::Append(..)));

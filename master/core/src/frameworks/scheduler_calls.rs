@@ -10,7 +10,7 @@ use indexmap::map::Entry;
 use proto_types::{
     AgentId, Filters, FrameworkId, KillPolicy, OfferId, Principal, Rejection, RejectionKind, Resources, Role,
     SessionId, TaskId, TaskKey,
-    link::{ExecutorMessage, ToAgent},
+    link::ToAgent,
     offer::REFUSE_MAX,
     reconcile::Query,
     scheduling::{Accept, Call, Refusal, Reply},
@@ -55,6 +55,7 @@ impl Master {
             }
             Call::Reconcile { queries, after } => Ok(self.on_reconcile(&id, &queries, after.as_ref())),
             Call::SendMessage { agent, executor, data } => Ok(self.on_send_message(&id, &agent, executor, data)),
+            Call::ControlTask { agent, control } => Ok(self.on_control_task(&id, &agent, control)),
             Call::Reserve { agent, reservation } => {
                 let written = self.reserve(Some(&id), principal, &agent, *reservation);
                 return self.answer_written_call(call, written);
@@ -275,19 +276,5 @@ impl Master {
                 self.out.send_agent(agent.written, link, ToAgent::Kill { framework, tasks, policy, max_grace });
             }
         }
-    }
-
-    fn on_send_message(
-        &mut self,
-        id: &FrameworkId,
-        agent: &AgentId,
-        executor: proto_types::ExecutorId,
-        data: Vec<u8>,
-    ) -> Reply {
-        let Some(agent) = self.agents.get(agent) else { return Reply::Sent(false) };
-        let Some(link) = agent.link else { return Reply::Sent(false) };
-        let message = ExecutorMessage { framework: id.clone(), executor, data };
-        self.out.send_agent(agent.written, link, ToAgent::Message(message));
-        Reply::Sent(true)
     }
 }

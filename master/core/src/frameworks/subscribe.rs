@@ -10,6 +10,7 @@ use crate::{
 };
 use proto_types::{
     Epoch, FrameworkId, FrameworkInfo, Principal, Role,
+    capabilities::Capabilities,
     registry::Fact,
     scheduling::{CREDIT_MAX, CloseReason, Event, NumberedEvent, Refusal, Resume, Subscribe, Wants, superseded},
     time::Wall,
@@ -277,6 +278,7 @@ impl Master {
             heartbeat_interval: self.config.heartbeat_interval,
             resumed,
             version: self.config.version.clone(),
+            capabilities: Capabilities::MASTER,
         }
     }
 

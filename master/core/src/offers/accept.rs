@@ -361,6 +361,7 @@ impl Master {
                 acknowledged: 0,
                 received: 0,
                 master_sequence: 0,
+                control_number: None,
                 charged: false,
                 lost: false,
                 waits: info.successor_of().is_some(),

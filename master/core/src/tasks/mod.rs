@@ -1,5 +1,6 @@
 //! A task as the master knows it. Tasks live in the table of their framework.
 
+mod control;
 pub(crate) mod custom_executors;
 pub(crate) mod history;
 pub(crate) mod orphans;
@@ -40,6 +41,8 @@ pub(crate) struct Task {
     pub(crate) received: u64,
     /// The highest number given by this master.
     pub(crate) master_sequence: u64,
+    /// The highest number of a control that this master has passed on.
+    pub(crate) control_number: Option<u32>,
     /// Whether its resources are accounted to it.
     pub(crate) charged: bool,
     /// Whether it is counted among those on agents that do not answer.

@@ -55,6 +55,7 @@ fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
         tasks: Vec::new(),
         executors: Vec::new(),
         task_format: 0,
+        capabilities: Default::default(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     world.allocate();

@@ -5,6 +5,7 @@ use crate::{Body, CallId, Config, ConnectionId, Effect, Input, LinkId, LogIndex,
 use proto_types::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Now, Offer,
     OfferId, Principal, RequestId, Role, SessionId, TASK_FORMAT, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
+    capabilities::Capabilities,
     link::{AgentExecutor, AgentTask, FromAgent, Registration, ToAgent},
     reconcile::{Answer, Query},
     registry::RegistryChange,
@@ -220,7 +221,16 @@ impl World {
             ..AgentInfo::default()
         };
         let (id, epoch, task_format) = (id.cloned(), Epoch(0), TASK_FORMAT);
-        let registration = Registration { id, cluster: None, info, epoch, tasks, executors, task_format };
+        let registration = Registration {
+            id,
+            cluster: None,
+            info,
+            epoch,
+            tasks,
+            executors,
+            task_format,
+            capabilities: Capabilities::AGENT,
+        };
         let message = FromAgent::Register(Box::new(registration));
         self.give(Input::Agent { link, principal: principal("agent"), message });
         match self.to_agents[&link].iter().find(|m| matches!(m, ToAgent::Registered { .. } | ToAgent::Refused { .. })) {

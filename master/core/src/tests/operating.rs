@@ -82,6 +82,7 @@ pub(super) fn try_register(world: &mut World, id: &AgentId) -> AgentHandle {
         tasks: Vec::new(),
         executors: Vec::new(),
         task_format: 0,
+        capabilities: Default::default(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     agent

@@ -23,6 +23,7 @@ fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<AgentTask>) -> 
         tasks,
         executors: Vec::new(),
         task_format: 0,
+        capabilities: Default::default(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     agent

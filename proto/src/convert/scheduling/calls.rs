@@ -14,12 +14,15 @@ use crate::{
         framework::own_framework_info,
         offer::filters,
         resources::{bag, resources_to_wire},
+        task::control::task_control,
         text::{self, executor_id, id, kill_policy, message_data, optional_id, or_empty, texts, to_millis},
     },
     v1::{self, explain_request::Subject as WireSubject, operation::Operation},
 };
 use proto_types::{
-    SessionId, TaskId,
+    AgentId, ExecutorId, SessionId, TaskId,
+    control::TaskControl,
+    old_forms,
     scheduling::{Acceptance, Call, Subject},
     task::Launch,
 };
@@ -97,11 +100,7 @@ calls! {
         queries: left_out.list(wire.tasks, &at.field("tasks"), query)?,
         after: optional_id(&wire.after_task_id, &at.field("after_task_id"))?,
     };
-    v1::SendMessageRequest, |wire, at, _left_out| Call::SendMessage {
-        agent: id(&wire.agent_id, &at.field("agent_id"))?,
-        executor: executor_id(&wire.executor_id, at)?,
-        data: message_data(wire.data, &at.field("data"))?,
-    };
+    v1::SendMessageRequest, |wire, at, _left_out| send_message(wire, at)?;
     v1::ReserveRequest, |wire, at, _left_out| Call::Reserve {
         agent: id(&wire.agent_id, &at.field("agent_id"))?,
         reservation: Box::new(reservation_info(wire.reservation, &at.field("reservation"))?),
@@ -120,6 +119,17 @@ fn acknowledgement(wire: v1::Acknowledgement, at: &FieldPath<'_>) -> Result<(Tas
         return Err(at.field("sequence").invalid("only updates with a number can be acknowledged"));
     }
     Ok((id(&wire.task_id, &at.field("task_id"))?, wire.sequence))
+}
+
+fn send_message(wire: v1::SendMessageRequest, at: &FieldPath<'_>) -> Result<Call, Invalid> {
+    let (agent, executor) = (id(&wire.agent_id, &at.field("agent_id"))?, executor_id(&wire.executor_id, at)?);
+    let Some(control) = wire.control else {
+        return Ok(Call::SendMessage { agent, executor, data: message_data(wire.data, &at.field("data"))? });
+    };
+    if !executor.is_built_in() {
+        return Err(at.field("control").invalid("is only for the executor \"built-in\"; send data to a custom one"));
+    }
+    Ok(Call::ControlTask { agent, control: task_control(control, &at.field("control"))? })
 }
 
 fn update_framework(wire: v1::UpdateFrameworkRequest, at: &FieldPath<'_>) -> Result<Call, Invalid> {
@@ -179,7 +189,9 @@ impl From<(SessionId, Call)> for Request {
                 agent_id: agent.to_string(),
                 executor_id: executor.to_string(),
                 data,
+                control: None,
             }),
+            Call::ControlTask { agent, control } => Self::SendMessage(control_to_wire(session_id, &agent, control)),
             Call::Reserve { agent, reservation } => Self::Reserve(v1::ReserveRequest {
                 session_id,
                 agent_id: agent.to_string(),
@@ -217,6 +229,17 @@ impl From<Acceptance> for v1::OfferAcceptance {
             operations: acceptance.launches.iter().map(operation).collect(),
             filters: Some(acceptance.filters.into()),
         }
+    }
+}
+
+/// Has both forms, so that masters of 0.3 pass on the text.
+fn control_to_wire(session_id: String, agent: &AgentId, control: TaskControl) -> v1::SendMessageRequest {
+    v1::SendMessageRequest {
+        session_id,
+        agent_id: agent.to_string(),
+        executor_id: ExecutorId::built_in().to_string(),
+        data: old_forms::control_text(&control).into_bytes(),
+        control: Some(control.into()),
     }
 }
 

@@ -4,6 +4,7 @@ use crate::{
     convert::{
         Invalid,
         agent::drain::agent_notice,
+        capabilities,
         field_path::{FieldPath, list, required},
         offer::offer,
         readable,
@@ -66,6 +67,7 @@ fn subscribed(wire: v1::Subscribed, at: &FieldPath<'_>) -> Result<Event, Invalid
         heartbeat_interval: millis(wire.heartbeat_interval_ms),
         resumed: wire.resumed,
         version: wire.master_version,
+        capabilities: capabilities::from_wire(&wire.capabilities),
     })
 }
 
@@ -96,7 +98,7 @@ impl From<&NumberedEvent> for v1::Event {
 impl From<&Event> for WireEvent {
     fn from(event: &Event) -> Self {
         match event {
-            Event::Subscribed { framework, session, cluster, heartbeat_interval, resumed, version } => {
+            Event::Subscribed { framework, session, cluster, heartbeat_interval, resumed, version, capabilities } => {
                 Self::Subscribed(v1::Subscribed {
                     framework_id: framework.to_string(),
                     session_id: session.to_string(),
@@ -104,6 +106,7 @@ impl From<&Event> for WireEvent {
                     heartbeat_interval_ms: to_millis(*heartbeat_interval),
                     resumed: *resumed,
                     master_version: version.clone(),
+                    capabilities: capabilities::to_wire(*capabilities),
                 })
             }
             Event::Offers(offers) => Self::Offers(v1::Offers { offers: offers.iter().map(Into::into).collect() }),

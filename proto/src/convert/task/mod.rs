@@ -2,6 +2,7 @@
 
 pub(crate) mod command;
 pub(crate) mod container;
+pub(crate) mod control;
 pub(crate) mod health;
 mod options;
 pub(crate) mod status;

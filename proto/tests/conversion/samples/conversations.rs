@@ -9,6 +9,8 @@ use proto_types::{
     Epoch, ExecutorId, FrameworkId, GpuDevice, Rejection, RejectionKind, SessionId, TaskId, TaskInfo, TaskKey,
     TaskOptions,
     agent::Drain,
+    capabilities::Capabilities,
+    control::{PreemptionSignal, TaskControl},
     drain::{AgentNotice, AgentNotices, DrainPolicy},
     executor_messages::{FromExecutor, NumberedStatus, Subscription, TaskLaunch, ToExecutor},
     files::{FileAction, FileRequest, OpenData},
@@ -100,6 +102,7 @@ pub(crate) fn call() -> impl Strategy<Value = (SessionId, Call)> {
         vec((id(), 1..=u64::MAX), 0..3).prop_map(Call::Acknowledge),
         (vec(query, 0..3), option::of(id())).prop_map(|(queries, after)| Call::Reconcile { queries, after }),
         (id(), id(), data()).prop_map(|(agent, executor, data)| Call::SendMessage { agent, executor, data }),
+        (id(), control()).prop_map(|(agent, control)| Call::ControlTask { agent, control }),
         (id(), reservation_info()).prop_map(|(agent, info)| Call::Reserve { agent, reservation: Box::new(info) }),
         (id(), id()).prop_map(|(agent, reservation)| Call::Unreserve { agent, reservation }),
         update,
@@ -126,6 +129,7 @@ pub(crate) fn event() -> impl Strategy<Value = NumberedEvent> {
             heartbeat_interval,
             resumed,
             version,
+            capabilities: Capabilities::MASTER,
         },
     );
     let event = prop_oneof![
@@ -247,8 +251,23 @@ fn registration() -> impl Strategy<Value = Registration> {
             tasks,
             executors,
             task_format,
+            capabilities: Capabilities::AGENT,
         },
     )
+}
+
+fn control() -> impl Strategy<Value = TaskControl> {
+    let seconds = || any::<u32>().prop_map(u64::from);
+    let preemption = (1..=64, seconds()).prop_map(|(signal, grace_seconds)| PreemptionSignal { signal, grace_seconds });
+    (id(), any::<u32>(), option::of(seconds()), any::<bool>(), option::of(preemption))
+        .prop_map(|(task, number, time_limit_seconds, is_suspended, preemption)| TaskControl {
+            task,
+            number,
+            time_limit_seconds,
+            is_suspended,
+            preemption,
+        })
+        .boxed()
 }
 
 fn past_task() -> impl Strategy<Value = PastTask> {
@@ -311,6 +330,7 @@ pub(crate) fn to_agent() -> impl Strategy<Value = ToAgent> {
         any::<u64>().prop_map(ToAgent::Ping),
         id().prop_map(ToAgent::ShutdownFramework),
         executor_message().prop_map(ToAgent::Message),
+        (id(), control()).prop_map(|(framework, control)| ToAgent::ControlTask(framework, control)),
         vec(id(), 0..3).prop_map(ToAgent::WipeVolumes),
     ]
 }
@@ -348,6 +368,7 @@ pub(crate) fn from_executor() -> impl Strategy<Value = FromExecutor> {
             tasks,
             unacknowledged,
             pid,
+            capabilities: Capabilities::EXECUTOR,
         },
     );
     prop_oneof![
@@ -380,6 +401,7 @@ pub(crate) fn to_executor() -> impl Strategy<Value = ToExecutor> {
         (vec(id(), 0..3), kill_policy()).prop_map(|(tasks, policy)| ToExecutor::Kill { tasks, policy }),
         vec((id(), any::<u64>()), 0..3).prop_map(ToExecutor::Acknowledged),
         data().prop_map(ToExecutor::Message),
+        control().prop_map(ToExecutor::ControlTask),
         prop_oneof![
             option::of(duration()).prop_map(|grace| ToExecutor::Shutdown { grace }),
             Just(ToExecutor::FrameworkRemoved)

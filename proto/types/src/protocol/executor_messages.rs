@@ -2,6 +2,8 @@
 
 use crate::{
     AgentId, ExecutorId, FrameworkId, GpuDevice, KillPolicy, TaskId, TaskInfo, TaskStatus,
+    capabilities::Capabilities,
+    control::TaskControl,
     weight::{BATCH_MAX, batches},
 };
 use std::{path::PathBuf, sync::Arc, time::Duration};
@@ -52,6 +54,8 @@ pub struct Subscription {
     pub unacknowledged: Vec<NumberedStatus>,
     /// Its process id.
     pub pid: u32,
+    /// The optional parts of the protocol that it understands.
+    pub capabilities: Capabilities,
 }
 
 /// A report with the executor's number of it, from 1 for each task.
@@ -93,6 +97,8 @@ pub enum ToExecutor {
     Acknowledged(Vec<(TaskId, u64)>),
     /// Bytes from the scheduler.
     Message(Vec<u8>),
+    /// Change a running task. Only for executors with that capability.
+    ControlTask(TaskControl),
     /// End all tasks, undrained, then yourself.
     Shutdown {
         /// From the polite to the hard kill; none: what each task says.

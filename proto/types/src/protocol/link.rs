@@ -3,6 +3,8 @@
 use crate::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Resources, Role, TaskInfo, TaskKey,
     TaskOptions, TaskStatus, VolumeId,
+    capabilities::Capabilities,
+    control::TaskControl,
     task::{ExecutorInfo, Launch},
 };
 use std::{sync::Arc, time::Duration};
@@ -103,6 +105,8 @@ pub struct Registration {
     pub executors: Vec<AgentExecutor>,
     /// Which descriptions of tasks it can read, see [`crate::TASK_FORMAT`].
     pub task_format: u32,
+    /// The optional parts of the protocol that it understands.
+    pub capabilities: Capabilities,
 }
 
 /// A task as its agent knows it.
@@ -191,6 +195,8 @@ pub enum ToAgent {
     ShutdownFramework(FrameworkId),
     /// Bytes for an executor.
     Message(ExecutorMessage),
+    /// Change a running task of this framework. Only for agents with that capability.
+    ControlTask(FrameworkId, TaskControl),
     /// Remove the data of these volumes: they are no more.
     WipeVolumes(Vec<VolumeId>),
 }

@@ -1,5 +1,6 @@
 //! The messages between masters, agents, executors and schedulers, as validated values.
 
+pub mod capabilities;
 pub mod executor_messages;
 pub mod files;
 pub mod link;

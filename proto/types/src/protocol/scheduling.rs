@@ -3,7 +3,9 @@
 use crate::{
     AgentId, ClusterId, Epoch, ExecutorId, Filters, FrameworkId, FrameworkInfo, KillPolicy, Offer, OfferId, RequestId,
     ReservationId, ReservationInfo, Resources, Role, SchedulerId, SessionId, TaskId, TaskStatus,
+    capabilities::Capabilities,
     constraints::OfferConstraints,
+    control::TaskControl,
     drain::{AgentNotices, DrainPolicy},
     reconcile::{Answer, Query},
     task::Launch,
@@ -101,6 +103,8 @@ pub enum Event {
         resumed: bool,
         /// The master's version.
         version: String,
+        /// The optional parts of the protocol that the master understands.
+        capabilities: Capabilities,
     },
     /// New offers.
     Offers(Vec<Offer>),
@@ -194,6 +198,13 @@ pub enum Call {
         executor: ExecutorId,
         /// What.
         data: Vec<u8>,
+    },
+    /// Changes a running task of the built-in executor.
+    ControlTask {
+        /// Where it runs.
+        agent: AgentId,
+        /// Its wanted state.
+        control: TaskControl,
     },
     /// Sets resources of an agent aside for a role of the framework.
     Reserve {
@@ -301,7 +312,7 @@ pub enum Reply {
         /// Whether there are more of them.
         more: bool,
     },
-    /// Of `SendMessage`: whether the agent was connected.
+    /// Of `SendMessage` and `ControlTask`: whether the agent was connected.
     Sent(bool),
     /// Of `Explain`.
     Explanation(Explanation),

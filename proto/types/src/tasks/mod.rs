@@ -1,6 +1,7 @@
 //! Tasks: their descriptions, containers, health checks, kill policies and status updates.
 
 pub mod container;
+pub mod control;
 pub mod health;
 pub mod ipc;
 pub(crate) mod kill;

@@ -8,6 +8,7 @@ use agent_core::{Agent, Body, Config, ConnectionId, Effect, Input, LinkId, Recov
 use anyhow::{Context, Result, ensure};
 use proto_types::{
     AgentInfo, Epoch, ExecutorId, FrameworkId, KillPolicy, Labels, Now, Role, TaskInfo, TaskKey, TaskState, TaskStatus,
+    capabilities::Capabilities,
     executor_messages::{FromExecutor, NumberedStatus, Subscription},
     link::{AgentLaunch, FromAgent, ToAgent},
     status::Source,
@@ -171,6 +172,7 @@ impl World {
             tasks: Vec::new(),
             unacknowledged: Vec::new(),
             pid: 1,
+            capabilities: Capabilities::EXECUTOR,
         });
         self.give(Input::FromExecutor { connection: CONNECTION, message });
         Ok(())

@@ -183,7 +183,7 @@ fn to_agent(message: &ToAgent) -> &'static str {
         ToAgent::Acknowledge(_) => "acknowledge",
         ToAgent::Ping(_) => "ping",
         ToAgent::ShutdownFramework(_) => "shutdown",
-        ToAgent::Message(_) => "message",
+        ToAgent::Message(_) | ToAgent::ControlTask(..) => "message",
         ToAgent::WipeVolumes(_) => "wipe",
     }
 }
@@ -213,7 +213,7 @@ pub fn call(call: &Call) -> &'static str {
         Call::Kill { .. } => "kill",
         Call::Acknowledge(_) => "acknowledge",
         Call::Reconcile { .. } => "reconcile",
-        Call::SendMessage { .. } => "message",
+        Call::SendMessage { .. } | Call::ControlTask { .. } => "message",
         Call::Reserve { .. } => "reserve",
         Call::Unreserve { .. } => "unreserve",
         Call::UpdateFramework { .. } => "update-framework",

@@ -150,6 +150,7 @@ pub fn to_agent(message: &ToAgent) -> impl Display {
         ToAgent::Ping(number) => write!(f, "ping {number}"),
         ToAgent::ShutdownFramework(framework) => write!(f, "shut {framework} down"),
         ToAgent::Message(message) => write!(f, "message for {}", message.executor),
+        ToAgent::ControlTask(_, control) => write!(f, "control {}", control.task),
         ToAgent::WipeVolumes(volumes) => write!(f, "wipe {}", names(volumes)),
     })
 }
@@ -170,6 +171,7 @@ pub fn call(call: &Call) -> impl Display {
             )
         }
         Call::Reconcile { queries, .. } => write!(f, "reconcile {}", list(queries, |query, f| query.task.fmt(f))),
+        Call::ControlTask { control, .. } => write!(f, "control {}", control.task),
         Call::SendMessage { executor, .. } => write!(f, "message for {executor}"),
         Call::Reserve { agent, reservation } => write!(f, "reserve {} on {agent}", reservation.id),
         Call::Unreserve { agent, reservation } => write!(f, "unreserve {reservation} on {agent}"),

@@ -1,8 +1,13 @@
 //! What a framework's messages do to a running task.
 
 use super::{World, id, running_for, task};
-use crate::{ControlAction, Effect, Exit, Input, PreemptionSignal, TaskControl};
-use proto_types::{TaskInfo, TaskState, executor_messages::ToExecutor};
+use crate::{ControlAction, Effect, Exit, Input};
+use proto_types::{
+    TaskInfo, TaskState,
+    control::{PreemptionSignal, TaskControl},
+    executor_messages::ToExecutor,
+    old_forms::{control_text, parse_control},
+};
 use std::time::Duration;
 
 fn limited() -> TaskInfo {
@@ -91,8 +96,17 @@ fn messages_are_read_as_they_are_written_and_no_part_of_one_panics() {
             is_suspended: has(1),
             preemption: has(2).then_some(PreemptionSignal { signal: 10, grace_seconds: u64::from(number / 7) }),
         };
-        let text = control.to_string();
-        assert_eq!(text.parse(), Ok(control.clone()));
-        assert!((0..text.len()).all(|end| text[..end].parse::<TaskControl>().as_ref() != Ok(&control)));
+        let text = control_text(&control).into_bytes();
+        assert_eq!(parse_control(&text), Some(control.clone()));
+        assert!((0..text.len()).all(|end| parse_control(&text[..end]).as_ref() != Some(&control)));
     }
+}
+
+#[test]
+fn typed_controls_and_texts_share_their_numbers() {
+    let mut world = World::new();
+    world.run(limited());
+    world.give(Input::FromAgent(ToExecutor::ControlTask(parse_control(b"control a 2 limit=30").unwrap())));
+    world.tell("control a 1 limit=6");
+    world.assert_terminated_in(30);
 }

@@ -12,9 +12,8 @@ use crate::{
     policy::{NORMAL_QOS, Policy, PreemptMode, Preemption},
     tasks::control::KILL_GRACE_SECONDS,
 };
-use executor_core::PreemptionSignal;
 use framework_core::Packing;
-use proto_types::{AgentId, resources::Quantities, time::Monotonic};
+use proto_types::{AgentId, control::PreemptionSignal, resources::Quantities, time::Monotonic};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,

@@ -1,8 +1,10 @@
 //! Tells executors about changes of running attempts. A message may be lost, so it is repeated while the attempt runs.
 
 use crate::{Batch, Body, Control, Element, ElementId, Preempted, tasks::attempts::RankState};
-use executor_core::{PreemptionSignal, TaskControl};
-use proto_types::{AgentId, KillPolicy};
+use proto_types::{
+    AgentId, KillPolicy,
+    control::{PreemptionSignal, TaskControl},
+};
 use std::time::Duration;
 
 /// The time between two messages with the same content.

@@ -1,6 +1,7 @@
 //! The time limit of a job, which may change while it runs. The executor enforces it, and shows changes in the sandbox.
 
 use batch_core::TaskControl;
+use proto_types::old_forms;
 use std::{
     path::Path,
     time::{Duration, Instant},
@@ -39,5 +40,5 @@ pub(crate) fn is_preempted(sandbox: &Path) -> bool {
 }
 
 fn control(sandbox: &Path) -> Option<TaskControl> {
-    std::fs::read_to_string(sandbox.join(TaskControl::FILE)).ok()?.parse().ok()
+    old_forms::parse_control(&std::fs::read(sandbox.join(TaskControl::FILE)).ok()?)
 }

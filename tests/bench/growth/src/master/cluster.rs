@@ -128,6 +128,7 @@ impl Cluster {
             tasks,
             executors: Vec::new(),
             task_format: TASK_FORMAT,
+            capabilities: Default::default(),
         };
         self.say(index, FromAgent::Register(Box::new(registration)));
         self.agents.get(index).map(drop).context("the master refused an agent")

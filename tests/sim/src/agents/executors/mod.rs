@@ -10,6 +10,7 @@ use crate::{
 use agent_core::{ConnectionId, ExecutorCloseReason, Input, journal::fact::ExecutorStart};
 use proto_types::{
     ExecutorId, FrameworkId, KillPolicy, TaskId, TaskInfo, TaskKey,
+    capabilities::Capabilities,
     executor_messages::{FromExecutor, NumberedStatus, Subscription, ToExecutor},
 };
 use std::{
@@ -256,13 +257,14 @@ impl World {
             tasks: process.tasks.iter().filter(|(_, held)| !held.over).map(|(task, _)| task.clone()).collect(),
             unacknowledged: process.unacknowledged.clone(),
             pid: u32::try_from(id.0).unwrap_or(u32::MAX),
+            capabilities: Capabilities::default(),
         };
         self.pipe(index, id, 1, ExecutorEvent::Sends(connection, FromExecutor::Subscribe(subscription)));
     }
 
     fn executor_receives(&mut self, index: AgentIndex, id: ProcessId, message: ToExecutor) {
         match message {
-            ToExecutor::Subscribed { .. } | ToExecutor::Message(_) => {}
+            ToExecutor::Subscribed { .. } | ToExecutor::Message(_) | ToExecutor::ControlTask(_) => {}
             ToExecutor::Launch { tasks, group } => {
                 let group = group.then(|| {
                     self.processes += 1;

@@ -1,0 +1,40 @@
+//! The text form of a control, such as `control 7.1.0 2 limit=60 suspended`. Executors also store controls in this form.
+
+use crate::{
+    TaskId,
+    control::{PreemptionSignal, TaskControl},
+};
+
+/// Writes a control as the message that executors of 0.3 understand.
+#[must_use]
+pub fn control_text(control: &TaskControl) -> String {
+    let mut words = vec![format!("control {} {}", control.task, control.number)];
+    words.extend(control.time_limit_seconds.map(|seconds| format!("limit={seconds}")));
+    words.extend(control.preemption.map(|how| format!("preempt={},{}", how.signal, how.grace_seconds)));
+    words.extend(control.is_suspended.then(|| "suspended".to_owned()));
+    words.join(" ")
+}
+
+/// Reads a message for the built-in executor. None: it is no control.
+#[must_use]
+pub fn parse_control(data: &[u8]) -> Option<TaskControl> {
+    // Longer times could overflow a clock.
+    let seconds = |text: &str| text.parse::<u64>().ok().map(|seconds| seconds.min(u32::MAX.into()));
+    let mut words = str::from_utf8(data).ok()?.strip_prefix("control ")?.split(' ');
+    let (task, number) = (TaskId::new(words.next()?).ok()?, words.next()?.parse().ok()?);
+    let mut control = TaskControl { task, number, time_limit_seconds: None, is_suspended: false, preemption: None };
+    for word in words {
+        match word.split_once('=').unwrap_or((word, "")) {
+            ("limit", value) => control.time_limit_seconds = Some(seconds(value)?),
+            ("suspended", _) => control.is_suspended = true,
+            ("preempt", value) => {
+                let (signal, grace) = value.split_once(',')?;
+                control.preemption =
+                    Some(PreemptionSignal { signal: signal.parse().ok()?, grace_seconds: seconds(grace)? });
+            }
+            // A later release may say more.
+            _ => {}
+        }
+    }
+    Some(control)
+}

@@ -1,0 +1,53 @@
+//! The optional parts of the protocol that a process understands. Its peers decide by these, never by its version.
+
+/// An optional part of the protocol. Processes of 0.3 list none.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub enum Capability {
+    /// It understands a typed [`crate::control::TaskControl`].
+    TaskControl,
+}
+
+impl Capability {
+    /// Every capability.
+    pub const ALL: &[Self] = &[Self::TaskControl];
+
+    const fn bit(self) -> u32 {
+        1 << self as u32
+    }
+}
+
+/// A set of capabilities.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct Capabilities(u32);
+
+impl Capabilities {
+    /// Those of this release's masters.
+    pub const MASTER: Self = Self(0).with(Capability::TaskControl);
+    /// Those of this release's agents.
+    pub const AGENT: Self = Self(0).with(Capability::TaskControl);
+    /// Those of this release's built-in executor.
+    pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl);
+
+    /// The same set with one more.
+    #[must_use]
+    pub const fn with(self, capability: Capability) -> Self {
+        Self(self.0 | capability.bit())
+    }
+
+    /// Whether the set has this one.
+    #[must_use]
+    pub const fn contains(self, capability: Capability) -> bool {
+        self.0 & capability.bit() != 0
+    }
+
+    /// The capabilities in the set.
+    pub fn iter(self) -> impl Iterator<Item = Capability> {
+        Capability::ALL.iter().copied().filter(move |capability| self.contains(*capability))
+    }
+}
+
+impl FromIterator<Capability> for Capabilities {
+    fn from_iter<I: IntoIterator<Item = Capability>>(capabilities: I) -> Self {
+        capabilities.into_iter().fold(Self::default(), Self::with)
+    }
+}
