@@ -58,7 +58,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
-use tasks::{forgotten::Forgotten, successors::Chains};
+use tasks::{forgotten::Forgotten, places::Places, successors::Chains};
 use timers::{Timer, Timers};
 
 #[derive(Debug)]
@@ -74,6 +74,7 @@ pub struct Agent {
     connections: BTreeMap<ConnectionId, (FrameworkId, ExecutorId)>,
     forgotten: Forgotten,
     chains: Chains,
+    places: Places,
     wiping: BTreeSet<VolumeId>,
     timers: Timers,
     out: EffectQueue,

@@ -245,6 +245,7 @@ impl Agent {
             executors,
             task_format: TASK_FORMAT,
             capabilities: Capabilities::AGENT,
+            places: self.places.report(self.now.monotonic),
         };
         self.send_to_master(written, FromAgent::Register(Box::new(registration)));
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {

@@ -85,6 +85,7 @@ mod tests {
             executors: Vec::new(),
             task_format: 0,
             capabilities: Default::default(),
+            places: Vec::new(),
         }))
     }
 

@@ -5,7 +5,7 @@ use crate::{
     invalid_task::{InvalidTask, implausible_amount},
 };
 use proto_types::{
-    KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId,
+    KillPolicy, Labels, ResourceName, Resources, Scalar, TaskId, TaskOptions,
     container::{Container, Docker, EngineOption, Mount, Network, PortMapping, Protocol},
     health::{HealthCheck, Probe},
     ipc::PrivateIpc,
@@ -35,6 +35,7 @@ pub struct TaskBuilder {
     report_output: bool,
     private_ipc: Option<PrivateIpc>,
     keep_output_mib: Option<u32>,
+    keep_place: Option<Duration>,
     limits: ResourceLimits,
     trouble: Option<InvalidTask>,
 }
@@ -58,6 +59,7 @@ pub fn task(id: impl Into<String>) -> TaskBuilder {
         report_output: false,
         private_ipc: None,
         keep_output_mib: None,
+        keep_place: None,
         limits: ResourceLimits::default(),
         trouble: None,
     }
@@ -309,6 +311,18 @@ impl TaskBuilder {
         self
     }
 
+    /// After the task ends, the master keeps its resources for a replacement for up to this long, at most 10 minutes.
+    /// Default: they are free at once.
+    #[must_use]
+    pub fn keep_place(mut self, time: Duration) -> Self {
+        if time > TaskOptions::KEEP_PLACE_MAX {
+            let value = format!("{time:?} (more than 10 minutes)");
+            self.trouble.get_or_insert(InvalidTask::Amount { name: "keep_place", value });
+        }
+        self.keep_place = Some(time);
+        self
+    }
+
     /// Sets the most cpus that the task may use, at least those that it requests. Default: all idle ones.
     #[must_use]
     pub fn cpus_limit(mut self, cpus: f64) -> Self {
@@ -411,7 +425,7 @@ impl TaskBuilder {
         }
         task.limits()
             .map_err(|why| InvalidTask::Amount { name: "limits", value: format!("{} ({why})", self.limits) })?;
-        Ok(task)
+        Ok(task.with_keep_place(self.keep_place))
     }
 
     fn limit(&mut self, name: &'static str, amount: f64) -> Option<Limit> {

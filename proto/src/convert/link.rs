@@ -20,11 +20,11 @@ use super::{
 };
 use crate::v1::{self, agent_message::Message as WireFromAgent, master_message::Message as WireFromMaster};
 use proto_types::{
-    Epoch, FrameworkId, Labels, TaskKey, TaskStatus,
+    Epoch, FrameworkId, Labels, TaskKey, TaskOptions, TaskStatus,
     files::OpenData,
     link::{
-        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, PastTask, RefusedReason, Registration,
-        ToAgent,
+        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, KeptPlace, PastTask, RefusedReason,
+        Registration, ToAgent,
     },
     old_forms,
     status::Source,
@@ -107,6 +107,16 @@ fn registration(wire: v1::Register, at: &FieldPath<'_>) -> Result<Registration, 
         executors: list(wire.executors, &at.field("executors"), agent_executor)?,
         task_format: wire.task_format,
         capabilities: capabilities::from_wire(&wire.capabilities),
+        places: list(wire.places, &at.field("places"), kept_place)?,
+    })
+}
+
+fn kept_place(wire: v1::KeptPlace, at: &FieldPath<'_>) -> Result<KeptPlace, Invalid> {
+    Ok(KeptPlace {
+        key: task_key(&wire.framework_id, &wire.task_id, at)?,
+        role: role(&wire.role, &at.field("role"))?,
+        resources: bag(wire.resources, &at.field("resources"))?,
+        remaining: millis(wire.remaining_ms).min(TaskOptions::KEEP_PLACE_MAX),
     })
 }
 
@@ -281,6 +291,19 @@ impl From<Registration> for v1::Register {
             executors: registration.executors.into_iter().map(Into::into).collect(),
             task_format: registration.task_format,
             capabilities: capabilities::to_wire(registration.capabilities),
+            places: registration.places.into_iter().map(Into::into).collect(),
+        }
+    }
+}
+
+impl From<KeptPlace> for v1::KeptPlace {
+    fn from(place: KeptPlace) -> Self {
+        Self {
+            framework_id: place.key.framework.to_string(),
+            task_id: place.key.task.to_string(),
+            role: place.role.to_string(),
+            resources: resources_to_wire(&place.resources),
+            remaining_ms: to_millis(place.remaining),
         }
     }
 }

@@ -270,3 +270,10 @@ fn a_scheduler_sends_a_control_in_both_forms() {
     assert_eq!((wire.executor_id.as_str(), wire.data.as_slice()), ("built-in", text.as_slice()));
     assert_eq!(wire.control.unwrap().time_limit_seconds, Some(60));
 }
+
+#[test]
+fn a_kept_place_has_a_limit_and_no_old_form() {
+    let keeping = |milliseconds| v1::TaskInfo { keep_place_ms: Some(milliseconds), ..old(&[], &[]) };
+    assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(keeping(600_000)).unwrap()), keeping(600_000));
+    assert_eq!(refusal(keeping(600_001)).field, "keep_place_ms");
+}

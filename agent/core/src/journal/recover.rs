@@ -6,7 +6,7 @@ use crate::{
     effect_queue::EffectQueue,
     executors::{Executor, Phase},
     frameworks::{FrameworkState, Frameworks},
-    tasks::{Delivery, Task, forgotten::Forgotten, successors::Chains},
+    tasks::{Delivery, Task, forgotten::Forgotten, places::Places, successors::Chains},
     timers::Timers,
 };
 use proto_types::{
@@ -48,6 +48,7 @@ impl Agent {
             connections: BTreeMap::new(),
             forgotten: Forgotten::default(),
             chains: Chains::default(),
+            places: Places::default(),
             wiping: BTreeSet::new(),
             timers: Timers::default(),
             out: EffectQueue::default(),

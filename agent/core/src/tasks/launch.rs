@@ -236,6 +236,7 @@ impl Agent {
         let group = group.then(|| self.frameworks.new_group());
         let mut keys = Vec::with_capacity(tasks.len());
         for info in tasks {
+            self.places.on_launched(&framework, &role, &info, self.now.monotonic);
             let key = TaskKey { framework: framework.clone(), task: info.id.clone() };
             let staging = TaskStatus::new(info.id.clone(), TaskState::Staging, Source::Agent, self.now.wall);
             let mut task = Task::new(executor.clone(), role.clone(), staging);

@@ -3,6 +3,7 @@
 pub(crate) mod forgotten;
 mod kill;
 mod launch;
+pub(crate) mod places;
 pub(crate) mod successors;
 pub(crate) mod unacknowledged;
 mod updates;

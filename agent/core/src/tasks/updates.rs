@@ -101,6 +101,9 @@ impl Agent {
     }
 
     fn record_update(&mut self, key: &TaskKey, number: u64, mut status: TaskStatus) -> TaskStatus {
+        if status.state.is_terminal() {
+            self.remember_place(key);
+        }
         let id = self.id.clone();
         let Some(task) = self.frameworks.task(key) else { return status };
         status.sequence = task.sequence + 1;
@@ -122,6 +125,15 @@ impl Agent {
             self.out.push(written, Body::RetireSandbox(past));
         }
         status
+    }
+
+    /// A framework that is shut down here launches no replacement.
+    fn remember_place(&mut self, key: &TaskKey) {
+        let framework = self.frameworks.all.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
+        let Some(task) = framework.and_then(|framework| framework.tasks.get(&key.task)) else { return };
+        if let Some(info) = &task.info {
+            self.places.on_ended(key, &task.role, info, self.now.monotonic);
+        }
     }
 
     /// Brings the tables in line with an update; also when the journal is read.

@@ -6,6 +6,7 @@ mod executors;
 mod gpus;
 mod launches;
 mod link;
+mod places;
 mod random;
 mod recovery;
 mod successors;

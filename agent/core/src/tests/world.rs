@@ -413,7 +413,9 @@ fn master_line(message: &FromAgent) -> String {
                 format!(" {}={} [{}]", task.key.task, task.latest.state, tail.join(" "))
             });
             let id = registration.id.as_ref().map_or("nobody", AgentId::as_str);
-            format!("register {id} epoch {}{}", registration.epoch, tasks.collect::<String>())
+            let places =
+                registration.places.iter().map(|place| format!(" keeps {} {:?}", place.key.task, place.remaining));
+            format!("register {id} epoch {}{}", registration.epoch, tasks.chain(places).collect::<String>())
         }
         FromAgent::Updates(updates) => {
             let updates = updates.iter().map(|(_, status)| {

@@ -1,13 +1,15 @@
 //! Converts between the public types of a launch and those of the cores and the wire.
 
-use super::{Acceptance, Launch, TaskInfo};
+use super::{Acceptance, Launch, TaskInfo, task_info::KEEP_PLACE};
 use proffer_proto::{convert::Invalid, v1};
 use proto_types::{old_forms, scheduling, task};
 use std::sync::Arc;
 
 impl TaskInfo {
     pub(crate) fn into_typed(mut self) -> task::TaskInfo {
-        let options = old_forms::take(&mut self.labels, &mut self.command.environment);
+        let mut options = old_forms::take(&mut self.labels, &mut self.command.environment);
+        options.keep_place = self.keep_place();
+        self.labels.remove(KEEP_PLACE);
         task::TaskInfo {
             id: self.id,
             name: self.name,
@@ -40,6 +42,7 @@ impl TaskInfo {
             data: task.data,
             discovery: task.discovery,
         }
+        .with_keep_place(task.options.keep_place)
     }
 }
 
@@ -86,6 +89,16 @@ impl From<Acceptance> for v1::OfferAcceptance {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::time::Duration;
+
+    #[test]
+    fn a_kept_place_is_sent_only_as_a_field() {
+        let keeping = |seconds| crate::task("t").cpus(1).shell("true").keep_place(Duration::from_secs(seconds)).build();
+        let wire = v1::TaskInfo::from(&keeping(600).unwrap());
+        assert_eq!((wire.keep_place_ms, wire.labels.len()), (Some(600_000), 0));
+        assert_eq!(TaskInfo::try_from(wire).ok(), keeping(600).ok());
+        assert!(keeping(601).is_err());
+    }
 
     #[test]
     fn settings_become_options_and_come_back_unchanged() {

@@ -15,6 +15,9 @@ use proto_types::{
 };
 use std::time::Duration;
 
+/// The label that holds [`TaskInfo::keep_place`]. It exists only in this type, and is never sent.
+pub(super) const KEEP_PLACE: &str = "proffer.keep_place_ms";
+
 /// A task as its framework describes it.
 ///
 /// This struct will never get new fields, so programs can construct and destructure it. Other settings are methods, such
@@ -62,6 +65,17 @@ impl TaskInfo {
     #[must_use]
     pub fn job_id(&self) -> Option<u64> {
         self.labels.get(JOB_LABEL)?.parse().ok()
+    }
+
+    /// How long the master keeps the task's resources for a replacement after the task ends.
+    #[must_use]
+    pub fn keep_place(&self) -> Option<Duration> {
+        self.labels.get(KEEP_PLACE)?.parse().ok().map(Duration::from_millis)
+    }
+
+    pub(crate) fn with_keep_place(mut self, time: Option<Duration>) -> Self {
+        self.labels.extend(time.map(|time| (KEEP_PLACE.to_owned(), time.as_millis().to_string())));
+        self
     }
 
     /// The persistent volumes among the task's resources.

@@ -438,6 +438,7 @@ mod tests {
             executors,
             task_format: 0,
             capabilities: Default::default(),
+            places: Vec::new(),
         };
         let (message, mut effects) = (FromAgent::Register(Box::new(registration)), Vec::new());
         master.handle(now, Input::Agent { link: LinkId(1), principal: Principal::anonymous(), message }, &mut effects);

@@ -56,6 +56,7 @@ fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
         executors: Vec::new(),
         task_format: 0,
         capabilities: Default::default(),
+        places: Vec::new(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     world.allocate();

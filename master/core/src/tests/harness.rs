@@ -230,6 +230,7 @@ impl World {
             executors,
             task_format,
             capabilities: Capabilities::AGENT,
+            places: Vec::new(),
         };
         let message = FromAgent::Register(Box::new(registration));
         self.give(Input::Agent { link, principal: principal("agent"), message });

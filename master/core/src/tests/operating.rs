@@ -83,6 +83,7 @@ pub(super) fn try_register(world: &mut World, id: &AgentId) -> AgentHandle {
         executors: Vec::new(),
         task_format: 0,
         capabilities: Default::default(),
+        places: Vec::new(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     agent

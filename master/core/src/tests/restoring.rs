@@ -24,6 +24,7 @@ fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<AgentTask>) -> 
         executors: Vec::new(),
         task_format: 0,
         capabilities: Default::default(),
+        places: Vec::new(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     agent

@@ -15,7 +15,7 @@ use proto_types::{
     limits::{Limit, ResourceLimits},
     old_forms::{self, Contradiction},
 };
-use std::mem;
+use std::{mem, time::Duration};
 
 /// The old forms of a task need at most so many more bytes than they weigh.
 const FRAMING_MAX: usize = 1024;
@@ -60,6 +60,7 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         exclusive_cores: wire.exclusive_cores.take().unwrap_or_default(),
         private_ipc: optional(wire.private_ipc.take(), &at.field("private_ipc"), private_ipc)?,
         keep_output_mib: optional(wire.keep_output_mib.take(), &at.field("keep_output_mib"), mebibytes)?,
+        keep_place: optional(wire.keep_place_ms.take(), &at.field("keep_place_ms"), keep_place)?,
     })
 }
 
@@ -96,6 +97,7 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
             .clone()
             .map(|ipc| v1::PrivateIpc { shm_size_mib: ipc.shm_size, name: ipc.name }),
         keep_output_mib: options.keep_output_mib,
+        keep_place_ms: options.keep_place.map(text::to_millis),
         ..v1::TaskInfo::default()
     }
 }
@@ -125,6 +127,14 @@ fn private_ipc(wire: v1::PrivateIpc, at: &FieldPath<'_>) -> Result<PrivateIpc, I
         shm_size: mebibytes(wire.shm_size_mib, &at.field("shm_size_mib"))?,
         name: optional(wire.name, &at.field("name"), without_nul)?,
     })
+}
+
+fn keep_place(milliseconds: u64, at: &FieldPath<'_>) -> Result<Duration, Invalid> {
+    let most = text::to_millis(TaskOptions::KEEP_PLACE_MAX);
+    if milliseconds > most {
+        return Err(at.invalid(format_args!("is {milliseconds}, but at most {most} are allowed")));
+    }
+    Ok(text::millis(milliseconds))
 }
 
 fn mebibytes(size: u32, at: &FieldPath<'_>) -> Result<u32, Invalid> {

@@ -15,8 +15,8 @@ use proto_types::{
     executor_messages::{FromExecutor, NumberedStatus, Subscription, TaskLaunch, ToExecutor},
     files::{FileAction, FileRequest, OpenData},
     link::{
-        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, PastTask, RefusedReason, Registration,
-        ToAgent,
+        AgentExecutor, AgentLaunch, AgentTask, ExecutorMessage, FromAgent, KeptPlace, PastTask, RefusedReason,
+        Registration, ToAgent,
     },
     reconcile::{Answer, Query},
     registry::{Fact, RegistryChange},
@@ -241,9 +241,9 @@ fn registration() -> impl Strategy<Value = Registration> {
         role,
     });
     let info = agent_info(resources());
-    let held = (vec(held_task(), 0..3), vec(executor, 0..2));
+    let held = (vec(held_task(), 0..3), vec(executor, 0..2), vec(kept_place(), 0..2));
     (option::of(id()), option::of(id()), info, any::<u64>(), held, any::<u32>()).prop_map(
-        |(id, cluster, info, epoch, (tasks, executors), task_format)| Registration {
+        |(id, cluster, info, epoch, (tasks, executors, places), task_format)| Registration {
             id,
             cluster,
             info,
@@ -252,8 +252,21 @@ fn registration() -> impl Strategy<Value = Registration> {
             executors,
             task_format,
             capabilities: Capabilities::AGENT,
+            places,
         },
     )
+}
+
+fn kept_place() -> impl Strategy<Value = KeptPlace> {
+    let remaining = (0..=600_000_u64).prop_map(std::time::Duration::from_millis);
+    (id(), id(), role(), resources(), remaining)
+        .prop_map(|(framework, task, role, resources, remaining)| KeptPlace {
+            key: TaskKey { framework, task },
+            role,
+            resources,
+            remaining,
+        })
+        .boxed()
 }
 
 fn control() -> impl Strategy<Value = TaskControl> {

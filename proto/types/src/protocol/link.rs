@@ -107,6 +107,21 @@ pub struct Registration {
     pub task_format: u32,
     /// The optional parts of the protocol that it understands.
     pub capabilities: Capabilities,
+    /// The places of ended tasks that still wait for a replacement.
+    pub places: Vec<KeptPlace>,
+}
+
+/// The resources of an ended task with [`TaskOptions::keep_place`].
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct KeptPlace {
+    /// The ended task.
+    pub key: TaskKey,
+    /// For which role its resources were offered.
+    pub role: Role,
+    /// Its resources.
+    pub resources: Resources,
+    /// How much longer the master keeps them.
+    pub remaining: Duration,
 }
 
 /// A task as its agent knows it.

@@ -211,7 +211,8 @@ impl Weigh for AgentExecutor {
 impl Weigh for Registration {
     fn weight(&self) -> usize {
         let held = self.tasks.iter().map(Weigh::weight).chain(self.executors.iter().map(Weigh::weight));
-        self.info.weight() + held.sum::<usize>()
+        let places = self.places.iter().map(|place| 2 * BASE + place.resources.weight());
+        self.info.weight() + held.chain(places).sum::<usize>()
     }
 }
 

@@ -1,6 +1,7 @@
 //! The optional features of a task. A new feature gets a field here.
 
 use crate::{ipc::PrivateIpc, limits::ResourceLimits};
+use std::time::Duration;
 
 /// The optional features of a task. `TaskInfo` in `proto/v1/types.proto` describes each in full.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -29,6 +30,8 @@ pub struct TaskOptions {
     pub private_ipc: Option<PrivateIpc>,
     /// How many MiB the agent keeps of each of stdout and stderr.
     pub keep_output_mib: Option<u32>,
+    /// After the task ends, the master keeps its resources for a replacement for up to this long.
+    pub keep_place: Option<Duration>,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.
@@ -56,6 +59,9 @@ pub enum JobStart {
 }
 
 impl TaskOptions {
+    /// The longest [`Self::keep_place`].
+    pub const KEEP_PLACE_MAX: Duration = Duration::from_secs(600);
+
     /// Only the options that say whose the task is.
     #[must_use]
     pub fn ownership(&self) -> Self {

@@ -106,6 +106,7 @@ fn inputs() -> Result<Vec<Input>> {
             executors: Vec::new(),
             task_format: 0,
             capabilities: Default::default(),
+            places: Vec::new(),
         };
         let (link, principal) = (LinkId(index as u64 + 1), Principal::anonymous());
         inputs.push(Input::Agent { link, principal, message: FromAgent::Register(Box::new(registration)) });

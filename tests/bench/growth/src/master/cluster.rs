@@ -129,6 +129,7 @@ impl Cluster {
             executors: Vec::new(),
             task_format: TASK_FORMAT,
             capabilities: Default::default(),
+            places: Vec::new(),
         };
         self.say(index, FromAgent::Register(Box::new(registration)));
         self.agents.get(index).map(drop).context("the master refused an agent")

@@ -1,0 +1,62 @@
+use super::world::{World, framework, key, status, task};
+use crate::tasks::places::Places;
+use proto_types::{FrameworkId, Role, TaskInfo, TaskState, time::Monotonic};
+use std::{sync::Arc, time::Duration};
+
+fn keeping(name: &str, needs: &str, seconds: u64) -> Arc<TaskInfo> {
+    let mut task = task(name, needs);
+    Arc::make_mut(&mut task).options.keep_place = Some(Duration::from_secs(seconds));
+    task
+}
+
+/// Three tasks have ended, and two of them keep their places.
+fn with_places() -> World {
+    let mut world = World::new();
+    world.launch(&[keeping("a", "cpus:1", 5), keeping("b", "cpus:2", 20), task("c", "cpus:1")]);
+    let connection = world.attach("built-in", &[], vec![]);
+    for name in ["a", "b", "c"] {
+        world.report(connection, 1, status(name, TaskState::Failed));
+        world.acknowledge(name, 1);
+    }
+    world
+}
+
+/// The places in the agent's next registration.
+fn reported(world: &mut World) -> Vec<String> {
+    world.done();
+    world.open_link();
+    world.register();
+    let line = world.done().into_iter().find(|line| line.starts_with("master: register")).unwrap();
+    line.split(" keeps ").skip(1).map(str::to_owned).collect()
+}
+
+#[test]
+fn a_place_is_reported_until_its_time_is_over() {
+    let mut world = with_places();
+    assert_eq!(reported(&mut world), ["a 5s", "b 20s"]);
+    world.wait(5);
+    assert_eq!(reported(&mut world), ["b 15s"]);
+}
+
+#[test]
+fn a_launch_takes_one_place_and_prefers_equal_amounts() {
+    for (needs, left) in [("cpus:2", "a 5s"), ("cpus:3", "b 20s")] {
+        let mut world = with_places();
+        for _repeated in 0..2 {
+            world.launch(&[task("next", needs)]);
+        }
+        assert_eq!(reported(&mut world), [left]);
+    }
+}
+
+#[test]
+fn places_are_bounded_and_launches_of_others_take_none() {
+    let (mut places, now, task) = (Places::default(), Monotonic::default(), keeping("t", "cpus:1", 5));
+    for number in 0..=1024 {
+        places.on_ended(&key(&format!("t{number}")), &Role::any(), &task, now);
+    }
+    places.on_launched(&FrameworkId::new("other").unwrap(), &Role::any(), &task, now);
+    places.on_launched(&framework(), &Role::new("other").unwrap(), &task, now);
+    let left = places.report(now);
+    assert_eq!((left.len(), &left[0].key), (1024, &key("t1")));
+}
