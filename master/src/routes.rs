@@ -10,13 +10,14 @@ macro_rules! call {
     };
 }
 
-const SCHEDULERS: [Route; 14] = [
+const SCHEDULERS: [Route; 15] = [
     // The handler checks the roles, so that a refusal can name them.
     call!("Scheduler", "Subscribe", Caller).changes("subscribe framework").stream(),
     call!("Scheduler", "Accept", Framework).changes("launch tasks"),
     call!("Scheduler", "Decline", Framework),
     call!("Scheduler", "Revive", Framework),
     call!("Scheduler", "Suppress", Framework),
+    call!("Scheduler", "SetDemands", Framework),
     call!("Scheduler", "Kill", Framework).changes("kill tasks"),
     call!("Scheduler", "Acknowledge", Framework),
     call!("Scheduler", "Reconcile", Framework),

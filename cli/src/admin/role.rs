@@ -4,7 +4,7 @@ use crate::{master_option::MasterOption, usage};
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use proffer_framework::{ResourceName, Resources, Scalar, operator::v1};
-use std::process::ExitCode;
+use std::{process::ExitCode, time::Duration};
 
 /// What `role` takes.
 #[derive(Debug, Args)]
@@ -44,14 +44,23 @@ struct Set {
     /// Accept the guarantee even if the cluster has less than the sum of all guarantees.
     #[arg(long, requires = "guarantee")]
     force: bool,
+    /// Let the role borrow unused guarantees. When these are needed, its tasks get this time to end, such as 2m.
+    #[arg(long, value_name = "TIME", value_parser = humantime::parse_duration)]
+    reclaimable: Option<Duration>,
+    /// Never stop the role's tasks for other roles. This is the default.
+    #[arg(long, conflicts_with = "reclaimable")]
+    no_reclaimable: bool,
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let Action::Set(set) = options.action;
     let set_limit = set.limit.is_some() || set.no_limit;
     let set_guarantee = set.guarantee.is_some() || set.no_guarantee;
-    if set.weight.is_none() && !set_limit && !set_guarantee {
-        return Err(usage("role set: add --weight, --limit, --no-limit, --guarantee or --no-guarantee"));
+    let set_reclaimable = set.reclaimable.is_some() || set.no_reclaimable;
+    if set.weight.is_none() && !set_limit && !set_guarantee && !set_reclaimable {
+        return Err(usage(
+            "role set: add --weight, --limit, --no-limit, --guarantee, --no-guarantee, --reclaimable or --no-reclaimable",
+        ));
     }
     if set.weight.is_some_and(|weight| weight.milli() == 0) {
         return Err(usage("--weight: must be at least 0.001"));
@@ -68,9 +77,15 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         set_guarantee,
         guarantee: amounts("--guarantee", &set.guarantee)?,
         force: set.force,
+        set_reclaimable,
+        reclaimable_ms: set.reclaimable.map(|time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX)),
     };
     let mut operator = set.master.operator();
     operator.update_role(request).await.with_context(|| format!("role {}", set.role))?;
+    // A master of 0.3 ignores the setting without an error.
+    if set.reclaimable.is_some() && operator.roles().await?.iter().all(|role| role.reclaimable_ms.is_none()) {
+        anyhow::bail!("role {}: the leading master does not support --reclaimable; upgrade the masters", set.role);
+    }
     eprintln!("role {} is set", set.role);
     Ok(ExitCode::SUCCESS)
 }

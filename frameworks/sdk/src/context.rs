@@ -105,6 +105,21 @@ impl Context<'_> {
         self.calls.push(UserCall::SetRoles(roles.into_iter().collect()));
     }
 
+    /// Says what the scheduler waits for, the most important first. The master keeps freed room for these demands, and
+    /// offers it once it is enough. So decline offers that are too small, and never hold them.
+    ///
+    /// The list replaces the one before. Call this whenever it may have changed: the driver only sends changes, and
+    /// repeats the list for a new leader.
+    pub fn set_demands(&mut self, demands: impl IntoIterator<Item = crate::Demand>) {
+        self.calls.push(UserCall::SetDemands(demands.into_iter().collect()));
+    }
+
+    /// From now on, the master calls [`crate::Scheduler::release`] if the framework has more than its fair share while
+    /// others wait.
+    pub fn release_on_request(&mut self) {
+        self.calls.push(UserCall::ReleaseOnRequest);
+    }
+
     /// Acknowledges an update. Only call this with [`crate::Builder::explicit_acknowledgements`].
     pub fn acknowledge(&mut self, status: &TaskStatus) {
         self.calls.push(UserCall::Acknowledge { task: status.task.clone(), sequence: status.sequence });

@@ -55,6 +55,7 @@ pub use proto_types::{
     Rejection, RejectionKind, ResourceName, Resources, Role, Scalar, TaskId, TaskState, TaskStatus,
     agent::{Drain, Unavailability},
     constraints, container,
+    demand::{Demand, KeptFor, KeptRoom, OfferDetails, ReleaseRequest},
     drain::{AgentNotice, AgentNotices, DrainPolicy},
     health,
     ipc::{InvalidIpc, PrivateIpc},

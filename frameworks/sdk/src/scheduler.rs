@@ -1,6 +1,6 @@
 //! What a framework's author writes.
 
-use crate::Context;
+use crate::{Context, OfferDetails, ReleaseRequest};
 use proto_types::{
     AgentId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, drain::AgentNotices,
     scheduling::Refusal,
@@ -30,6 +30,16 @@ pub trait Scheduler: Send {
 
     /// New offers have arrived. If you neither accept nor decline an offer, you hold it until the master rescinds it.
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>);
+
+    /// Some offers in the next call of [`Scheduler::offers`] have kept room, a time limit or running executors.
+    fn offer_details(&mut self, context: &mut Context<'_>, details: Vec<OfferDetails>) {}
+
+    /// End these tasks as soon as that loses no work. The list replaces the one before. The driver only calls this after
+    /// [`Context::release_on_request`].
+    fn release(&mut self, context: &mut Context<'_>, requests: Vec<ReleaseRequest>) {}
+
+    /// The master of this subscription is older than 0.4, so [`Context::set_demands`] has no effect.
+    fn demands_unsupported(&mut self, context: &mut Context<'_>) {}
 
     /// These offers are no longer valid.
     fn rescinded(&mut self, context: &mut Context<'_>, offers: Vec<OfferId>) {}

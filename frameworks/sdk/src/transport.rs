@@ -84,6 +84,7 @@ async fn make(mut client: SchedulerServiceClient<Channel>, request: Request) -> 
         Request::Decline(request) => Reply::try_from(client.decline(request).await?.into_inner()),
         Request::Revive(request) => Reply::try_from(client.revive(request).await?.into_inner()),
         Request::Suppress(request) => Reply::try_from(client.suppress(request).await?.into_inner()),
+        Request::SetDemands(request) => Reply::try_from(client.set_demands(request).await?.into_inner()),
         Request::Kill(request) => Reply::try_from(client.kill(request).await?.into_inner()),
         Request::Acknowledge(request) => Reply::try_from(client.acknowledge(request).await?.into_inner()),
         Request::Reconcile(request) => Reply::try_from(client.reconcile(request).await?.into_inner()),

@@ -67,7 +67,10 @@ impl Input {
             self,
             Self::Allocate
                 | Self::Agent { message: FromAgent::Updates(_), .. }
-                | Self::Call { body: Call::Accept(_) | Call::Decline { .. } | Call::Acknowledge(_), .. }
+                | Self::Call {
+                    body: Call::Accept(_) | Call::Decline { .. } | Call::Acknowledge(_) | Call::SetDemands(_),
+                    ..
+                }
         )
     }
 }
@@ -148,6 +151,8 @@ pub struct RoleChange {
     pub limit: Option<Limits>,
     /// Empty: no guarantee.
     pub guarantee: Option<Quantities>,
+    /// The time that the role's tasks get to end if a guarantee needs their room. `Some(None)`: they stay.
+    pub reclaimable: Option<Option<Duration>>,
     /// Whether guarantees may add up to more than the cluster has.
     pub force: bool,
 }

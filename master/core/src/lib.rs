@@ -21,6 +21,7 @@
 mod agents;
 mod allocator;
 pub mod config;
+mod demands;
 pub mod dry_run;
 pub mod effect;
 mod explain;
@@ -72,6 +73,7 @@ pub struct Master {
     last_tick: Option<Monotonic>,
     last_round: RoundReport,
     allocator: Allocator,
+    demands: demands::Demands,
     history: History,
     last_marked: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
@@ -107,6 +109,7 @@ impl Master {
             }
             master.dispatch(input);
             master.conclude_drains();
+            master.keep_room();
             master.send_notices();
             master.publish_tasks();
             if !can_wait {
@@ -146,6 +149,7 @@ impl Master {
     pub fn wants_allocation(&self) -> bool {
         !self.agents.dirty.is_empty()
             || !self.frameworks.dirty.is_empty()
+            || !self.demands.to_offer.is_empty()
             || self.roles.has_relaxed_limits()
             || self.allocator.may_have_more_headroom(self)
     }

@@ -160,16 +160,20 @@ impl Master {
         role: &Role,
         change: RoleChange,
     ) -> Result<Option<LogIndex>, Refusal> {
-        let RoleChange { weight_milli, limit, guarantee, force } = change;
+        let RoleChange { weight_milli, limit, guarantee, reclaimable, force } = change;
         let invalid = |field: &str, message: String| Err(Refusal::Invalid { field: field.to_owned(), message });
         if weight_milli == Some(0) {
             return invalid("weight_milli", "must be at least 0.001".to_owned());
+        }
+        if reclaimable.flatten().is_some_and(|time| time.as_secs() > 86_400) {
+            return invalid("reclaimable_ms", "must be at most one day".to_owned());
         }
         let old = self.roles.get(role).map(Node::settings).unwrap_or_default();
         let settings = Settings {
             weight_milli: weight_milli.unwrap_or(old.weight_milli),
             limit: limit.unwrap_or(old.limit),
             guarantee: guarantee.clone().unwrap_or(old.guarantee),
+            reclaimable: reclaimable.unwrap_or(old.reclaimable),
         };
         if !settings.limit.admit(&settings.guarantee) {
             let message = format!("{} is more than the role's limit, {}", settings.guarantee, settings.limit);
@@ -187,6 +191,11 @@ impl Master {
         }
         let written = self.out.append(principal, settings.clone().fact(role));
         self.roles.configure(role, settings, principal.clone());
+        self.review_demands_in(role);
+        self.mark_guarantees_outdated();
+        if reclaimable.is_some() {
+            self.offer_guarantees_again();
+        }
         Ok(Some(written))
     }
 

@@ -23,7 +23,7 @@ impl Item for Arc<NumberedEvent> {
     fn weight(&self) -> usize {
         match &self.event {
             Event::Updates(statuses) => statuses.len() * BASE,
-            Event::Offers(offers) => offers.len() * BASE,
+            Event::Offers(offers, _) => offers.len() * BASE,
             _ => Weigh::weight(&**self),
         }
     }

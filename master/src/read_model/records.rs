@@ -111,6 +111,7 @@ pub(crate) fn role_record(role: &Role, view: &RoleView) -> v1::RoleRecord {
         frameworks: view.frameworks.iter().map(ToString::to_string).collect(),
         guarantee: quantities_to_wire(&view.guarantee),
         reserved: quantities_to_wire(&view.reserved),
+        reclaimable_ms: view.reclaimable.map(|time| time.as_millis() as u64),
     }
 }
 

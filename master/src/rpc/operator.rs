@@ -246,7 +246,9 @@ impl OperatorService for OperatorHandler {
         let limit = request.set_limit.then(|| limits_from_wire(request.limit, "limit")).transpose()?;
         let guarantee =
             request.set_guarantee.then(|| quantities_from_wire(request.guarantee, "guarantee")).transpose()?;
-        let change = RoleChange { weight_milli: request.weight_milli, limit, guarantee, force: request.force };
+        let reclaimable = request.set_reclaimable.then(|| request.reclaimable_ms.map(Duration::from_millis));
+        let change =
+            RoleChange { weight_milli: request.weight_milli, limit, guarantee, reclaimable, force: request.force };
         self.handle.operate(principal, OperatorCall::UpdateRole { role, change: Box::new(change) }).await?;
         Ok(Response::new(v1::UpdateRoleResponse {}))
     }

@@ -87,6 +87,9 @@ impl SchedulerHandler {
                 authorise(caller, &self.handle.model()?.snapshot(), Action::Describe(framework))?;
                 name_user(caller, framework);
             }
+            Call::SetDemands(all) if all.demands.iter().any(|demand| demand.period.is_some()) => {
+                authorise(caller, &self.handle.model()?.snapshot(), Action::ReserveAgents)?;
+            }
             Call::Teardown => caller.set_audit_object(format_args!("session {session}")),
             _ => {}
         }
@@ -145,6 +148,13 @@ impl SchedulerService for SchedulerHandler {
     }
 
     async fn suppress(&self, request: Request<v1::SuppressRequest>) -> Result<Response<v1::SuppressResponse>, Status> {
+        self.call(request).await
+    }
+
+    async fn set_demands(
+        &self,
+        request: Request<v1::SetDemandsRequest>,
+    ) -> Result<Response<v1::SetDemandsResponse>, Status> {
         self.call(request).await
     }
 

@@ -20,6 +20,8 @@ pub(crate) enum Action<'a> {
     Schedule(&'a FrameworkInfo, &'a AccessStore),
     /// Give their running framework this description.
     Describe(&'a FrameworkInfo),
+    /// Keep other frameworks off agents, with a demand that has a period.
+    ReserveAgents,
     Teardown(&'a FrameworkId),
     Kill(&'a TaskKey),
     Read(&'a TaskKey),
@@ -50,6 +52,8 @@ pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>
             return may_schedule(caller, snapshot, framework, access).map_err(forbidden);
         }
         Action::Describe(framework) => return may_describe(caller, framework).map_err(forbidden),
+        // The batch framework checks that an operator has asked for it.
+        Action::ReserveAgents => caller.kind == Kind::Service,
         Action::Teardown(framework) => visibility.owns_framework(snapshot, framework),
         Action::Kill(task) => visibility.owns_task(snapshot, task),
         Action::Read(task) => visibility.owns_task(snapshot, task) || caller.task.as_ref() == Some(task),

@@ -15,6 +15,7 @@ pub(crate) fn to_wire(capabilities: Capabilities) -> Vec<i32> {
 fn number(capability: Capability) -> i32 {
     i32::from(match capability {
         Capability::TaskControl => v1::Capability::TaskControl,
+        Capability::Demands => v1::Capability::Demands,
     })
 }
 

@@ -3,7 +3,7 @@
 use super::{
     Invalid,
     agent::{agent_info, drain, reservation::reservation_info},
-    field_path::{FieldPath, required},
+    field_path::{FieldPath, list, required},
     framework::framework_info,
     readable,
     resources::{bounds, limits_to_wire, quantities, quantities_to_wire},
@@ -144,6 +144,7 @@ fn fact(wire: Change, at: &FieldPath<'_>) -> Result<Fact, Invalid> {
                 weight_milli: wire.weight_milli,
                 limit: bounds(wire.limit, &at.field("limit"))?,
                 guarantee: quantities(wire.guarantee, &at.field("guarantee"))?,
+                reclaimable: wire.reclaimable_ms.map(millis),
             }
         }
     })
@@ -160,7 +161,14 @@ fn framework_registered(wire: v1::FrameworkRegistered, at: &FieldPath<'_>) -> Re
         return Err(at.field("info").field("id").missing());
     }
     let (registered, drain_policy) = (Wall(wire.registered_ms), drain::drain_policy(wire.drain_policy));
-    Ok(Fact::FrameworkRegistered { info: Arc::new(info), incarnation: wire.incarnation, registered, drain_policy })
+    let periods = list(wire.periods, &at.field("periods"), super::offer::demand::demand)?;
+    Ok(Fact::FrameworkRegistered {
+        info: Arc::new(info),
+        incarnation: wire.incarnation,
+        registered,
+        drain_policy,
+        periods,
+    })
 }
 
 impl From<&RegistryChange> for v1::RegistryChange {
@@ -226,12 +234,13 @@ impl From<&Fact> for Change {
                 agent_id: agent.to_string(),
                 volume_ids: texts(volumes),
             }),
-            Fact::FrameworkRegistered { info, incarnation, registered, drain_policy } => {
+            Fact::FrameworkRegistered { info, incarnation, registered, drain_policy, periods } => {
                 Self::FrameworkRegistered(v1::FrameworkRegistered {
                     info: Some((&**info).into()),
                     incarnation: *incarnation,
                     registered_ms: registered.0,
                     drain_policy: crate::v1::DrainPolicy::from(*drain_policy).into(),
+                    periods: periods.iter().map(Into::into).collect(),
                 })
             }
             Fact::FrameworkDisconnected { framework, remaining } => {
@@ -253,12 +262,15 @@ impl From<&Fact> for Change {
             Fact::AccessChanged { key, sealed } => {
                 Self::AccessChanged(v1::AccessChanged { key: key.clone(), sealed: sealed.as_deref().map(Into::into) })
             }
-            Fact::RoleUpdated { role, weight_milli, limit, guarantee } => Self::RoleUpdated(v1::RoleUpdated {
-                role: role.to_string(),
-                weight_milli: *weight_milli,
-                limit: limits_to_wire(limit),
-                guarantee: quantities_to_wire(guarantee),
-            }),
+            Fact::RoleUpdated { role, weight_milli, limit, guarantee, reclaimable } => {
+                Self::RoleUpdated(v1::RoleUpdated {
+                    role: role.to_string(),
+                    weight_milli: *weight_milli,
+                    limit: limits_to_wire(limit),
+                    guarantee: quantities_to_wire(guarantee),
+                    reclaimable_ms: reclaimable.map(to_millis),
+                })
+            }
         }
     }
 }

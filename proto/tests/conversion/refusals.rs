@@ -527,7 +527,7 @@ fn stored_changes() {
     let nameless = storage::v1::FrameworkRegistered { info: Some(framework()), ..Default::default() };
     refuses(read(Change::FrameworkRegistered(nameless)), "framework_registered.info.id", "is required");
     let limit = vec![cpus(1), cpus(2)];
-    let role = storage::v1::RoleUpdated { role: "a".to_owned(), weight_milli: 1, limit, guarantee: vec![] };
+    let role = storage::v1::RoleUpdated { role: "a".to_owned(), weight_milli: 1, limit, ..Default::default() };
     refuses(read(Change::RoleUpdated(role)), "role_updated.limit[1].name", "cpus appears twice");
     let agent_id = || "a".to_owned();
     let drain = storage::v1::AgentDrainBegun { agent_id: agent_id(), drain: None };
@@ -693,4 +693,27 @@ fn arguments_and_variables_have_the_limit_of_the_kernel() {
 fn errors_do_not_quote_large_input_in_full() {
     let uri = v1::Uri { value: "ä".repeat(100_000), ..Default::default() };
     refuses_command(|command| command.uris = vec![uri], "uris[0].value", "bytes left out]");
+}
+
+#[test]
+fn a_wrong_demand_is_refused_with_its_field() {
+    let read = |demands: Vec<v1::Demand>| {
+        <(SessionId, Call)>::try_from(v1::SetDemandsRequest {
+            session_id: "s".to_owned(),
+            demands,
+            ..Default::default()
+        })
+    };
+    let good = || v1::Demand::from(&proto_types::demand::Demand::new("a", &"cpus:1".parse().unwrap(), 1));
+    assert!(read(vec![good()]).is_ok());
+    refuses(read(vec![good(); 2]), "demands[1].id", "a appears twice");
+    refuses(read(vec![good(); 257]), "demands", "has 257 entries");
+    refuses(read(vec![v1::Demand { id: "a\nb".to_owned(), ..good() }]), "demands[0].id", "must be one line");
+    refuses(read(vec![v1::Demand { resources: Vec::new(), ..good() }]), "demands[0].resources", "must not be empty");
+    refuses(read(vec![v1::Demand { per_agent: Some(0), ..good() }]), "demands[0].per_agent", "at least 1");
+    refuses(
+        read(vec![v1::Demand { all_at_once: true, count: u32::MAX, ..good() }]),
+        "demands[0].count",
+        "at most 100000",
+    );
 }

@@ -34,6 +34,7 @@ fn heard(request: Request) -> (SessionId, Call) {
         Request::Decline(wire) => sent(&wire).try_into(),
         Request::Revive(wire) => sent(&wire).try_into(),
         Request::Suppress(wire) => sent(&wire).try_into(),
+        Request::SetDemands(wire) => sent(&wire).try_into(),
         Request::Kill(wire) => sent(&wire).try_into(),
         Request::Acknowledge(wire) => sent(&wire).try_into(),
         Request::Reconcile(wire) => sent(&wire).try_into(),

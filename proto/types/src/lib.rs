@@ -22,7 +22,7 @@ pub mod wording;
 // The folders only group the files. Programs import each module from the root.
 pub use agents::{agent, attributes, drain};
 pub use cluster::{problem, registry, release, server, subject};
-pub use offers::{constraints, offer, verdict};
+pub use offers::{constraints, demand, offer, verdict};
 pub use protocol::{capabilities, executor_messages, files, link, reconcile, scheduling, weight};
 pub use tasks::{container, control, health, ipc, limits, metering, output, reported_output, status, successors, task};
 

@@ -372,7 +372,7 @@ impl World {
         let limit = Some(Limits::from_iter([(ResourceName::Cpus, cpus)]));
         // A part of it is always free for the role, and one of its agents' worth is not for others to use up.
         let guarantee = Some([(ResourceName::Cpus, Scalar::from_units(1))].into_iter().collect());
-        let change = RoleChange { weight_milli: Some(2000), limit, guarantee, force: true };
+        let change = RoleChange { weight_milli: Some(2000), limit, guarantee, reclaimable: None, force: true };
         self.operate(OperatorCall::UpdateRole { role, change: Box::new(change) });
     }
 

@@ -28,7 +28,7 @@ impl Listed for v1::RoleRecord {
             "role": self.role, "weight": self.weight_milli as f64 / 1000.0, "limit": resources(&self.limit),
             "guarantee": resources(&self.guarantee), "reserved": resources(&self.reserved),
             "allocated": resources(&self.allocated), "share": self.share_milli as f64 / 1000.0,
-            "frameworks": self.frameworks,
+            "frameworks": self.frameworks, "reclaimable_ms": self.reclaimable_ms,
         })
     }
 }

@@ -267,7 +267,12 @@ impl Batch {
                 // Refused offers may suit a waiting job now, or the reservation has to move.
                 self.has_changes |= self.view.maintenance.note(notices);
             }
-            SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::Refused { .. } => {}
+            SchedulerEvent::Message { .. }
+            | SchedulerEvent::Failure { .. }
+            | SchedulerEvent::Refused { .. }
+            | SchedulerEvent::OfferDetails(_)
+            | SchedulerEvent::Release(_)
+            | SchedulerEvent::DemandsUnsupported => {}
         }
     }
 

@@ -112,7 +112,12 @@ impl Pool {
             SchedulerEvent::Failure { agent, executor, message } => {
                 self.on_failure(&agent, executor.is_some(), message)
             }
-            SchedulerEvent::Message { .. } | SchedulerEvent::AgentNotices(_) | SchedulerEvent::Refused { .. } => {}
+            SchedulerEvent::Message { .. }
+            | SchedulerEvent::AgentNotices(_)
+            | SchedulerEvent::Refused { .. }
+            | SchedulerEvent::OfferDetails(_)
+            | SchedulerEvent::Release(_)
+            | SchedulerEvent::DemandsUnsupported => {}
         }
     }
 

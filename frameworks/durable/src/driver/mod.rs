@@ -13,7 +13,8 @@ use coordination::objects::CommitError;
 use durable_core::Machine;
 use membership::Member;
 use proffer_framework::{
-    AgentId, AgentNotices, Context, ExecutorId, FrameworkId, Offer, OfferId, Rejection, Scheduler, TaskId, TaskStatus,
+    AgentId, AgentNotices, Context, ExecutorId, FrameworkId, Offer, OfferDetails, OfferId, Rejection, Scheduler,
+    TaskId, TaskStatus,
 };
 use proto_types::SchedulerEvent;
 use std::{sync::Arc, time::Duration};
@@ -128,6 +129,14 @@ impl<S: Shell> Scheduler for Driver<S> {
 
     fn offers(&mut self, _: &mut Context<'_>, offers: Vec<Offer>) {
         self.deliver(SchedulerEvent::Offers(offers));
+    }
+
+    fn offer_details(&mut self, _: &mut Context<'_>, details: Vec<OfferDetails>) {
+        self.deliver(SchedulerEvent::OfferDetails(details));
+    }
+
+    fn demands_unsupported(&mut self, _: &mut Context<'_>) {
+        self.deliver(SchedulerEvent::DemandsUnsupported);
     }
 
     fn rescinded(&mut self, _: &mut Context<'_>, offers: Vec<OfferId>) {

@@ -3,6 +3,7 @@
 use crate::{CallId, Effect, Question, Session, Ticket, reconcile::SentQueries};
 use proto_types::{
     Epoch, Filters, FrameworkInfo, KillPolicy, OfferId, RequestId, Role, SessionId, TaskId,
+    demand::SetDemands,
     retry::Backoff,
     scheduling::{Accept, Acceptance, Call, Wants},
     time::Monotonic,
@@ -41,6 +42,7 @@ pub(crate) enum Outgoing {
     Kill { tasks: Vec<TaskId>, policy: KillPolicy },
     Revive(Vec<Role>),
     Suppress(Vec<Role>),
+    SetDemands { demands: SetDemands, is_barrier: bool },
     UpdateFramework { framework: Box<FrameworkInfo>, wants: Wants },
     Ask { ticket: Ticket, question: Question },
     Teardown,
@@ -76,6 +78,7 @@ impl Outgoing {
             Self::Kill { .. } => "Kill",
             Self::Revive(_) => "Revive",
             Self::Suppress(_) => "Suppress",
+            Self::SetDemands { .. } => "SetDemands",
             Self::UpdateFramework { .. } => "UpdateFramework",
             Self::Ask { .. } => "Ask",
             Self::Teardown => "Teardown",
@@ -94,7 +97,14 @@ impl Outgoing {
     /// Whether everything before it must be answered first, and it before everything after: calls travel side by side
     /// and may overtake each other.
     const fn is_barrier(&self) -> bool {
-        matches!(self, Self::Revive(_) | Self::Suppress(_) | Self::UpdateFramework { .. } | Self::Teardown)
+        matches!(
+            self,
+            Self::Revive(_)
+                | Self::Suppress(_)
+                | Self::UpdateFramework { .. }
+                | Self::SetDemands { is_barrier: true, .. }
+                | Self::Teardown
+        )
     }
 
     /// Whether barriers heed it.
@@ -109,6 +119,7 @@ impl Outgoing {
             Self::Kill { tasks, policy } => Call::Kill { tasks: tasks.clone(), policy: *policy },
             Self::Revive(roles) => Call::Revive(roles.clone()),
             Self::Suppress(roles) => Call::Suppress(roles.clone()),
+            Self::SetDemands { demands, .. } => Call::SetDemands(demands.clone()),
             Self::UpdateFramework { framework, wants } => {
                 Call::UpdateFramework { framework: framework.clone(), wants: wants.clone() }
             }
@@ -144,6 +155,12 @@ impl Calls {
 
     pub(crate) fn is_idle(&self) -> bool {
         self.queue.is_empty() && self.in_flight.is_empty()
+    }
+
+    /// Demands leave one at a time, and must not overtake the call that adds their role.
+    pub(crate) fn blocks_demands(&self) -> bool {
+        let blocks = |call: &Outgoing| matches!(call, Outgoing::SetDemands { .. } | Outgoing::UpdateFramework { .. });
+        !self.queue.is_empty() || self.count(blocks) > 0
     }
 
     /// A teardown is under way.
@@ -297,7 +314,7 @@ impl Session {
         let asked = self.queries.next_due().filter(|_| asking < RECONCILES_IN_FLIGHT_MAX);
         match held {
             Some(held) => Some(held),
-            None => [asked, self.acknowledge_due()].into_iter().flatten().min(),
+            None => [asked, self.acknowledge_due(), self.demands_due()].into_iter().flatten().min(),
         }
     }
 
@@ -319,9 +336,17 @@ impl Session {
         }
         self.calls.held_until = None;
         while let Some(mut call) = self.calls.next() {
+            if matches!(call, Outgoing::SetDemands { .. }) && !self.master_has_demands() {
+                continue;
+            }
             if let Outgoing::Accept { sent, .. } = &mut call {
                 *sent = Some(self.epoch);
             }
+            self.send(call);
+        }
+        if self.demands_due().is_some_and(|due| due <= self.now)
+            && let Some(call) = self.take_demands(false)
+        {
             self.send(call);
         }
         while self.acknowledge_due().is_some_and(|due| due <= self.now) {

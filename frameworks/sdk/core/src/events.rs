@@ -3,6 +3,7 @@
 use crate::{Effect, Outcome, Session, StreamId, Subscription};
 use proto_types::{
     ClusterId, FrameworkId, Offer, OfferId, SchedulerEvent, SessionId,
+    demand::OfferDetails,
     scheduling::{CloseReason, Event, NumberedEvent},
 };
 
@@ -77,6 +78,7 @@ impl Session {
 
     fn on_subscribed(&mut self, session: SessionId, number: u64, resumed: bool) {
         let goes_on = resumed && self.subscription.as_ref().is_some_and(|subscription| subscription.session == session);
+        self.renew_demands(goes_on);
         if goes_on {
             return;
         }
@@ -118,7 +120,8 @@ impl Session {
 
     fn on_numbered(&mut self, event: Event) {
         match event {
-            Event::Offers(offers) => self.on_offers(offers),
+            Event::Offers(offers, details) => self.on_offers(offers, details),
+            Event::Release(requests) => self.on_release(requests),
             Event::Rescinded(ids) => {
                 // Those used or refused meanwhile are no news.
                 let gone: Vec<OfferId> = ids.into_iter().filter(|id| self.offers.remove(id).is_some()).collect();
@@ -136,7 +139,10 @@ impl Session {
         }
     }
 
-    fn on_offers(&mut self, offers: Vec<Offer>) {
+    fn on_offers(&mut self, offers: Vec<Offer>, details: Vec<OfferDetails>) {
+        if !details.is_empty() {
+            self.deliver(SchedulerEvent::OfferDetails(details));
+        }
         for offer in &offers {
             self.offers.insert(offer.id.clone(), offer.agent.clone());
         }

@@ -3,6 +3,7 @@
 use proto_types::{
     AgentId, ExecutorId, Filters, FrameworkInfo, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId,
     control::TaskControl,
+    demand::Demand,
     reconcile::Query,
     scheduling::{Acceptance, Call, NumberedEvent, Refusal, Reply, Subject, Wants},
     time::Monotonic,
@@ -94,6 +95,10 @@ pub enum UserCall {
     /// Stop offers for these roles. An empty list means all roles.
     Suppress(Vec<Role>),
     SetRoles(Vec<Role>),
+    /// Replace the list of what the scheduler waits for.
+    SetDemands(Vec<Demand>),
+    /// Let the master ask for tasks back from now on.
+    ReleaseOnRequest,
     Kill {
         tasks: Vec<TaskId>,
         /// How much time the tasks get to stop.

@@ -16,6 +16,7 @@ mod accept;
 mod accept_refusal;
 mod calls;
 mod config;
+mod demands;
 mod effect;
 mod events;
 mod input;
@@ -63,6 +64,7 @@ pub struct Session {
     calls: Calls,
     acknowledgements: Acknowledgements,
     queries: PendingQueries,
+    demands: demands::Demands,
     /// Acceptances in a row of which this session refused every task.
     refusals: u32,
     stopping: Option<Stopping>,
@@ -105,6 +107,7 @@ impl Session {
             offers: BTreeMap::new(),
             acknowledgements: Acknowledgements::default(),
             queries: PendingQueries::default(),
+            demands: demands::Demands::default(),
             refusals: 0,
             stopping: None,
             started: None,

@@ -52,6 +52,7 @@ impl Session {
                 let result = Err(Unanswered::Lost(message.to_owned()));
                 self.out.push(Effect::Answer { ticket, result });
             }
+            Outgoing::SetDemands { is_barrier: false, .. } => self.send_demands_again(),
             Outgoing::Acknowledge(batch) => self.acknowledgements.again(batch),
             Outgoing::Reconcile(asked) => self.queries.again(asked, self.now),
             call @ (Outgoing::Accept { .. }
@@ -59,6 +60,7 @@ impl Session {
             | Outgoing::Kill { .. }
             | Outgoing::Revive(_)
             | Outgoing::Suppress(_)
+            | Outgoing::SetDemands { .. }
             | Outgoing::UpdateFramework { .. }
             | Outgoing::Ask { .. }
             | Outgoing::Teardown) => self.calls.push_front(call),
@@ -83,6 +85,7 @@ impl Session {
                 | Outgoing::Kill { .. }
                 | Outgoing::Revive(_)
                 | Outgoing::Suppress(_)
+                | Outgoing::SetDemands { .. }
                 | Outgoing::UpdateFramework { .. }
                 | Outgoing::Acknowledge(_),
                 _,

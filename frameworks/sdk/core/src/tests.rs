@@ -15,6 +15,7 @@ use proto_types::{
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 mod calls;
+mod demands;
 mod reconnect;
 mod updates;
 
@@ -196,7 +197,7 @@ impl World {
     }
 
     fn offer(&mut self, id: &str) {
-        self.event(Event::Offers(vec![offer(id)]));
+        self.event(Event::Offers(vec![offer(id)], Vec::new()));
         self.handle(Input::Handled);
         assert!(matches!(self.delivered.pop_front(), Some(SchedulerEvent::Offers(_))));
     }

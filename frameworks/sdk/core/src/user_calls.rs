@@ -15,6 +15,8 @@ impl Session {
             UserCall::Revive(roles) => self.on_revive(roles),
             UserCall::Suppress(roles) => self.on_suppress(roles),
             UserCall::SetRoles(roles) => self.on_set_roles(roles),
+            UserCall::SetDemands(demands) => self.on_set_demands(demands),
+            UserCall::ReleaseOnRequest => self.on_release_on_request(),
             UserCall::Kill { tasks, policy } => self.on_kill(tasks, policy),
             UserCall::Acknowledge { task, sequence } => self.on_explicit_acknowledgement(task, sequence),
             UserCall::Reconcile(queries) => self.on_reconcile(queries),
@@ -39,7 +41,7 @@ impl Session {
     }
 
     /// Puts a call that is not merged with others behind the ones before it.
-    fn enqueue(&mut self, call: Outgoing) {
+    pub(crate) fn enqueue(&mut self, call: Outgoing) {
         if self.calls.waiting() < WAITING_MAX || matches!(call, Outgoing::Teardown) {
             return self.calls.push(call);
         }

@@ -38,7 +38,7 @@ fn call_line(call: CallId, request: Request) -> Line {
     }
     line_of! {
         Accept, Decline, Revive, Suppress, Kill, Acknowledge, Reconcile, SendMessage, Reserve, Unreserve, UpdateFramework,
-        Teardown, Explain
+        Teardown, Explain, SetDemands
     }
 }
 
@@ -64,6 +64,11 @@ fn handler(event: SchedulerEvent) -> String {
             let each = all.notices.iter().map(|notice| format!(" {} drains={}", notice.agent, notice.drain.is_some()));
             format!("agent_notices snapshot={}{}", all.snapshot, each.collect::<String>())
         }
+        SchedulerEvent::OfferDetails(all) => format!("offer_details {}", all.len()),
+        SchedulerEvent::Release(all) => {
+            format!("release{}", all.iter().map(|one| format!(" {}", one.task)).collect::<String>())
+        }
+        SchedulerEvent::DemandsUnsupported => "demands_unsupported".to_owned(),
         SchedulerEvent::Refused { call, .. } => format!("refused {call}"),
     }
 }

@@ -51,6 +51,7 @@ methods! {
     Decline(DeclineRequest) -> DeclineResponse,
     Revive(ReviveRequest) -> ReviveResponse,
     Suppress(SuppressRequest) -> SuppressResponse,
+    SetDemands(SetDemandsRequest) -> SetDemandsResponse,
     Kill(KillRequest) -> KillResponse,
     Acknowledge(AcknowledgeRequest) -> AcknowledgeResponse,
     Reconcile(ReconcileRequest) -> ReconcileResponse,

@@ -124,7 +124,7 @@ pub(crate) fn offers(number: u64, ids: &[&str]) -> v1::Event {
         agent_id: "A1".to_owned(),
         agent: Some(v1::AgentInfo { hostname: "a".to_owned(), ..v1::AgentInfo::default() }),
         resources: vec![cpus.clone()],
-        unavailability: None,
+        ..v1::Offer::default()
     };
     event(number, WireEvent::Offers(v1::Offers { offers: ids.iter().map(offer).collect() }))
 }
@@ -187,6 +187,10 @@ impl SchedulerService for Service {
 
     async fn revive(&self, _: Request<v1::ReviveRequest>) -> Answer<v1::ReviveResponse> {
         Ok(Response::new(v1::ReviveResponse {}))
+    }
+
+    async fn set_demands(&self, _: Request<v1::SetDemandsRequest>) -> Answer<v1::SetDemandsResponse> {
+        Ok(Response::new(v1::SetDemandsResponse {}))
     }
 
     async fn suppress(&self, _: Request<v1::SuppressRequest>) -> Answer<v1::SuppressResponse> {

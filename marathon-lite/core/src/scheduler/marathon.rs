@@ -127,7 +127,12 @@ impl Marathon {
             SchedulerEvent::Rejected { task, rejection } => self.on_rejected(&task, &rejection),
             SchedulerEvent::Failure { agent, executor: None, .. } => self.on_agent_lost(&agent),
             SchedulerEvent::AgentNotices(notices) => self.on_agent_notices(notices),
-            SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::Refused { .. } => {}
+            SchedulerEvent::Message { .. }
+            | SchedulerEvent::Failure { .. }
+            | SchedulerEvent::Refused { .. }
+            | SchedulerEvent::OfferDetails(_)
+            | SchedulerEvent::Release(_)
+            | SchedulerEvent::DemandsUnsupported => {}
         }
     }
 

@@ -70,7 +70,9 @@ impl Master {
             }
         }
         self.keep_maintenance();
+        self.keep_room();
         self.forget_gone();
+        self.review_demands();
     }
 
     /// This master stalled: what it did not hear meanwhile says nothing about the agents.

@@ -14,6 +14,7 @@ pub(crate) use free_resources::{is_plain_disk, unused};
 
 use crate::{
     allocator::Refusals,
+    demands::earmarks::EarmarkId,
     effect::{AgentState, AgentView, LogIndex},
     input::LinkId,
     state::{
@@ -49,6 +50,8 @@ pub(crate) struct Agents {
     offerable: BTreeSet<AgentId>,
     /// Those of which a round of allocation must look at anew.
     pub(crate) dirty: BTreeMap<AgentId, Handle>,
+    /// Those whose earmarks have to be filled again.
+    pub(crate) to_keep: BTreeSet<AgentId>,
     pub(crate) touched: Touched<AgentId>,
     pub(crate) draining: BTreeSet<AgentId>,
     /// Those whose drain or maintenance has changed since schedulers were last told.
@@ -105,11 +108,18 @@ pub(crate) struct Agent {
     /// Tasks of frameworks' own executors on which it has not reported yet.
     pub(crate) under_way: BTreeMap<(FrameworkId, ExecutorId), BTreeSet<TaskId>>,
     /// The result of [`Agent::unused`] at the last [`Agents::account`]. Offers come and go without changing it.
-    unused: Resources,
+    pub(crate) unused: Resources,
     pub(crate) used: Resources,
     pub(crate) borrowed: Borrowed,
     pub(crate) offered: Resources,
+    /// What its earmarks keep. It is not free.
+    pub(crate) kept: Resources,
     pub(crate) free: Resources,
+    pub(crate) earmarks: BTreeSet<EarmarkId>,
+    /// The parts of its free resources in which unused guarantees are kept.
+    pub(crate) guarantees: Vec<(Role, Quantities)>,
+    /// The framework that has reserved it for a period, and the id of that demand.
+    pub(crate) reserved_for: Option<(FrameworkId, String)>,
     /// Whether it is in [`Agents::offerable`].
     is_listed: bool,
     /// Oldest first.
@@ -178,7 +188,11 @@ impl Agent {
             used: Resources::default(),
             borrowed: Borrowed::default(),
             offered: Resources::default(),
+            kept: Resources::default(),
             free: Resources::default(),
+            earmarks: BTreeSet::new(),
+            guarantees: Vec::new(),
+            reserved_for: None,
             is_listed: false,
             offers: SmallVec::new(),
             filters: Map::default(),
@@ -225,7 +239,20 @@ impl Agent {
 
     /// Resources of the agent that may be offered now.
     pub(crate) fn offerable(&self) -> Resources {
-        self.offerable_of(&self.unused())
+        self.offerable_of(&self.unused()).minus(&self.kept)
+    }
+
+    /// Whether the task has been told to stop. A new leader only knows that from its state.
+    pub(crate) fn is_stopping(&self, key: &TaskKey, task: &crate::tasks::Task) -> bool {
+        task.state() == proto_types::TaskState::Killing || self.kills.contains_key(key)
+    }
+
+    pub(crate) fn free_and_kept(&self) -> Resources {
+        self.offerable_of(&self.unused)
+    }
+
+    pub(crate) fn is_open_to(&self, framework: &FrameworkId) -> bool {
+        self.may_be_offered() && self.reserved_for.as_ref().is_none_or(|(owner, _)| owner == framework)
     }
 
     fn offerable_of(&self, unused: &Resources) -> Resources {
@@ -373,6 +400,11 @@ impl Agents {
         self.by_id.iter()
     }
 
+    /// See [`Table::starting_at`].
+    pub(crate) fn starting_at(&self, position: usize) -> impl Iterator<Item = (&AgentId, &Agent)> {
+        self.by_id.starting_at(position)
+    }
+
     pub(crate) fn by_link(&self, link: LinkId) -> Option<&AgentId> {
         self.links.get(&link)
     }
@@ -396,7 +428,11 @@ impl Agents {
         let Some(agent) = self.by_id.get_mut(id) else { return };
         change(agent);
         self.free.subtract_unreserved(&agent.free);
-        agent.free = agent.offerable_of(&agent.unused);
+        agent.free = agent.free_and_kept();
+        if !agent.earmarks.is_empty() {
+            agent.free.saturating_subtract(&agent.kept);
+            self.to_keep.insert(id.clone());
+        }
         self.free.add_unreserved(&agent.free);
         self.touched.insert(id.clone());
         if agent.free.is_empty() {

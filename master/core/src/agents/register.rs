@@ -75,6 +75,10 @@ impl Master {
         self.note_frameworks(&id, link, &registration.executors, &registration.tasks);
         self.take_executors(&id, registration.executors);
         self.take_tasks(&id, registration.tasks, was_unreachable);
+        // The master may have freed the older places long ago, so they must not displace the newer ones.
+        registration.places.into_iter().rev().for_each(|place| self.keep_place(&id, place));
+        self.apply_periods_to(&id);
+        self.mark_guarantees_outdated();
         self.resend_kills(&id, link);
         self.drain_again(&id);
         self.wipe_volumes(&id);

@@ -2,7 +2,8 @@
 
 use crate::{LogIndex, Master};
 use proto_types::{
-    FrameworkId, Offer,
+    FrameworkId, Offer, ResourceName, Scalar,
+    demand::OfferDetails,
     scheduling::Event,
     weight::{BATCH_MAX, Weigh as _},
 };
@@ -11,6 +12,7 @@ use proto_types::{
 #[derive(Debug, Default)]
 pub(crate) struct Batch {
     offers: Vec<Offer>,
+    details: Vec<OfferDetails>,
     weight: usize,
     /// The last write about their agents, which they have to wait for.
     after: Option<LogIndex>,
@@ -22,20 +24,23 @@ impl Batch {
     }
 
     /// Adds the offer. Returns the earlier ones if it does not fit beside them.
-    pub(super) fn add(&mut self, offer: &Offer, after: Option<LogIndex>) -> Option<Self> {
-        let weight = offer.weight();
+    pub(super) fn add(&mut self, offer: &Offer, details: OfferDetails, after: Option<LogIndex>) -> Option<Self> {
+        let weight = offer.weight() + details.weight();
         let full = (self.weight + weight > BATCH_MAX && !self.is_empty()).then(|| std::mem::take(self));
         if self.is_empty() {
             // The session keeps the event, and most events have one offer.
             self.offers.reserve_exact(1);
         }
         self.offers.push(offer.clone());
+        self.details.extend((!details.is_empty()).then_some(details));
         self.weight += weight;
         self.after = self.after.max(after);
         full
     }
 
-    pub(super) fn send(self, master: &mut Master, framework: &FrameworkId) {
-        master.send_event(framework, self.after, Event::Offers(self.offers));
+    pub(super) fn send(mut self, master: &mut Master, framework: &FrameworkId) {
+        // Simple schedulers take the first offer that fits, and should leave machines with GPUs to tasks that need them.
+        self.offers.sort_by_key(|offer| offer.resources.scalar(&ResourceName::Gpus) > Scalar::ZERO);
+        master.send_event(framework, self.after, Event::Offers(self.offers, self.details));
     }
 }

@@ -6,6 +6,7 @@
 //! all active frameworks below that role.
 
 mod batch;
+mod kept;
 mod round;
 mod rules;
 mod search;
@@ -83,6 +84,7 @@ impl Allocator {
 
 impl Master {
     pub(crate) fn on_allocate(&mut self) {
+        self.place_outdated_guarantees();
         let mut allocator = std::mem::take(&mut self.allocator);
         self.last_round = Round::run(self, &mut allocator);
         self.allocator = allocator;
@@ -96,6 +98,7 @@ impl Master {
     }
 
     pub(crate) fn leave_role(&mut self, role: &Role, framework: &FrameworkId) {
+        self.forget_demands_in(role, framework);
         self.roles.unsubscribe(role, framework);
         self.allocator.waiting.remove_framework(role, framework);
         if self.roles.get(role).is_none_or(|node| node.frameworks().next().is_none()) {

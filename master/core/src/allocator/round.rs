@@ -1,8 +1,8 @@
 //! Which agents a round looks at, and in which order.
 
-use super::{Allocator, RoundReport, search::Candidate};
+use super::{Allocator, RoundReport, kept::KeptParts, search::Candidate};
 use crate::{Body, Change, LogIndex, Master, roles::slots::Slot, state::collections::Handle};
-use proto_types::{AgentId, FrameworkId, Offer, Role};
+use proto_types::{AgentId, FrameworkId, Offer, Role, demand::OfferDetails};
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Bound,
@@ -25,6 +25,7 @@ impl<'a> Round<'a> {
         master.roles.refresh();
         let report = RoundReport::default();
         let mut round = Self { master, allocator, wanting: BTreeMap::new(), served: Vec::new(), report };
+        round.offer_kept_room();
         let roles = round.review_headroom();
         round.wake_frameworks();
         let changed = std::mem::take(&mut round.master.agents.dirty);
@@ -128,21 +129,10 @@ impl<'a> Round<'a> {
         let Some(agent) = self.master.agents.change_unseen(id) else { return };
         let mut refusals = std::mem::take(&mut agent.refusals);
         while let Some(agent) = self.master.agents.get(id)
-            && let Some(Candidate { role, framework, slot, resources }) =
-                self.allocator.next_candidate(self.master, id, agent, &mut refusals)
+            && let Some(candidate) = self.allocator.next_candidate(self.master, id, agent, &mut refusals)
         {
-            let (takes_all, after) = (resources == agent.free, agent.written);
-            let offer = Arc::new(Offer {
-                id: self.master.ids.offer(),
-                framework,
-                role,
-                agent: id.clone(),
-                agent_info: Arc::clone(&agent.info),
-                resources,
-                unavailability: agent.unavailability,
-            });
-            self.hold(&offer, slot);
-            self.announce(offer, after);
+            let takes_all = candidate.resources == agent.free;
+            self.offer(id, candidate, None);
             if takes_all {
                 // Another search would forget the refusals, which still hold if the offer is declined.
                 break;
@@ -154,6 +144,40 @@ impl<'a> Round<'a> {
         self.master.agents.dirty.remove(id);
         // At the end of a large round, the agent would no longer be in the processor's cache.
         self.master.publish_agents();
+    }
+
+    fn offer_kept_room(&mut self) {
+        for id in std::mem::take(&mut self.master.demands.to_offer) {
+            while let Some((candidate, kept)) = self.master.next_kept_offer(&id) {
+                self.offer(&id, candidate, Some(kept));
+            }
+        }
+    }
+
+    fn offer(
+        &mut self,
+        id: &AgentId,
+        Candidate { role, framework, slot, resources }: Candidate,
+        kept: Option<KeptParts>,
+    ) {
+        let Some(agent) = self.master.agents.get(id) else { return };
+        let offer = Arc::new(Offer {
+            id: self.master.ids.offer(),
+            framework,
+            role,
+            agent: id.clone(),
+            agent_info: Arc::clone(&agent.info),
+            resources,
+            unavailability: agent.unavailability,
+        });
+        let (mut details, after) = (OfferDetails::new(offer.id.clone()), agent.written);
+        let own = agent.executors.keys().filter(|(framework, _)| *framework == offer.framework);
+        details.executors.extend(own.map(|(_, executor)| executor.clone()));
+        if let Some(kept) = kept {
+            self.master.hand_out(kept, &offer.resources, &mut details);
+        }
+        self.hold(&offer, slot);
+        self.announce(offer, details, after);
     }
 
     fn hold(&mut self, offer: &Arc<Offer>, slot: Slot) {
@@ -169,12 +193,12 @@ impl<'a> Round<'a> {
     }
 
     /// Shows the offer, and adds it to its framework's batch. A full batch leaves at once.
-    fn announce(&mut self, offer: Arc<Offer>, after: Option<LogIndex>) {
+    fn announce(&mut self, offer: Arc<Offer>, details: OfferDetails, after: Option<LogIndex>) {
         let Some(framework) = self.master.frameworks.change_unseen(&offer.framework) else { return };
         if framework.batch.is_empty() {
             self.served.push(offer.framework.clone());
         }
-        if let Some(full) = framework.batch.add(&offer, after) {
+        if let Some(full) = framework.batch.add(&offer, details, after) {
             full.send(self.master, &offer.framework);
         }
         self.master.out.push(after, Body::Changed(Change::Offer(offer.id.clone(), offer)));

@@ -13,6 +13,8 @@ const MEM_MIN: Scalar = Scalar::from_units(32);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum WhyNot {
     Constraint,
+    /// Another framework has reserved the agent for a period.
+    Reserved,
     /// Everything usable is too little for the framework's or the master's minimum.
     TooLittle,
     /// The role's limit leaves too little of it.
@@ -37,9 +39,16 @@ pub(crate) struct Headroom {
     pub(crate) limit: Limits,
     /// So that what is guaranteed to others stays free.
     pub(crate) spare: Limits,
+    /// Whether the role is reclaimable, and so may use what is guaranteed to others.
+    pub(crate) borrows: bool,
 }
 
 impl Headroom {
+    /// The part of an agent's free resources that the guarantees of other roles leave.
+    pub(crate) fn beside_guarantees(&self, agent: &Agent, role: &Role, free: Resources) -> Resources {
+        if self.borrows { free } else { agent.without_guarantees(free, role).shrunk_to(&self.spare) }
+    }
+
     /// The lower of both bounds. None if the name is unbounded.
     pub(super) fn get(&self, name: &ResourceName) -> Option<Scalar> {
         self.limit.get(name).into_iter().chain(self.spare.get(name)).min()
@@ -64,13 +73,18 @@ impl Headroom {
 impl Master {
     /// How much more of what is for everybody the role may be offered.
     pub(crate) fn room(&self, role: &Role) -> Headroom {
+        let borrows = self.roles.has_guarantees() && self.roles.reclaimable(role).is_some();
         if self.roles.has_no_bounds(role) {
-            return Headroom::default();
+            return Headroom { borrows, ..Headroom::default() };
         }
         let left = |(name, withheld): &(ResourceName, Scalar)| {
             (name.clone(), self.agents.free.get(name).saturating_sub(*withheld))
         };
-        Headroom { limit: self.roles.headroom(role), spare: self.roles.withheld_from(role).iter().map(left).collect() }
+        Headroom {
+            limit: self.roles.headroom(role),
+            spare: self.roles.withheld_from(role).iter().map(left).collect(),
+            borrows,
+        }
     }
 
     /// Whether the role's room is too small for an offer to the framework, whatever is free on an agent.
@@ -106,12 +120,18 @@ pub(crate) fn offerable(
     if constraints.is_some_and(|constraints| !constraints.admits_agent(&agent.info)) {
         return Err(WhyNot::Constraint);
     }
+    if agent.reserved_for.as_ref().is_some_and(|(owner, _)| owner != id) {
+        return Err(WhyNot::Reserved);
+    }
     let usable = agent.free.usable_by(role);
     let enough = |resources: &Resources| is_enough(constraints, |name| resources.scalar(name));
     if !enough(&usable) {
         return Err(WhyNot::TooLittle);
     }
     let mut allowed = usable;
+    if !agent.guarantees.is_empty() && !room.borrows {
+        allowed = Some(agent.without_guarantees(allowed, role)).filter(enough).ok_or(WhyNot::Guaranteed)?;
+    }
     for (bounds, reason) in [(&room.limit, WhyNot::Limit), (&room.spare, WhyNot::Guaranteed)] {
         if !bounds.is_empty() {
             allowed = allowed.shrunk_to(bounds);

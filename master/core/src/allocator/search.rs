@@ -99,7 +99,16 @@ impl Search<'_> {
                 }
                 Err(_) => {
                     self.refusals.slots.insert(slot);
-                    if may_wait && offerable(self.agent, id, framework, role, &Headroom::default()).is_ok() {
+                    if may_wait
+                        && offerable(
+                            self.agent,
+                            id,
+                            framework,
+                            role,
+                            &Headroom { borrows: room.borrows, ..Headroom::default() },
+                        )
+                        .is_ok()
+                    {
                         self.refusals.wait_for_headroom(self.id, role, &room, self.waiting);
                         may_wait = false;
                     }

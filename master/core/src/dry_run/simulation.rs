@@ -113,7 +113,12 @@ fn free_of(agent: &AgentView) -> Resources {
 fn roles_of(cluster: Cluster<'_>, without: &BTreeSet<AgentId>) -> Roles {
     let mut roles = Roles::default();
     for (role, view) in cluster.roles {
-        let settings = Settings { limit: view.limit.clone(), guarantee: view.guarantee.clone(), ..Settings::default() };
+        let settings = Settings {
+            limit: view.limit.clone(),
+            guarantee: view.guarantee.clone(),
+            reclaimable: view.reclaimable,
+            ..Settings::default()
+        };
         roles.configure(role, settings, Principal::anonymous());
     }
     let mut counted = BTreeSet::new();

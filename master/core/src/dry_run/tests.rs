@@ -92,6 +92,7 @@ impl World {
 
     fn bound(&mut self, role: &str, limit: &str, guarantee: &str) {
         let view = RoleView {
+            reclaimable: None,
             weight_milli: 1000,
             limit: resources(limit).quantities().iter().cloned().collect::<Limits>(),
             guarantee: resources(guarantee).quantities(),

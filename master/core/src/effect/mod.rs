@@ -15,7 +15,7 @@ use proto_types::{
     scheduling::{NumberedEvent, Refusal, Reply},
     time::Wall,
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 /// The number of a change of the registry, from 1 for the first of this term.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -177,6 +177,21 @@ pub struct FrameworkView {
     pub principal: Principal,
     pub registered: Wall,
     pub removed: bool,
+    pub blocked: Arc<[BlockedDemand]>,
+}
+
+/// A demand of a service, or within a guarantee, that has waited long for the room of another framework.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct BlockedDemand {
+    pub id: String,
+    pub role: Role,
+    pub resources: Quantities,
+    /// The name of the framework that holds most of the room.
+    pub holder: String,
+    pub holder_role: Role,
+    pub is_reclaimable: bool,
+    /// The guarantee that would cover the demand. None: the present one does.
+    pub guarantee_needed: Option<Quantities>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -204,6 +219,8 @@ pub struct RoleView {
     pub limit: Limits,
     /// What is kept free for them as long as they have less.
     pub guarantee: Quantities,
+    /// The time that their tasks get to end if a guarantee needs the room.
+    pub reclaimable: Option<Duration>,
     /// What agents have reserved for them, used or not.
     pub reserved: Quantities,
     /// Used and offered, with the roles below.

@@ -1,6 +1,7 @@
 //! Answers `proffer why`: explains with numbers why a framework or role gets no offers.
 
 mod agent;
+mod demand;
 mod holders;
 mod shape;
 mod task;
@@ -19,7 +20,7 @@ use proto_types::{
     time::Monotonic,
     wording::{self, span},
 };
-use std::time::Duration;
+use std::{collections::BTreeSet, time::Duration};
 
 /// Agents by what keeps their resources from a framework.
 #[derive(Debug, Default)]
@@ -39,6 +40,8 @@ struct AgentCounts {
     /// Those whose disk is full, for people.
     full: Vec<String>,
     offerable: u32,
+    /// For each agent that another framework has reserved, who has done so.
+    reserved: Vec<String>,
 }
 
 impl Master {
@@ -62,6 +65,7 @@ impl Master {
             reasons.push(line("disconnected", message, 0));
         }
         reasons.extend(self.explain_expiry(framework));
+        reasons.extend(self.explain_demands(id, |_| true));
         if !framework.offers.is_empty() {
             let message = format!(
                 "it holds {} with {} and only needs to accept these resources",
@@ -91,6 +95,8 @@ impl Master {
         }
         let counts = self.count_agents(id, framework, role);
         self.explain_limits(role, &counts, reasons);
+        reasons.extend(self.explain_kept(self.demands.earmarks.values().filter(|earmark| earmark.framework != *id)));
+        reasons.extend(explain_reserved(role, &counts.reserved));
         let holders = if counts.busy + counts.small > 0 { self.holders(id) } else { None };
         let mut push = |count: u32, code, message: String| {
             if count > 0 {
@@ -201,6 +207,7 @@ impl Master {
             }
             match offerable(agent, id, framework, role, &room) {
                 Ok(_) | Err(WhyNot::NoCredit | WhyNot::OffersExpired) => counts.offerable += 1,
+                Err(WhyNot::Reserved) => counts.reserved.extend(self.explain_period(agent)),
                 Err(WhyNot::Constraint) => counts.excluded += 1,
                 Err(WhyNot::Limit) => counts.limited += 1,
                 Err(WhyNot::Guaranteed) => counts.withheld += 1,
@@ -218,6 +225,17 @@ impl Master {
             }
         }
         counts
+    }
+
+    fn explain_guarantee(&self, node: &crate::roles::Node) -> String {
+        let mut idle = Quantities::default();
+        let agents = self.agents.iter().filter(|(_, agent)| agent.may_be_offered());
+        agents.for_each(|(_, agent)| idle.add_unreserved(&agent.unused));
+        let (guarantee, unmet) = (&node.guarantee, node.unused_guarantee(&Quantities::default()).minus(&idle));
+        match unmet.is_empty() {
+            true => format!("{guarantee} are guaranteed to it; the unused part is kept free"),
+            false => format!("{guarantee} are guaranteed to it, but {unmet} of that are not free now"),
+        }
     }
 
     pub(crate) fn explain_role(&self, role: &Role) -> Result<Explanation, Refusal> {
@@ -238,8 +256,12 @@ impl Master {
             reasons.push(line("limit", message, 0));
         }
         if !node.guarantee.is_empty() {
-            let message = format!("{} are guaranteed to it; the unused part is kept free", node.guarantee);
-            reasons.push(line("guarantee", message, 0));
+            reasons.push(line("guarantee", self.explain_guarantee(node), 0));
+        }
+        if let Some(grace) = self.roles.reclaimable(role) {
+            let message =
+                format!("it may borrow unused guarantees; its tasks get {} to end when these are needed", span(grace));
+            reasons.push(line("reclaimable", message, 0));
         }
         if !node.reserved.is_empty() {
             reasons.push(line("reserved", format!("{} are reserved for it on agents", node.reserved), 0));
@@ -257,6 +279,13 @@ impl Master {
         }
         Ok(explanation(reasons))
     }
+}
+
+fn explain_reserved(role: &Role, reserved: &[String]) -> Option<ReasonLine> {
+    let (agents, by) = (count(reserved.iter()), reserved.iter().map(String::as_str).collect::<BTreeSet<_>>());
+    (agents > 0).then(|| {
+        line("reserved", format!("role {role}: {} reserved by {}", count_of(agents), names(by.into_iter())), agents)
+    })
 }
 
 fn count<T>(items: impl Iterator<Item = T>) -> u32 {

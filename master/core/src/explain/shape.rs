@@ -51,23 +51,45 @@ impl Master {
             let headroom = self.roles.headroom(role);
             reasons.push(line("limit", format!("the limits of role {role} allow only {headroom} more"), 0));
         }
+        let is_alike = |one: &crate::demands::PendingDemand| {
+            one.role == *role && one.demand.resources == need.amounts && !one.earmarks.is_empty()
+        };
+        reasons.extend(self.explain_demands(id, is_alike).into_iter().take(1));
         self.explain_role_of(id, framework, role, &mut reasons);
         Ok(explanation(reasons))
+    }
+
+    /// Whether the framework can have the room that is free now. None if no agent has enough.
+    fn explain_free(&self, id: &FrameworkId, role: &Role, need: &Need<'_>) -> Option<ReasonLine> {
+        let (wanted, room) = (need.resources, self.room(role));
+        let fitting = |free: &dyn Fn(&Agent) -> Resources| {
+            let has_enough = |(_, agent): &(_, &Agent)| {
+                let mut available = free(agent);
+                let own = agent.offers.iter().filter_map(|offer| self.offers.get(offer));
+                own.filter(|offer| offer.framework == *id).for_each(|offer| available.add(&offer.resources));
+                agent.may_be_offered() && need.fits(&available)
+            };
+            count(self.agents.iter().filter(has_enough))
+        };
+        let open = |agent: &Agent| if agent.is_open_to(id) { agent.free.usable_by(role) } else { Resources::default() };
+        let allowed = fitting(&|agent| room.beside_guarantees(agent, role, open(agent)));
+        if allowed > 0 {
+            return Some(line("fits", format!("{wanted} fit on {} now", count_of(allowed)), allowed));
+        }
+        let (agents, code, rule) = match (fitting(&open), fitting(&|agent| agent.free.usable_by(role))) {
+            (0, 0) => return None,
+            (0, agents) => (agents, "reserved", "another framework has reserved that room"),
+            (agents, _) => (agents, "guaranteed", "that room is kept for the guarantees of other roles"),
+        };
+        Some(line(code, format!("{wanted} are free on {}, but {rule}", count_of(agents)), agents))
     }
 
     fn explain_fit(&self, id: &FrameworkId, role: &Role, need: &Need<'_>) -> ReasonLine {
         let wanted = need.resources;
         let here = || self.agents.iter().map(|(_, agent)| agent).filter(|agent| agent.may_be_offered());
         let all = count(here());
-        let free = |agent: &Agent| {
-            let mut available = agent.free.usable_by(role);
-            let own = agent.offers.iter().filter_map(|offer| self.offers.get(offer));
-            own.filter(|offer| offer.framework == *id).for_each(|offer| available.add(&offer.resources));
-            available
-        };
-        let now = count(here().filter(|agent| need.fits(&free(agent))));
-        if now > 0 {
-            return line("fits", format!("{wanted} fit on {} now", count_of(now)), now);
+        if let Some(reason) = self.explain_free(id, role, need) {
+            return reason;
         }
         let large_enough = |agent: &&Agent| need.fits(&agent.total.usable_by(role));
         let ever = count(here().filter(large_enough));

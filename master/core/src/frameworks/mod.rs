@@ -8,7 +8,8 @@ pub(crate) mod teardown;
 
 use crate::{
     allocator::Batch,
-    effect::{FrameworkView, LogIndex, TaskView},
+    demands::unanswered::Slowness,
+    effect::{BlockedDemand, FrameworkView, LogIndex, TaskView},
     input::ConnectionId,
     offers::{expiry_backoff::ExpiryBackoff, verdicts::VerdictCache},
     state::{
@@ -21,6 +22,7 @@ use active_scheduler::ActiveScheduler;
 use imbl::OrdSet;
 use proto_types::{
     AgentId, FrameworkId, FrameworkInfo, OfferId, Principal, Role, SessionId, TaskId, TaskKey,
+    demand::Demand,
     drain::DrainPolicy,
     registry::Fact,
     resources::Quantities,
@@ -44,6 +46,8 @@ pub(crate) struct Frameworks {
     superseded: Superseded,
     /// Those that want offers which they did not want at the last round.
     pub(crate) dirty: BTreeSet<FrameworkId>,
+    /// Those that have or had demands with a period.
+    pub(crate) with_periods: BTreeSet<FrameworkId>,
     pub(crate) touched: Touched<FrameworkId>,
     pub(crate) touched_tasks: Touched<TaskKey>,
 }
@@ -64,6 +68,10 @@ pub(crate) struct Framework {
     /// Whether a scheduler has asked about all tasks in this term. It then hears of those on agents that return later.
     pub(crate) has_reconciled_all: bool,
     pub(crate) expiry: ExpiryBackoff,
+    pub(crate) slowness: Slowness,
+    /// Its demands with a period.
+    pub(crate) periods: Vec<Demand>,
+    pub(crate) blocked: Arc<[BlockedDemand]>,
     /// Acceptances in a row of which every task was refused.
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
@@ -146,6 +154,9 @@ impl Framework {
             active_scheduler: None,
             has_reconciled_all: false,
             expiry: ExpiryBackoff::default(),
+            slowness: Slowness::default(),
+            periods: Vec::new(),
+            blocked: Arc::default(),
             rejections: 0,
             wants: Wants::default(),
             drain_policy: DrainPolicy::default(),
@@ -173,7 +184,13 @@ impl Framework {
 
     pub(crate) fn fact(&self) -> Fact {
         let Self { incarnation, registered, drain_policy, .. } = *self;
-        Fact::FrameworkRegistered { info: Arc::clone(&self.info), incarnation, registered, drain_policy }
+        Fact::FrameworkRegistered {
+            info: Arc::clone(&self.info),
+            incarnation,
+            registered,
+            drain_policy,
+            periods: self.periods.clone(),
+        }
     }
 
     pub(crate) fn is_connected(&self) -> bool {
@@ -207,6 +224,7 @@ impl Framework {
             principal: self.principal.clone(),
             registered: self.registered,
             removed: self.removed,
+            blocked: Arc::clone(&self.blocked),
             drain_policy: self.drain_policy,
         }
     }

@@ -48,6 +48,7 @@ impl Master {
             Call::Decline { offers, filters } => Ok(Reply::Declined(self.on_decline(&id, &offers, filters))),
             Call::Revive(roles) => self.on_revive(&id, roles),
             Call::Suppress(roles) => self.on_suppress(&id, roles),
+            Call::SetDemands(demands) => self.on_set_demands(&id, demands),
             Call::Kill { tasks, policy } => Ok(self.on_kill(&id, tasks, policy)),
             Call::Acknowledge(acknowledgements) => {
                 self.on_acknowledge(&id, acknowledgements);
@@ -58,6 +59,9 @@ impl Master {
             Call::ControlTask { agent, control } => Ok(self.on_control_task(&id, &agent, control)),
             Call::Reserve { agent, reservation } => {
                 let written = self.reserve(Some(&id), principal, &agent, *reservation);
+                if written.is_ok() {
+                    self.note_use_of_room(&id);
+                }
                 return self.answer_written_call(call, written);
             }
             Call::Unreserve { agent, reservation } => {

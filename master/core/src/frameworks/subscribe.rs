@@ -209,6 +209,7 @@ impl Master {
         }
         if connected {
             self.frameworks.dirty.insert(id.clone());
+            self.offer_kept_room(id);
         }
     }
 
@@ -221,6 +222,7 @@ impl Master {
         let ring = self.config.event_ring;
         let new = Session::new(session.clone(), connection, self.epoch, ring);
         self.frameworks.set_session(id, Some(new));
+        self.expect_demands(id);
         let Some(framework) = self.frameworks.change(id) else { return };
         framework.expiry = ExpiryBackoff::default();
         framework.in_flight = 0;

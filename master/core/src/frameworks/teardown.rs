@@ -34,6 +34,7 @@ impl Master {
             self.release_offer(&offer);
         }
         self.clear_filters(id, None);
+        self.forget_demands(id);
         for role in &roles {
             self.leave_role(role, id);
         }

@@ -172,6 +172,7 @@ impl Master {
             let result = readable
                 .and_then(|()| check_mounts(at, &task, volumes.as_ref()))
                 .and_then(|()| self.plan_description(plan, id, at, &task))
+                .and_then(|()| self.check_backfill(at, step, &task))
                 .and_then(|()| match task.successor_of() {
                     Some(first) => heads.check(at, &task, first),
                     None => self.plan_resources(plan, at, step, &task, extra),
@@ -311,6 +312,7 @@ impl Master {
     }
 
     fn carry_out(&mut self, principal: &Principal, id: &FrameworkId, step: Step) {
+        self.use_earmarks(id, &step);
         for offer in &step.offers {
             if let Some(offer) = self.release_offer(offer) {
                 self.on_offer_answered(&offer);

@@ -52,6 +52,11 @@ impl Offers {
         self.made.iter().filter_map(|entry| entry.offer.as_ref())
     }
 
+    /// All offers with their expiries, the oldest first.
+    pub(crate) fn with_expiries(&self) -> impl Iterator<Item = (Monotonic, &Arc<Offer>)> {
+        self.made.iter().filter_map(|entry| Some((entry.expires, entry.offer.as_ref()?)))
+    }
+
     /// The oldest offer if it has expired, and when it did.
     pub(crate) fn first_expired(&self, now: Monotonic) -> Option<(Monotonic, OfferId)> {
         let entry = self.made.front().filter(|entry| entry.expires <= now)?;

@@ -7,6 +7,7 @@
 mod agents;
 mod clocks;
 mod cluster;
+mod demands;
 mod outages;
 mod schedulers;
 mod servers;
@@ -121,6 +122,7 @@ impl ProblemDetector {
         let mut problems = self.agents.problems(now.wall);
         problems.extend(self.outages.problems(&self.servers, &self.schedulers, now));
         problems.extend(self.schedulers.problems(now));
+        problems.extend(demands::problems(&self.schedulers, now.wall));
         problems.extend(self.tasks.problems(&self.agents, &self.schedulers, now));
         problems.extend(clocks::problems(&clocks));
         problems.extend(setup::problems(&observations.setups, now.wall));

@@ -47,6 +47,7 @@ impl Master {
             last_tick: None,
             last_round: RoundReport::default(),
             allocator: Allocator::default(),
+            demands: crate::demands::Demands::default(),
             history: History::default(),
             last_marked: None,
             missing_agents: None,
@@ -62,6 +63,9 @@ impl Master {
         }
         master.agents.notices_due.clear();
         master.arm(&remaining);
+        if !master.frameworks.with_periods.is_empty() {
+            master.apply_periods();
+        }
         master
     }
 
@@ -139,19 +143,21 @@ impl Master {
                     }
                 }
             }
-            Fact::FrameworkRegistered { info, incarnation, registered, drain_policy } => {
+            Fact::FrameworkRegistered { info, incarnation, registered, drain_policy, periods } => {
                 let Some(id) = info.id.clone() else { return };
+                self.frameworks.with_periods.extend((!periods.is_empty()).then(|| id.clone()));
                 match self.frameworks.change(&id) {
                     Some(framework) => {
                         (framework.info, framework.incarnation, framework.drain_policy) =
                             (info, incarnation, drain_policy);
+                        framework.periods = periods;
                         if change.principal.is_verified() {
                             framework.principal = change.principal;
                         }
                     }
                     None => {
                         let mut framework = Framework::new(info, incarnation, change.principal, registered);
-                        framework.drain_policy = drain_policy;
+                        (framework.drain_policy, framework.periods) = (drain_policy, periods);
                         self.frameworks.insert(id, framework);
                     }
                 }
@@ -164,8 +170,8 @@ impl Master {
             }
             Fact::AccessChanged { key, sealed } => self.keep_access(change.principal, key, sealed),
             Fact::ServerChanged(server) => self.keep_server(*server),
-            Fact::RoleUpdated { role, weight_milli, limit, guarantee } => {
-                self.roles.configure(&role, Settings { weight_milli, limit, guarantee }, change.principal);
+            Fact::RoleUpdated { role, weight_milli, limit, guarantee, reclaimable } => {
+                self.roles.configure(&role, Settings { weight_milli, limit, guarantee, reclaimable }, change.principal);
             }
         }
     }

@@ -6,7 +6,7 @@ use proto_types::{
     ResourceName, Resources, Role, Scalar,
     resources::{Limits, Quantities},
 };
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, time::Duration};
 
 impl Node {
     /// How much of a resource the role and those below it have: what is allocated, and what is reserved for them and
@@ -14,6 +14,13 @@ impl Node {
     pub(super) fn consumed(&self, name: &ResourceName) -> Scalar {
         let idle = self.reserved.get(name).saturating_sub(self.reserved_allocated.get(name));
         self.allocated.get(name) + idle
+    }
+
+    /// What it lacks of its guarantee without these offers, beyond what the roles below lack of theirs.
+    pub(crate) fn unused_guarantee(&self, offered: &Quantities) -> Quantities {
+        let has =
+            |name: &ResourceName| self.consumed(name).saturating_sub(offered.get(name)) + self.need_below.get(name);
+        self.guarantee.iter().map(|(name, amount)| (name.clone(), amount.saturating_sub(has(name)))).collect()
     }
 
     /// What must stay free for it: what it lacks of its guarantee, or, if that is more, what the roles below lack of
@@ -43,6 +50,22 @@ impl Roles {
     /// Whether neither a limit nor a guarantee can restrict the role.
     pub(crate) fn has_no_bounds(&self, role: &Role) -> bool {
         self.need.is_empty() && self.upwards(role).all(|(_, node)| node.limit.is_empty())
+    }
+
+    pub(crate) fn has_guarantees(&self) -> bool {
+        !self.guaranteed.is_empty()
+    }
+
+    /// The time that the role's tasks get to end for a guarantee. None unless it or a role above it is reclaimable.
+    pub(crate) fn reclaimable(&self, role: &Role) -> Option<Duration> {
+        self.upwards(role).find_map(|(_, node)| node.reclaimable)
+    }
+
+    /// Whether the role is certain to be within its limits, whatever runs on the agents that are not back.
+    pub(crate) fn is_within_limits(&self, role: &Role) -> bool {
+        self.upwards(role).all(|(_, node)| {
+            node.limit.iter().all(|(name, bound)| node.consumed(name) + self.missing.get(name) <= *bound)
+        })
     }
 
     /// Whether any agent may have a reservation that the role can use.
@@ -97,7 +120,7 @@ impl Roles {
     /// below it.
     pub(crate) fn withheld_from(&self, role: &Role) -> Quantities {
         let mut withheld = Quantities::default();
-        if self.need.is_empty() {
+        if self.need.is_empty() || self.reclaimable(role).is_some() {
             return withheld;
         }
         let mut own = Quantities::default();

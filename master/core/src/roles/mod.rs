@@ -7,7 +7,7 @@
 mod bounds;
 mod members;
 pub(crate) mod ranking;
-mod shares;
+pub(crate) mod shares;
 pub(crate) mod slots;
 
 use crate::{
@@ -23,7 +23,7 @@ use proto_types::{
 use ranking::{Member, ROOT, Ranking};
 use shares::{WHOLE, dominant, share};
 use slots::Slot;
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, time::Duration};
 
 pub(crate) const WEIGHT_DEFAULT_MILLI: u64 = 1000;
 
@@ -32,6 +32,7 @@ pub(crate) struct Settings {
     pub(crate) weight_milli: u64,
     pub(crate) limit: Limits,
     pub(crate) guarantee: Quantities,
+    pub(crate) reclaimable: Option<Duration>,
 }
 
 #[derive(Debug, Default)]
@@ -71,6 +72,7 @@ pub(crate) struct Node {
     pub(crate) weight_milli: u64,
     pub(crate) limit: Limits,
     pub(crate) guarantee: Quantities,
+    pub(crate) reclaimable: Option<Duration>,
     pub(crate) configured_by: Principal,
     /// With the roles below.
     pub(crate) allocated: Quantities,
@@ -104,14 +106,19 @@ struct Client {
 
 impl Settings {
     pub(crate) fn fact(self, role: &Role) -> Fact {
-        let Self { weight_milli, limit, guarantee } = self;
-        Fact::RoleUpdated { role: role.clone(), weight_milli, limit, guarantee }
+        let Self { weight_milli, limit, guarantee, reclaimable } = self;
+        Fact::RoleUpdated { role: role.clone(), weight_milli, limit, guarantee, reclaimable }
     }
 }
 
 impl Default for Settings {
     fn default() -> Self {
-        Self { weight_milli: WEIGHT_DEFAULT_MILLI, limit: Limits::default(), guarantee: Quantities::default() }
+        Self {
+            weight_milli: WEIGHT_DEFAULT_MILLI,
+            limit: Limits::default(),
+            guarantee: Quantities::default(),
+            reclaimable: None,
+        }
     }
 }
 
@@ -122,6 +129,7 @@ impl Node {
             weight_milli: WEIGHT_DEFAULT_MILLI,
             limit: Limits::default(),
             guarantee: Quantities::default(),
+            reclaimable: None,
             configured_by: Principal::anonymous(),
             allocated: Quantities::default(),
             reserved: Quantities::default(),
@@ -139,7 +147,12 @@ impl Node {
     }
 
     pub(crate) fn settings(&self) -> Settings {
-        Settings { weight_milli: self.weight_milli, limit: self.limit.clone(), guarantee: self.guarantee.clone() }
+        Settings {
+            weight_milli: self.weight_milli,
+            limit: self.limit.clone(),
+            guarantee: self.guarantee.clone(),
+            reclaimable: self.reclaimable,
+        }
     }
 
     pub(crate) fn frameworks(&self) -> impl Iterator<Item = &FrameworkId> {
@@ -154,6 +167,7 @@ impl Node {
             && self.reserved_allocated.is_empty()
             && self.limit.is_empty()
             && self.guarantee.is_empty()
+            && self.reclaimable.is_none()
             && self.weight_milli == WEIGHT_DEFAULT_MILLI
     }
 }
@@ -165,6 +179,12 @@ impl Roles {
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (&Role, &Node)> {
         self.nodes.iter()
+    }
+
+    /// What is allocated to each framework in each of its roles.
+    pub(crate) fn clients(&self) -> impl Iterator<Item = (&Role, &FrameworkId, &Quantities)> {
+        let clients = self.iter().flat_map(|(role, node)| node.clients.iter().map(move |client| (role, client)));
+        clients.map(|(role, (id, slot))| (role, id, &self.clients[*slot as usize].allocated))
     }
 
     pub(crate) fn take_touched(&mut self) -> Keys<Role> {
@@ -195,6 +215,7 @@ impl Roles {
         if let Some(node) = self.nodes.get_mut(role) {
             (node.weight_milli, node.limit, node.guarantee, node.configured_by) =
                 (settings.weight_milli, settings.limit, settings.guarantee, by);
+            node.reclaimable = settings.reclaimable;
             self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
         }
         self.touched.insert(role.clone());
@@ -291,6 +312,7 @@ impl Roles {
             weight_milli: node.weight_milli,
             limit: node.limit.clone(),
             guarantee: node.guarantee.clone(),
+            reclaimable: node.reclaimable,
             allocated: node.allocated.clone(),
             reserved: node.reserved.clone(),
             share_milli: self.share_milli(node),

@@ -5,7 +5,7 @@ use proto_types::resources::Quantities;
 
 /// One whole cluster at weight 1. Finer would overflow with the smallest weight, coarser would take small tasks of a
 /// large cluster for equal.
-pub(super) const WHOLE: u128 = 1_000_000_000_000;
+pub(crate) const WHOLE: u128 = 1_000_000_000_000;
 
 pub(super) fn share(allocated: &Quantities, total: &Quantities, weight_milli: u64) -> Share {
     let mut share = dominant(allocated, total);
@@ -16,7 +16,7 @@ pub(super) fn share(allocated: &Quantities, total: &Quantities, weight_milli: u6
 }
 
 /// The largest fraction that the amounts are of the total, over all names.
-pub(super) fn dominant(amounts: &Quantities, total: &Quantities) -> u128 {
+pub(crate) fn dominant(amounts: &Quantities, total: &Quantities) -> u128 {
     // Fractions are compared by multiplying, because dividing such large numbers is slow.
     let (part, whole) = amounts.iter().fold((0, 1), |(part, whole), (name, amount)| {
         let (amount, all) = (amount.milli(), total.get(name).milli());

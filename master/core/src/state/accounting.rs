@@ -1,6 +1,12 @@
 //! Resource accounting. The accounts of agents, frameworks and roles only change together, and only here.
 
-use crate::{Master, agents::volumes::borrowed_by, roles::slots::Slot, tasks::Task};
+use crate::{
+    Master,
+    agents::{Agent, volumes::borrowed_by},
+    demands::earmarks::EarmarkId,
+    roles::slots::Slot,
+    tasks::Task,
+};
 use proto_types::{AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskKey, VolumeId, scheduling::Event};
 use std::{collections::BTreeMap, sync::Arc};
 
@@ -76,6 +82,9 @@ impl Master {
         }
         let (agent, role, resources) = (task.agent.clone(), task.role.clone(), task.resources());
         let borrowed = borrowed_by(task.info.as_deref());
+        if task.keep_place().is_some() {
+            self.keep_place_of(key);
+        }
         if let Some(framework) = self.frameworks.change(&key.framework) {
             framework.active_tasks -= 1;
         }
@@ -84,6 +93,23 @@ impl Master {
             agent.borrowed.remove(&borrowed);
         }
         self.discharge(&agent, &key.framework, &role, &resources);
+    }
+
+    /// The agent's tasks that use resources.
+    pub(crate) fn charged_tasks<'a>(&'a self, agent: &'a Agent) -> impl Iterator<Item = (&'a TaskKey, &'a Task)> {
+        agent.tasks.iter().filter_map(|key| Some((key, self.frameworks.task(key).filter(|task| task.charged)?)))
+    }
+
+    /// Replaces the room that an earmark keeps.
+    pub(crate) fn set_kept(&mut self, id: EarmarkId, kept: Resources) {
+        let Some(earmark) = self.demands.earmarks.get_mut(&id).filter(|earmark| earmark.kept != kept) else { return };
+        let before = std::mem::replace(&mut earmark.kept, kept);
+        self.agents.account_after(&earmark.agent, |agent| {
+            agent.kept.saturating_subtract(&before);
+            agent.kept.add(&earmark.kept);
+        });
+        self.roles.allocate(&earmark.role, &earmark.framework, &earmark.kept);
+        self.roles.release(&earmark.role, &earmark.framework, &before);
     }
 
     /// The offer holds its resources from now on. `slot` is its framework's entry in its role. The framework is shown

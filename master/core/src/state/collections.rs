@@ -85,6 +85,12 @@ impl<K: Clone + Hash + Ord, V> Table<K, V> {
         self.records.swap_remove(key).map(|record| *record)
     }
 
+    /// All records in the order of their storage, which needs no lookups. The list wraps around at its end.
+    pub(crate) fn starting_at(&self, position: usize) -> impl Iterator<Item = (&K, &V)> {
+        let (before, after) = self.records.as_slice().split_at(position % self.records.len().max(1));
+        after.iter().chain(before).map(|(key, record)| (key, &**record))
+    }
+
     pub(crate) fn iter(&self) -> impl ExactSizeIterator<Item = (&K, &V)> {
         self.order.iter().map(|key| (key, &*self.records[key]))
     }

@@ -21,7 +21,8 @@ pub struct Violation {
 
 type Check = fn(&Master, &mut Vec<String>);
 
-const CHECKS: [(&str, Check); 16] = [
+const CHECKS: [(&str, Check); 17] = [
+    ("earmarks_keep_no_more_than_they_need", earmarks_keep_no_more_than_they_need),
     ("borrowed_volumes_are_counted", borrowed_volumes_are_counted),
     ("agents_use_what_their_tasks_and_executors_use", agents_use_what_their_tasks_and_executors_use),
     ("agents_offer_what_their_offers_hold", agents_offer_what_their_offers_hold),
@@ -60,6 +61,25 @@ fn agents_use_what_their_tasks_and_executors_use(master: &Master, details: &mut 
         let used = used_on(master, agent);
         if used != agent.used {
             details.push(format!("agent {id}: the book says {}, tasks and executors use {used}", agent.used));
+        }
+    }
+}
+
+fn earmarks_keep_no_more_than_they_need(master: &Master, details: &mut Vec<String>) {
+    for (id, agent) in master.agents.iter().filter(|(_, agent)| !agent.kept.is_empty() || !agent.earmarks.is_empty()) {
+        let kept = sum(master.earmarks_on(id).map(|(_, earmark)| &earmark.kept));
+        if kept != agent.kept {
+            details.push(format!("agent {id}: the book says {} are kept, its earmarks have {kept}", agent.kept));
+        }
+    }
+    for (id, earmark) in &master.demands.earmarks {
+        let is_listed = match master.demands.demand_of(earmark) {
+            Some(waiting) => waiting.earmarks.contains(id) && waiting.earmarks.len() <= waiting.demand.count as usize,
+            None => master.demands.lists.get(&earmark.framework).is_some_and(|list| list.places.contains(id)),
+        };
+        let is_open = master.agents.get(&earmark.agent).is_some_and(|agent| agent.is_open_to(&earmark.framework));
+        if !is_listed || !is_open || !earmark.collected().fits_in(&earmark.need) {
+            details.push(format!("listed: {is_listed}, agent open: {is_open}, {earmark:?}"));
         }
     }
 }
@@ -104,6 +124,9 @@ fn no_resource_is_promised_twice(master: &Master, details: &mut Vec<String>) {
     for (id, agent) in master.agents.iter() {
         // An agent that came back smaller may use more than it has; it must then have nothing on offer.
         let free_of_tasks = agent.unused();
+        if !free_of_tasks.minus(&agent.offered).contains(&agent.kept) {
+            details.push(format!("agent {id}: keeps {}, which are used or offered", agent.kept));
+        }
         if !free_of_tasks.contains(&agent.offered) {
             details.push(format!("agent {id}: offered {}, not used are {free_of_tasks}", agent.offered));
         }
@@ -155,6 +178,9 @@ fn roles_have_what_their_frameworks_have(master: &Master, details: &mut Vec<Stri
         }
         for offer in master.offers.iter().filter(|offer| offer.role.is_within(role)) {
             allocated.add(&offer.resources);
+        }
+        for earmark in master.demands.earmarks.values().filter(|earmark| earmark.role.is_within(role)) {
+            allocated.add(&earmark.kept);
         }
         if allocated != node.allocated {
             details.push(format!("role {role}: the book says {}, it has {allocated}", node.allocated));

@@ -62,6 +62,11 @@ impl Task {
         self.info.as_ref().map(|info| info.resources.clone()).unwrap_or_default()
     }
 
+    /// For how long it keeps its place after its end.
+    pub(crate) fn keep_place(&self) -> Option<std::time::Duration> {
+        self.info.as_ref()?.options.keep_place
+    }
+
     /// Whether it uses its resources. One on an agent that does not answer may, but nobody counts on it.
     pub(crate) fn is_active(&self) -> bool {
         !self.waits && !self.state().is_terminal() && self.state() != TaskState::Unreachable

@@ -31,6 +31,8 @@ pub(super) struct World {
     pub(super) refused: BTreeMap<ConnectionId, Refusal>,
     replies: BTreeMap<CallId, Result<Reply, Refusal>>,
     operator_replies: BTreeMap<CallId, Result<OperatorReply, Refusal>>,
+    /// What agents report when they register.
+    pub(super) places: Vec<proto_types::link::KeptPlace>,
     shown: Shown,
     next: u64,
     epoch: u64,
@@ -116,6 +118,7 @@ impl World {
             refused: BTreeMap::new(),
             replies: BTreeMap::new(),
             operator_replies: BTreeMap::new(),
+            places: Vec::new(),
             shown: Shown::default(),
             next: 0,
             epoch: 1,
@@ -230,7 +233,7 @@ impl World {
             executors,
             task_format,
             capabilities: Capabilities::AGENT,
-            places: Vec::new(),
+            places: self.places.clone(),
         };
         let message = FromAgent::Register(Box::new(registration));
         self.give(Input::Agent { link, principal: principal("agent"), message });
@@ -313,7 +316,7 @@ impl World {
         let mut held: BTreeMap<OfferId, Offer> = BTreeMap::new();
         for (_, event) in self.events.get(&scheduler.connection).into_iter().flatten() {
             match event {
-                Event::Offers(offers) => held.extend(offers.iter().map(|offer| (offer.id.clone(), offer.clone()))),
+                Event::Offers(offers, _) => held.extend(offers.iter().map(|offer| (offer.id.clone(), offer.clone()))),
                 Event::Rescinded(ids) => ids.iter().for_each(|id| drop(held.remove(id))),
                 _ => {}
             }

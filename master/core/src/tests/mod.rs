@@ -20,6 +20,7 @@ mod reference;
 mod reserving;
 mod restoring;
 mod servers;
+mod sharing;
 mod showing;
 mod stuck;
 mod successors;

@@ -382,7 +382,7 @@ fn many_offers_come_in_several_events() {
     world.allocate();
     let events = &world.events[&scheduler.connection];
     let offers =
-        events.iter().filter_map(|(_, event)| if let Event::Offers(offers) = event { Some(offers) } else { None });
+        events.iter().filter_map(|(_, event)| if let Event::Offers(offers, _) = event { Some(offers) } else { None });
     assert_eq!(offers.clone().map(Vec::len).sum::<usize>(), 100);
     assert!(offers.clone().count() > 5);
     assert!(offers.clone().all(|offers| offers.iter().map(Offer::weight).sum::<usize>() <= BATCH_MAX));

@@ -11,6 +11,7 @@ use proto_types::{
     TaskKey, TaskState,
     agent::Unavailability,
     constraints::{Constraint, OfferConstraints, Predicate, Selector},
+    demand::{Demand, SetDemands},
     link::{AgentTask, FromAgent},
     scheduling::{Accept, Acceptance, Call, Wants},
     time::Wall,
@@ -90,6 +91,15 @@ enum Step {
     /// Seconds pass with a single tick.
     Wait(u8),
     FailOver,
+    Demand {
+        framework: usize,
+        count: u8,
+        cpus: u8,
+        flags: [bool; 8],
+    },
+    Reclaimable(u8),
+    /// Allocates without the reference, which knows no demands.
+    Offer,
 }
 
 fn step() -> impl Strategy<Value = Step> {
@@ -138,6 +148,18 @@ fn allocation_step() -> impl Strategy<Value = Step> {
     ]
 }
 
+fn sharing_step() -> impl Strategy<Value = Step> {
+    let without_reference = |step| if matches!(step, Step::Allocate) { Step::Offer } else { step };
+    let flags = prop::array::uniform8(prop::bool::weighted(0.25));
+    prop_oneof![
+    12 => allocation_step().prop_map(without_reference),
+    3 => (any::<usize>(), 0_u8..4, 1_u8..5, flags).prop_map(|(framework, count, cpus, flags)| Step::Demand { framework, count, cpus, flags }),
+    3 => any::<usize>().prop_map(Step::TakeAll),
+    4 => (1_u8..4).prop_map(Step::Wait),
+    1 => (0_u8..6).prop_map(Step::Reclaimable),
+    ]
+}
+
 /// What runs outside the master: agents with their tasks, and schedulers.
 struct Actors {
     world: World,
@@ -145,6 +167,8 @@ struct Actors {
     schedulers: Vec<Scheduler>,
     tasks: Vec<(TaskKey, usize, Resources, u64, TaskState)>,
     names: u32,
+    /// Whether new tasks keep their places or have time limits.
+    shares: bool,
 }
 
 const ROLES: [&str; 6] = ["*", "a", "a/x", "a/y", "b", "b/z"];
@@ -184,6 +208,14 @@ impl Actors {
             }
             Step::Resubscribe(index) => self.resubscribe(index),
             Step::Allocate => self.allocate(),
+            Step::Offer => self.world.allocate(),
+            Step::Demand { framework, count, cpus, flags } => self.demand(framework, count, cpus, flags),
+            Step::Reclaimable(role) => {
+                let change =
+                    Box::new(RoleChange { reclaimable: Some(Some(Duration::from_secs(2))), ..RoleChange::default() });
+                let _ =
+                    self.world.operate(OperatorCall::UpdateRole { role: role_of(ROLES[usize::from(role)]), change });
+            }
             Step::Limit { role, cpus, mem, weight } => self.limit(role, cpus, mem, weight),
             Step::Want { framework, credit, cpus, avoid } => self.want(framework, credit, cpus, avoid),
             Step::Wait(seconds) => {
@@ -269,6 +301,18 @@ impl Actors {
             made.sort_by_key(|offer| number_of(offer.id.as_str()));
             reference.judge(&world.master, &made);
         }
+    }
+
+    fn demand(&mut self, framework: usize, count: u8, cpus: u8, flags: [bool; 8]) {
+        let mut demand = Demand::new("d", &format!("cpus:{cpus}").parse().unwrap(), count.into());
+        let [gang, whole, parts, timed, replaces, period, releases_tasks, pinned] = flags;
+        (demand.all_at_once, demand.whole_agents, demand.offer_parts) = (gang, whole, parts);
+        demand.time_limit = timed.then_some(Duration::from_secs(1));
+        demand.replaces = self.tasks.iter().filter(|_| replaces).map(|(key, ..)| key.task.clone()).collect();
+        demand.period = (period && pinned).then_some(Unavailability { start: Wall(0), end: None });
+        demand.agents = self.agents.iter().take(pinned.into()).map(|(agent, _)| agent.id.clone()).collect();
+        self.call(framework, Call::SetDemands(SetDemands { version: 0, demands: vec![demand], releases_tasks }));
+        self.call(framework, Call::Explain(proto_types::scheduling::Subject::Framework));
     }
 
     fn limit(&mut self, role: u8, cpus: u8, mem: u8, weight: u8) {
@@ -385,7 +429,14 @@ impl Actors {
                 self.names += 1;
                 let (name, resources) = (format!("t{}", self.names), need(&offer));
                 let agent = self.agents.iter().position(|(agent, _)| agent.id == offer.agent).unwrap();
-                tasks.push(with_resources(&name, &resources));
+                let mut info = TaskInfo::clone(&with_resources(&name, &resources));
+                let time = self.shares.then_some(Duration::from_secs(20));
+                if self.names.is_multiple_of(3) {
+                    info.options.keep_place = time
+                } else {
+                    info.max_completion_time = time
+                }
+                tasks.push(Arc::new(info));
                 places.insert(name, (agent, resources));
             }
             let filters = Filters { refuse: Duration::from_secs(u64::from(milli % 3)) };
@@ -429,7 +480,7 @@ proptest! {
     fn invariants_hold_whatever_happens(steps in prop::collection::vec(step(), 1..120)) {
         let config = Config { completed_tasks_max: 3, completed_frameworks_max: 2, event_ring: 8, ..Config::default() };
         let world = World::with(config);
-        let mut actors = Actors { world, agents: Vec::new(), schedulers: Vec::new(), tasks: Vec::new(), names: 0 };
+        let mut actors = Actors { world, agents: Vec::new(), schedulers: Vec::new(), tasks: Vec::new(), names: 0, shares: false };
         for step in steps {
             actors.take(step);
         }
@@ -440,6 +491,17 @@ proptest! {
     #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
+    fn invariants_hold_with_demands(
+        agents in prop::collection::vec((1_u8..8).prop_map(Step::AddAgent), 2..5),
+        frameworks in prop::collection::vec((0_u8..6).prop_map(Step::AddFramework), 2..5),
+        steps in prop::collection::vec(sharing_step(), 1..150),
+    ) {
+        let world = World::with(Config { ping_misses: 1000, ..Config::default() });
+        let mut actors = Actors { world, agents: Vec::new(), schedulers: Vec::new(), tasks: Vec::new(), names: 0, shares: true };
+        agents.into_iter().chain(frameworks).chain(steps).for_each(|step| actors.take(step));
+    }
+
+    #[test]
     fn the_allocator_agrees_with_the_reference(
         agents in prop::collection::vec((1_u8..8).prop_map(Step::AddAgent), 2..6),
         frameworks in prop::collection::vec((0_u8..6).prop_map(Step::AddFramework), 2..6),
@@ -447,7 +509,7 @@ proptest! {
     ) {
         let config = Config { offer_timeout: Duration::from_secs(12), ping_misses: 1000, ..Config::default() };
         let world = World::with(config);
-        let mut actors = Actors { world, agents: Vec::new(), schedulers: Vec::new(), tasks: Vec::new(), names: 0 };
+        let mut actors = Actors { world, agents: Vec::new(), schedulers: Vec::new(), tasks: Vec::new(), names: 0, shares: false };
         for step in agents.into_iter().chain(frameworks).chain(steps) {
             actors.take(step);
         }

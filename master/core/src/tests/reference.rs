@@ -90,7 +90,8 @@ impl Reference {
     }
 
     fn offer(&self, master: &Master, agent: &AgentId, id: &FrameworkId, role: &Role) -> Option<Resources> {
-        let resources = self.free[agent].usable_by(role).shrunk_to(&self.room(master, role));
+        let usable = master.agents.get(agent)?.without_guarantees(self.free[agent].usable_by(role), role);
+        let resources = usable.shrunk_to(&self.room(master, role));
         let (agent, framework) = (master.agents.get(agent)?, master.frameworks.get(id)?);
         let constraints = framework.wants.constraints.get(role).cloned().unwrap_or_default();
         let worthwhile = !constraints.minimum.is_empty()

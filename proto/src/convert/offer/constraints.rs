@@ -40,10 +40,18 @@ pub(crate) fn by_role(
 }
 
 pub(crate) fn offer_constraints(wire: v1::OfferConstraints, at: &FieldPath<'_>) -> Result<OfferConstraints, Invalid> {
-    let groups = list(wire.groups, &at.field("groups"), |group, at| {
-        list(group.constraints, &at.field("constraints"), constraint)
-    })?;
+    let groups = groups(wire.groups, &at.field("groups"))?;
     Ok(OfferConstraints { groups, minimum: quantities(wire.minimum, &at.field("minimum"))? })
+}
+
+pub(super) fn groups(wire: Vec<v1::ConstraintGroup>, at: &FieldPath<'_>) -> Result<Vec<Vec<Constraint>>, Invalid> {
+    list(wire, at, |group, at| list(group.constraints, &at.field("constraints"), constraint))
+}
+
+pub(super) fn groups_to_wire(groups: Vec<Vec<Constraint>>) -> Vec<v1::ConstraintGroup> {
+    let group =
+        |group: Vec<Constraint>| v1::ConstraintGroup { constraints: group.into_iter().map(Into::into).collect() };
+    groups.into_iter().map(group).collect()
 }
 
 fn constraint(wire: v1::Constraint, at: &FieldPath<'_>) -> Result<Constraint, Invalid> {
@@ -69,13 +77,7 @@ fn constraint(wire: v1::Constraint, at: &FieldPath<'_>) -> Result<Constraint, In
 
 impl From<OfferConstraints> for v1::OfferConstraints {
     fn from(constraints: OfferConstraints) -> Self {
-        let group = |group: Vec<Constraint>| v1::ConstraintGroup {
-            constraints: group.into_iter().map(v1::Constraint::from).collect(),
-        };
-        Self {
-            groups: constraints.groups.into_iter().map(group).collect(),
-            minimum: quantities_to_wire(&constraints.minimum),
-        }
+        Self { groups: groups_to_wire(constraints.groups), minimum: quantities_to_wire(&constraints.minimum) }
     }
 }
 

@@ -1,6 +1,8 @@
 //! Offers and filters.
 
 pub(crate) mod constraints;
+pub(crate) mod demand;
+pub(crate) mod details;
 pub(crate) mod verdict;
 
 use super::{
@@ -55,6 +57,7 @@ impl From<&Offer> for v1::Offer {
             agent: Some(agent_info_to_wire(&offer.agent_info, &size)),
             resources: resources_to_wire(&offer.resources),
             unavailability: offer.unavailability.map(Into::into),
+            ..Self::default()
         }
     }
 }

@@ -12,7 +12,7 @@ use crate::{
         agent::reservation::reservation_info,
         field_path::{FieldPath, required},
         framework::own_framework_info,
-        offer::filters,
+        offer::{demand::set_demands, filters},
         resources::{bag, resources_to_wire},
         task::control::task_control,
         text::{self, executor_id, id, kill_policy, message_data, optional_id, or_empty, texts, to_millis},
@@ -35,6 +35,7 @@ pub enum Request {
     Decline(v1::DeclineRequest),
     Revive(v1::ReviveRequest),
     Suppress(v1::SuppressRequest),
+    SetDemands(v1::SetDemandsRequest),
     Kill(v1::KillRequest),
     Acknowledge(v1::AcknowledgeRequest),
     Reconcile(v1::ReconcileRequest),
@@ -89,6 +90,7 @@ calls! {
     };
     v1::ReviveRequest, |wire, at, _left_out| Call::Revive(text::roles(wire.roles, &at.field("roles"))?);
     v1::SuppressRequest, |wire, at, _left_out| Call::Suppress(text::roles(wire.roles, &at.field("roles"))?);
+    v1::SetDemandsRequest, |wire, at, _left_out| Call::SetDemands(set_demands(wire, at)?);
     v1::KillRequest, |wire, at, left_out| Call::Kill {
         tasks: left_out.list(wire.task_ids, &at.field("task_ids"), |text, at| id(&text, at))?,
         policy: kill_policy(wire.drain_ms, wire.grace_ms),
@@ -170,6 +172,12 @@ impl From<(SessionId, Call)> for Request {
             }),
             Call::Revive(roles) => Self::Revive(v1::ReviveRequest { session_id, roles: texts(roles) }),
             Call::Suppress(roles) => Self::Suppress(v1::SuppressRequest { session_id, roles: texts(roles) }),
+            Call::SetDemands(all) => Self::SetDemands(v1::SetDemandsRequest {
+                session_id,
+                version: all.version,
+                demands: all.demands.iter().map(Into::into).collect(),
+                releases_tasks: all.releases_tasks,
+            }),
             Call::Kill { tasks, policy } => Self::Kill(v1::KillRequest {
                 session_id,
                 task_ids: texts(tasks),

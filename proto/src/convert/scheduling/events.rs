@@ -6,7 +6,10 @@ use crate::{
         agent::drain::agent_notice,
         capabilities,
         field_path::{FieldPath, list, required},
-        offer::offer,
+        offer::{
+            demand::release_request,
+            details::{offers, offers_to_wire},
+        },
         readable,
         task::status::from_master,
         text::{executor_id, framework_id, id, ids, message_data, millis, optional_id, or_empty, texts, to_millis},
@@ -29,7 +32,10 @@ fn numbered_event(wire: v1::Event, at: &FieldPath<'_>) -> Result<NumberedEvent, 
 fn event(wire: WireEvent, at: &FieldPath<'_>) -> Result<Event, Invalid> {
     Ok(match wire {
         WireEvent::Subscribed(wire) => subscribed(wire, &at.field("subscribed"))?,
-        WireEvent::Offers(wire) => Event::Offers(list(wire.offers, &at.field("offers").field("offers"), offer)?),
+        WireEvent::Offers(wire) => offers(wire.offers, &at.field("offers").field("offers"))?,
+        WireEvent::Release(wire) => {
+            Event::Release(list(wire.requests, &at.field("release").field("requests"), release_request)?)
+        }
         WireEvent::Rescinded(wire) => Event::Rescinded(ids(wire.offer_ids, &at.field("rescinded").field("offer_ids"))?),
         WireEvent::Updates(wire) => {
             Event::Updates(list(wire.statuses, &at.field("updates").field("statuses"), from_master)?)
@@ -109,7 +115,8 @@ impl From<&Event> for WireEvent {
                     capabilities: capabilities::to_wire(*capabilities),
                 })
             }
-            Event::Offers(offers) => Self::Offers(v1::Offers { offers: offers.iter().map(Into::into).collect() }),
+            Event::Offers(offers, details) => Self::Offers(offers_to_wire(offers, details)),
+            Event::Release(all) => Self::Release(v1::Release { requests: all.iter().map(Into::into).collect() }),
             Event::Rescinded(offers) => Self::Rescinded(v1::Rescinded { offer_ids: texts(offers) }),
             Event::Updates(statuses) => {
                 Self::Updates(v1::Updates { statuses: statuses.iter().map(Into::into).collect() })

@@ -137,6 +137,7 @@ lists! { v1::DeclineResponse, v1::KillResponse, v1::AcknowledgeResponse, v1::Rec
 
 impl CallResponse for v1::ReviveResponse {}
 impl CallResponse for v1::SuppressResponse {}
+impl CallResponse for v1::SetDemandsResponse {}
 impl CallResponse for v1::SendMessageResponse {}
 impl CallResponse for v1::ReserveResponse {}
 impl CallResponse for v1::UnreserveResponse {}

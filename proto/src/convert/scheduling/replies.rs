@@ -52,6 +52,8 @@ replies! {
         |_wire, _at| Self::Done;
     v1::SuppressResponse: Reply::Done => Self {},
         |_wire, _at| Self::Done;
+    v1::SetDemandsResponse: Reply::Done => Self {},
+        |_wire, _at| Self::Done;
     v1::KillResponse: Reply::Answers { answers, more } => {
             Self { unknown: answers.into_iter().map(Into::into).collect(), more, invalid: Vec::new() }
         },

@@ -11,6 +11,7 @@ use proto_types::{
     agent::Drain,
     capabilities::Capabilities,
     control::{PreemptionSignal, TaskControl},
+    demand::{Demand, KeptFor, KeptRoom, OfferDetails, ReleaseRequest, SetDemands},
     drain::{AgentNotice, AgentNotices, DrainPolicy},
     executor_messages::{FromExecutor, NumberedStatus, Subscription, TaskLaunch, ToExecutor},
     files::{FileAction, FileRequest, OpenData},
@@ -98,6 +99,9 @@ pub(crate) fn call() -> impl Strategy<Value = (SessionId, Call)> {
         (vec(id(), 0..3), filters()).prop_map(|(offers, filters)| Call::Decline { offers, filters }),
         roles().prop_map(Call::Revive),
         roles().prop_map(Call::Suppress),
+        (any::<u64>(), vec(demand(), 0..2), any::<bool>()).prop_map(|(version, demands, releases_tasks)| {
+            Call::SetDemands(SetDemands { version, demands, releases_tasks })
+        }),
         (vec(id(), 0..3), kill_policy()).prop_map(|(tasks, policy)| Call::Kill { tasks, policy }),
         vec((id(), 1..=u64::MAX), 0..3).prop_map(Call::Acknowledge),
         (vec(query, 0..3), option::of(id())).prop_map(|(queries, after)| Call::Reconcile { queries, after }),
@@ -110,6 +114,33 @@ pub(crate) fn call() -> impl Strategy<Value = (SessionId, Call)> {
         subject.prop_map(Call::Explain),
     ];
     (id(), call)
+}
+
+fn demand() -> BoxedStrategy<Demand> {
+    let agents = (vec(id(), 0..3), vec(id(), 0..3), option::of(1..9_u32));
+    let times = (option::of(duration()), option::of(unavailability()));
+    (option::of(role()), agents, times, vec(id(), 0..3), any::<[bool; 5]>())
+        .prop_map(|(role, (agents, excluded, per_agent), times, replaces, flags)| {
+            let mut demand = Demand::new("job 17", &"cpus:1.5;licence:1".parse().unwrap(), 3);
+            (demand.role, demand.per_agent, demand.replaces) = (role, per_agent, replaces);
+            (demand.agents, demand.excluded_agents) = (agents.into_iter().collect(), excluded.into_iter().collect());
+            (demand.time_limit, demand.period) = times;
+            [demand.all_at_once, demand.whole_agents, demand.offer_parts, demand.delayed, demand.service] = flags;
+            demand
+        })
+        .boxed()
+}
+
+fn offer_with_details() -> BoxedStrategy<Event> {
+    (offer(), vec(id(), 0..3), id(), quantities(), option::of(duration()))
+        .prop_map(|(offer, executors, task, amounts, limit)| {
+            let mut details = OfferDetails::new(offer.id.clone());
+            (details.executors, details.time_limit) = (executors, limit);
+            let purposes = [KeptFor::Demand("/db".to_owned()), KeptFor::PlaceOf(task)];
+            details.kept = purposes.map(|purpose| KeptRoom::new(purpose, amounts.clone())).into();
+            Event::Offers(vec![offer], vec![details])
+        })
+        .boxed()
 }
 
 /// Events.
@@ -134,7 +165,10 @@ pub(crate) fn event() -> impl Strategy<Value = NumberedEvent> {
     );
     let event = prop_oneof![
         subscribed,
-        vec(offer(), 0..3).prop_map(Event::Offers),
+        vec(offer(), 0..3).prop_map(|offers| Event::Offers(offers, Vec::new())),
+        offer_with_details(),
+        vec((id(), option::of(duration())).prop_map(|(task, within)| ReleaseRequest::new(task, within)), 0..3)
+            .prop_map(Event::Release),
         vec(id(), 0..3).prop_map(Event::Rescinded),
         vec(task_status(), 0..3).prop_map(Event::Updates),
         (id(), id(), data()).prop_map(|(agent, executor, data)| Event::Message { agent, executor, data }),
@@ -444,14 +478,15 @@ fn agent_notices() -> impl Strategy<Value = AgentNotices> {
 /// What is stored.
 pub(crate) fn registry_change() -> impl Strategy<Value = RegistryChange> {
     let registered = roles().prop_flat_map(framework_info).prop_flat_map(|info| {
-        (id(), any::<u64>(), wall(), drain_policy()).prop_map(move |(id, incarnation, registered, drain_policy)| {
-            Fact::FrameworkRegistered {
+        (id(), any::<u64>(), wall(), drain_policy(), vec(demand(), 0..2)).prop_map(
+            move |(id, incarnation, registered, drain_policy, periods)| Fact::FrameworkRegistered {
+                periods,
                 drain_policy,
                 info: Arc::new(proto_types::FrameworkInfo { id: Some(id), ..info.clone() }),
                 incarnation,
                 registered,
-            }
-        })
+            },
+        )
     });
     let fact = prop_oneof![
         (id(), agent_info(resources())).prop_map(|(agent, info)| Fact::AgentAdmitted { agent, info: Arc::new(info) }),
@@ -475,9 +510,11 @@ pub(crate) fn registry_change() -> impl Strategy<Value = RegistryChange> {
         (id(), id()).prop_map(|(agent, reservation)| Fact::AgentUnreserved { agent, reservation }),
         (id(), vec(id(), 0..3)).prop_map(|(agent, volumes)| Fact::AgentVolumesDiscarded { agent, volumes }),
         (id(), vec(id(), 0..3)).prop_map(|(agent, volumes)| Fact::AgentVolumesWiped { agent, volumes }),
-        (role(), any::<u64>(), limits(), quantities()).prop_map(|(role, weight_milli, limit, guarantee)| {
-            Fact::RoleUpdated { role, weight_milli, limit, guarantee }
-        }),
+        (role(), any::<u64>(), limits(), quantities(), option::of(duration())).prop_map(
+            |(role, weight_milli, limit, guarantee, reclaimable)| {
+                Fact::RoleUpdated { role, weight_milli, limit, guarantee, reclaimable }
+            }
+        ),
     ];
     (id(), fact).prop_map(|(principal, fact)| RegistryChange { principal, fact })
 }

@@ -48,6 +48,8 @@ pub enum ProblemKind {
     DockerEngine,
     /// A container finds no room, or runs without a task.
     ContainerWaiting,
+    /// A service or a role with a guarantee waits for room that other frameworks hold.
+    RoomHeld,
 }
 
 /// How urgent a [`Problem`] is. The worse one sorts first.
@@ -80,7 +82,7 @@ pub struct Problem {
 
 impl ProblemKind {
     /// Every kind.
-    pub const ALL: [Self; 21] = [
+    pub const ALL: [Self; 22] = [
         Self::AgentUnreachable,
         Self::DiskFull,
         Self::AgentSetup,
@@ -102,6 +104,7 @@ impl ProblemKind {
         Self::Traffic,
         Self::DockerEngine,
         Self::ContainerWaiting,
+        Self::RoomHeld,
     ];
 
     /// Its word in the API and in metrics.
@@ -129,6 +132,7 @@ impl ProblemKind {
             Self::Traffic => "traffic",
             Self::DockerEngine => "docker_engine",
             Self::ContainerWaiting => "container_waiting",
+            Self::RoomHeld => "room_held",
         }
     }
 }

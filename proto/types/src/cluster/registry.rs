@@ -3,6 +3,7 @@
 use crate::{
     AgentId, AgentInfo, Epoch, FrameworkId, FrameworkInfo, Principal, ReservationId, ReservationInfo, Role, VolumeId,
     agent::{Drain, Unavailability},
+    demand::Demand,
     drain::DrainPolicy,
     resources::{Limits, Quantities},
     server::ServerChange,
@@ -131,6 +132,8 @@ pub enum Fact {
         registered: Wall,
         /// What happens to its tasks when their agent drains.
         drain_policy: DrainPolicy,
+        /// Its demands with a period. A new leader needs them before the scheduler returns.
+        periods: Vec<Demand>,
     },
     /// A framework's scheduler is away.
     FrameworkDisconnected {
@@ -159,6 +162,8 @@ pub enum Fact {
         limit: Limits,
         /// Empty: none.
         guarantee: Quantities,
+        /// The time between the warning and the kill if a guarantee needs the room of its tasks. None: they stay.
+        reclaimable: Option<Duration>,
     },
     /// A server other than an agent is new, has changed, or was removed.
     ServerChanged(Box<ServerChange>),

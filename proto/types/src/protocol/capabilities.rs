@@ -5,11 +5,13 @@
 pub enum Capability {
     /// It understands a typed [`crate::control::TaskControl`].
     TaskControl,
+    /// A master keeps room for [`crate::demand::Demand`]s.
+    Demands,
 }
 
 impl Capability {
     /// Every capability.
-    pub const ALL: &[Self] = &[Self::TaskControl];
+    pub const ALL: &[Self] = &[Self::TaskControl, Self::Demands];
 
     const fn bit(self) -> u32 {
         1 << self as u32
@@ -22,7 +24,7 @@ pub struct Capabilities(u32);
 
 impl Capabilities {
     /// Those of this release's masters.
-    pub const MASTER: Self = Self(0).with(Capability::TaskControl);
+    pub const MASTER: Self = Self(0).with(Capability::TaskControl).with(Capability::Demands);
     /// Those of this release's agents.
     pub const AGENT: Self = Self(0).with(Capability::TaskControl);
     /// Those of this release's built-in executor.

@@ -2,7 +2,9 @@
 //! calls, without duplicates. The cores of frameworks take them as input.
 
 use crate::{
-    AgentId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus, drain::AgentNotices,
+    AgentId, ExecutorId, FrameworkId, Offer, OfferId, Rejection, TaskId, TaskStatus,
+    demand::{OfferDetails, ReleaseRequest},
+    drain::AgentNotices,
     scheduling::Refusal,
 };
 
@@ -21,6 +23,8 @@ pub enum SchedulerEvent {
         /// The reason.
         message: String,
     },
+    /// Details of offers in the next event.
+    OfferDetails(Vec<OfferDetails>),
     /// New offers.
     Offers(Vec<Offer>),
     /// Offers that are no longer valid.
@@ -54,6 +58,10 @@ pub enum SchedulerEvent {
     },
     /// Drains or maintenance of agents have changed.
     AgentNotices(AgentNotices),
+    /// All tasks that the scheduler is asked to end. The list replaces the one before.
+    Release(Vec<ReleaseRequest>),
+    /// The master of this subscription is of an earlier release, and keeps no room for demands.
+    DemandsUnsupported,
     /// A call was refused as a whole.
     Refused {
         /// Its name.

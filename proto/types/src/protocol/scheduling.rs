@@ -6,6 +6,7 @@ use crate::{
     capabilities::Capabilities,
     constraints::OfferConstraints,
     control::TaskControl,
+    demand::{OfferDetails, ReleaseRequest, SetDemands},
     drain::{AgentNotices, DrainPolicy},
     reconcile::{Answer, Query},
     task::Launch,
@@ -106,8 +107,8 @@ pub enum Event {
         /// The optional parts of the protocol that the master understands.
         capabilities: Capabilities,
     },
-    /// New offers.
-    Offers(Vec<Offer>),
+    /// New offers, and the details of those that have some.
+    Offers(Vec<Offer>, Vec<OfferDetails>),
     /// Offers that are no more.
     Rescinded(Vec<OfferId>),
     /// Updates of tasks, in order for each.
@@ -132,6 +133,8 @@ pub enum Event {
     },
     /// Drains and maintenance of agents.
     AgentNotices(AgentNotices),
+    /// All tasks that the scheduler is asked to end.
+    Release(Vec<ReleaseRequest>),
     /// Nothing; the connection is alive.
     Heartbeat,
     /// The stream ends after this.
@@ -174,6 +177,8 @@ pub enum Call {
     Revive(Vec<Role>),
     /// Stops offers for roles; none: for all.
     Suppress(Vec<Role>),
+    /// Replaces the framework's demands.
+    SetDemands(SetDemands),
     /// Kills tasks.
     Kill {
         /// Which.

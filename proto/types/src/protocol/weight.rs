@@ -56,13 +56,22 @@ impl Weigh for Answer {
 impl Weigh for NumberedEvent {
     fn weight(&self) -> usize {
         BASE + match &self.event {
-            Event::Offers(offers) => offers.iter().map(Weigh::weight).sum(),
+            Event::Offers(offers, details) => {
+                offers.iter().map(Weigh::weight).chain(details.iter().map(Weigh::weight)).sum()
+            }
+            Event::Release(requests) => requests.len() * BASE,
             Event::Rescinded(offers) => offers.len() * BASE,
             Event::Updates(statuses) => statuses.iter().map(Weigh::weight).sum(),
             Event::Message { data, .. } => data.len(),
             Event::AgentNotices(all) => all.notices.iter().map(Weigh::weight).sum(),
             Event::Subscribed { .. } | Event::Failure { .. } | Event::Heartbeat | Event::Closed { .. } => BASE,
         }
+    }
+}
+
+impl Weigh for crate::demand::OfferDetails {
+    fn weight(&self) -> usize {
+        (self.executors.len() + self.kept.len()) * 2 * BASE
     }
 }
 

@@ -113,6 +113,21 @@ impl Quantities {
         left
     }
 
+    /// The sum of both.
+    #[must_use]
+    pub fn plus(&self, other: &Self) -> Self {
+        let mut sum = self.clone();
+        sum.join(other);
+        sum
+    }
+
+    /// Each amount so many times, up to the largest amount that there can be.
+    #[must_use]
+    pub fn times(&self, count: u32) -> Self {
+        let times = |amount: Scalar| amount.milli().saturating_mul(count.into());
+        self.iter().map(|(name, amount)| (name.clone(), Scalar::from_milli(times(*amount)))).collect()
+    }
+
     /// Whether none of the amounts exceeds that of `other`.
     #[must_use]
     pub fn fits_in(&self, other: &Self) -> bool {

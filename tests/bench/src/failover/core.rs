@@ -66,6 +66,7 @@ fn registry() -> Result<Vec<RegistryChange>> {
     for index in 0..FRAMEWORKS {
         let info = Arc::new(framework(index)?);
         facts.push(Fact::FrameworkRegistered {
+            periods: Vec::new(),
             info,
             incarnation: 1,
             registered: Wall(1),

@@ -222,7 +222,7 @@ impl Checker {
                         self.on_subscribed(watch, framework);
                     }
                 }
-                Event::Offers(offers) => {
+                Event::Offers(offers, _) => {
                     for offer in offers {
                         watch
                             .promised

@@ -191,7 +191,8 @@ fn to_agent(message: &ToAgent) -> &'static str {
 fn event(event: &Event) -> &'static str {
     match event {
         Event::Subscribed { .. } => "subscribed",
-        Event::Offers(_) => "offers",
+        Event::Offers(..) => "offers",
+        Event::Release(_) => "release",
         Event::Rescinded(_) => "rescinded",
         Event::Updates(_) => "updates",
         Event::Message { .. } => "message",
@@ -210,6 +211,7 @@ pub fn call(call: &Call) -> &'static str {
         Call::Decline { .. } => "decline",
         Call::Revive(_) => "revive",
         Call::Suppress(_) => "suppress",
+        Call::SetDemands(_) => "demands",
         Call::Kill { .. } => "kill",
         Call::Acknowledge(_) => "acknowledge",
         Call::Reconcile { .. } => "reconcile",

@@ -162,6 +162,9 @@ pub fn call(call: &Call) -> impl Display {
         Call::Decline { offers, .. } => write!(f, "decline {}", names(offers)),
         Call::Revive(_) => f.write_str("revive"),
         Call::Suppress(_) => f.write_str("suppress"),
+        Call::SetDemands(all) => {
+            write!(f, "demand {}", list(&all.demands, |one, f| write!(f, "{} x{}", one.id, one.count)))
+        }
         Call::Kill { tasks, .. } => write!(f, "kill {}", names(tasks)),
         Call::Acknowledge(acknowledged) => {
             write!(
@@ -259,7 +262,7 @@ pub fn event(event: &Event) -> impl Display {
         Event::Subscribed { framework, session, resumed, .. } => {
             write!(f, "subscribed {framework} as {session}{}", if *resumed { ", resumed" } else { "" })
         }
-        Event::Offers(offers) => {
+        Event::Offers(offers, _) => {
             write!(
                 f,
                 "offers {}",
@@ -273,6 +276,7 @@ pub fn event(event: &Event) -> impl Display {
             Some(executor) => write!(f, "executor {executor} on {agent} is lost"),
             None => write!(f, "agent {agent} is lost"),
         },
+        Event::Release(all) => write!(f, "release {}", list(all, |one, f| one.task.fmt(f))),
         Event::AgentNotices(all) => write!(f, "notices of {}", list(&all.notices, |one, f| one.agent.fmt(f))),
         Event::Heartbeat => f.write_str("heartbeat"),
         Event::Closed { reason, .. } => write!(f, "closed: {reason:?}"),
@@ -311,7 +315,7 @@ pub fn fact(fact: &Fact) -> impl Display {
         Fact::AgentVolumesWiped { agent, volumes } => write!(f, "{} of agent {agent} wiped", names(volumes)),
         Fact::AccessChanged { key, .. } => write!(f, "access {key}"),
         Fact::ServerChanged(server) => write!(f, "server {}", server.0.address),
-        Fact::RoleUpdated { role, weight_milli, limit, guarantee } => {
+        Fact::RoleUpdated { role, weight_milli, limit, guarantee, .. } => {
             write!(f, "role {role} updated, weight {weight_milli}, limit {limit}")?;
             if guarantee.is_empty() { Ok(()) } else { write!(f, ", guarantee {guarantee}") }
         }

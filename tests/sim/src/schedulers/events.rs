@@ -132,7 +132,12 @@ impl World {
                 self.framework_mut(owner).refused(&task);
                 self.rejections.insert(task, rejection);
             }
-            SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::AgentNotices(_) => {}
+            SchedulerEvent::Message { .. }
+            | SchedulerEvent::Failure { .. }
+            | SchedulerEvent::AgentNotices(_)
+            | SchedulerEvent::OfferDetails(_)
+            | SchedulerEvent::Release(_)
+            | SchedulerEvent::DemandsUnsupported => {}
             SchedulerEvent::Refused { call, refusal } => {
                 self.kernel.note(format_args!("{index} {call} refused: {refusal}"))
             }

@@ -21,7 +21,7 @@ fn request(call: &Call) -> String {
 #[test]
 fn launches_of_one_handler_travel_together() {
     let mut world = World::subscribed();
-    world.event(Event::Offers(vec![offer("o1"), offer("o2"), offer("o3")]));
+    world.event(Event::Offers(vec![offer("o1"), offer("o2"), offer("o3")], Vec::new()));
     world.handle(Input::User(accept("o1", &["a"])));
     world.handle(Input::User(UserCall::Decline {
         offers: vec![OfferId::new("o3").unwrap()],
@@ -40,7 +40,7 @@ fn launches_of_one_handler_travel_together() {
 #[test]
 fn refusals_are_told_and_successes_are_not() {
     let mut world = World::subscribed();
-    world.event(Event::Offers(vec![offer("o")]));
+    world.event(Event::Offers(vec![offer("o")], Vec::new()));
     world.delivered.clear();
     world.user(accept("o", &["a", "b"]));
     let (call, _) = world.call();
@@ -142,7 +142,7 @@ fn an_offer_is_used_once() {
     world.launched("a");
     world.user(accept("offer-a", &["b"]));
     assert_eq!(rejected(&mut world), [("b".to_owned(), RejectionKind::OfferGone)]);
-    world.event(Event::Offers(vec![offer("o")]));
+    world.event(Event::Offers(vec![offer("o")], Vec::new()));
     world.event(Event::Rescinded(vec![OfferId::new("o").unwrap()]));
     world.delivered.clear();
     world.user(accept("o", &["c"]));
@@ -153,7 +153,7 @@ fn an_offer_is_used_once() {
 fn a_task_id_is_used_once() {
     let mut world = World::subscribed();
     world.launched("a");
-    world.event(Event::Offers(vec![offer("o")]));
+    world.event(Event::Offers(vec![offer("o")], Vec::new()));
     world.delivered.clear();
     world.user(accept("o", &["a", "b", "b"]));
     let invalid = RejectionKind::Invalid;
@@ -174,7 +174,7 @@ fn finds_bad_tasks(launch: &Launch) -> Vec<(usize, Rejection)> {
 fn checking() -> World {
     let mut world = World::with(|config| config.check = finds_bad_tasks);
     world.accept_subscription();
-    world.event(Event::Offers(vec![offer("o1"), offer("o2")]));
+    world.event(Event::Offers(vec![offer("o1"), offer("o2")], Vec::new()));
     world.delivered.clear();
     world
 }
@@ -272,7 +272,7 @@ fn too_many_tasks_are_refused_here() {
     world.accept_subscription();
     world.delivered.clear();
     world.launched("a");
-    world.event(Event::Offers(vec![offer("o")]));
+    world.event(Event::Offers(vec![offer("o")], Vec::new()));
     world.delivered.clear();
     world.user(accept("o", &["b"]));
     assert_eq!(rejected(&mut world), [("b".to_owned(), RejectionKind::Conflict)]);

@@ -86,9 +86,9 @@ fn a_broken_stream_resumes_after_the_last_event() {
 fn events_seen_before_are_dropped_and_a_gap_breaks_the_stream() {
     let mut world = World::subscribed();
     world.offer("o1");
-    world.raw_event(2, Event::Offers(vec![offer("o1")]));
+    world.raw_event(2, Event::Offers(vec![offer("o1")], Vec::new()));
     assert!(world.delivered.is_empty());
-    world.raw_event(4, Event::Offers(vec![offer("o3")]));
+    world.raw_event(4, Event::Offers(vec![offer("o3")], Vec::new()));
     assert!(matches!(world.delivered.pop_front(), Some(SchedulerEvent::Disconnected { .. })));
     world.reconnect();
     assert_eq!(world.subscribe.as_ref().unwrap().resume.as_ref().unwrap().after_event, 2);

@@ -86,7 +86,7 @@ impl Cluster {
                     Event::Subscribed { framework, session, .. } => {
                         self.schedulers.push((framework.clone(), session.clone()))
                     }
-                    Event::Offers(offers) => {
+                    Event::Offers(offers, _) => {
                         seen.offers += offers.len();
                         self.offers
                             .push((connection.0 as usize, offers.iter().map(|offer| offer.id.clone()).collect()));

@@ -1,0 +1,136 @@
+//! Offers of kept room: to its own framework, or to tasks that end before it is needed.
+
+use super::search::Candidate;
+use crate::{
+    Master,
+    agents::Agent,
+    demands::{
+        backfill::START_TIME,
+        earmarks::{Earmark, EarmarkId, KeptOffer},
+        placement::need_on,
+    },
+};
+use proto_types::{
+    AgentId, FrameworkId, Resources, Role,
+    demand::{KeptRoom, OfferDetails},
+    time::Wall,
+};
+
+/// The earmarks whose room goes into an offer.
+pub(super) struct KeptParts {
+    earmarks: Vec<EarmarkId>,
+    /// For backfill: when the tasks must have ended.
+    until: Option<Wall>,
+}
+
+impl Master {
+    pub(super) fn next_kept_offer(&self, id: &AgentId) -> Option<(Candidate, KeptParts)> {
+        let agent = self.agents.get(id).filter(|agent| !agent.kept.is_empty())?;
+        let idle: Vec<_> =
+            self.earmarks_on(id).filter(|(_, one)| !one.kept.is_empty() && one.offer.is_none()).collect();
+        let mut own: Vec<_> = idle.iter().copied().filter(|(_, earmark)| self.goes_to_owner(earmark)).collect();
+        while let Some(&(_, first)) = own.first() {
+            let same: Vec<_> =
+                own.extract_if(.., |(_, one)| one.framework == first.framework && one.role == first.role).collect();
+            if let Some(offer) = self.offer_to_owner(agent, &same) {
+                return Some(offer);
+            }
+        }
+        self.demands
+            .timed
+            .iter()
+            .find_map(|(framework, demand)| self.backfill_offer((id, agent), &idle, framework, demand))
+    }
+
+    /// A gang's room only leaves together. Until it is enough, a scheduler can ask for its parts.
+    fn goes_to_owner(&self, earmark: &Earmark) -> bool {
+        let Some(waiting) = self.demands.demand_of(earmark) else { return true };
+        match self.demands.is_ready(earmark) {
+            true => earmark.ignores_filters || !waiting.demand.all_at_once,
+            false => waiting.demand.offer_parts && waiting.collected < waiting.earmarks.len(),
+        }
+    }
+
+    fn offer_to_owner(&self, agent: &Agent, earmarks: &[(EarmarkId, &Earmark)]) -> Option<(Candidate, KeptParts)> {
+        let Earmark { framework, role, .. } = earmarks[0].1;
+        // The free rest has the ports, and lets a task be larger than its demand said.
+        let room = self.room(role);
+        let mut resources = room.beside_guarantees(agent, role, agent.free.usable_by(role)).shrunk_to(&room.limit);
+        earmarks.iter().for_each(|(_, earmark)| resources.add(&earmark.kept));
+        let is_due = earmarks.iter().any(|(_, earmark)| earmark.ignores_filters && self.demands.is_ready(earmark));
+        let candidate = self
+            .kept_candidate(agent, framework, role, resources, is_due)
+            .filter(|_| self.roles.is_within_limits(role))?;
+        Some((candidate, KeptParts { earmarks: earmarks.iter().map(|(id, _)| *id).collect(), until: None }))
+    }
+
+    fn backfill_offer(
+        &self,
+        (id, agent): (&AgentId, &Agent),
+        idle: &[(EarmarkId, &Earmark)],
+        framework: &FrameworkId,
+        demand: &str,
+    ) -> Option<(Candidate, KeptParts)> {
+        let waiting = self.demands.get(framework, demand).filter(|waiting| waiting.demand.admits(id, &agent.info))?;
+        let (role, time) = (&waiting.role, waiting.demand.time_limit?.saturating_add(START_TIME));
+        let can_wait = |(id, earmark): &&(EarmarkId, &Earmark)| {
+            !waiting.earmarks.contains(id)
+                && (self.roles.reclaimable(role).is_some() || self.roles.reclaimable(&earmark.role).is_none())
+                && !self.demands.is_ready(earmark)
+                && earmark.start.is_some_and(|start| self.time_until(start) >= time)
+        };
+        let lenders: Vec<_> = idle.iter().filter(can_wait).collect();
+        let until = lenders.iter().filter_map(|(_, earmark)| earmark.start).min()?;
+        let (room, need) = (self.room(role), need_on(&waiting.demand, agent));
+        let mut resources = room.beside_guarantees(agent, role, agent.free.usable_by(role));
+        let fits_anyway = need.fits_in(&resources.quantities());
+        let own = idle.iter().filter(|(id, _)| waiting.earmarks.contains(id));
+        let earmarks: Vec<_> = lenders.into_iter().chain(own).collect();
+        earmarks.iter().for_each(|(_, earmark)| resources.add(&earmark.kept.usable_by(role)));
+        let resources =
+            Some(resources.shrunk_to(&room.limit)).filter(|all| !fits_anyway && need.fits_in(&all.quantities()))?;
+        let parts = KeptParts { earmarks: earmarks.iter().map(|(id, _)| *id).collect(), until: Some(until) };
+        Some((self.kept_candidate(agent, framework, role, resources, false)?, parts))
+    }
+
+    fn kept_candidate(
+        &self,
+        agent: &Agent,
+        id: &FrameworkId,
+        role: &Role,
+        resources: Resources,
+        ignores_filter: bool,
+    ) -> Option<Candidate> {
+        let (slot, framework) = (self.roles.active_slot(role, id)?, self.frameworks.get(id)?);
+        let is_wanted = agent.is_open_to(id)
+            && framework.has_credit()
+            && framework.expiry.until().is_none()
+            && framework
+                .wants
+                .constraints
+                .get(role)
+                .is_none_or(|wanted| wanted.admits_agent(&agent.info) && wanted.admits_amounts(&resources))
+            && (ignores_filter || agent.filtered(id, role, &resources).is_none());
+        is_wanted.then(|| Candidate { role: role.clone(), framework: id.clone(), slot, resources })
+    }
+
+    /// Moves kept room into an offer of these resources.
+    pub(super) fn hand_out(&mut self, parts: KeptParts, resources: &Resources, details: &mut OfferDetails) {
+        details.time_limit = parts.until.map(|until| self.time_until(until).saturating_sub(START_TIME));
+        let mut left = resources.clone();
+        for id in parts.earmarks {
+            let is_ready = parts.until.is_none() && self.demands.is_ready(&self.demands.earmarks[&id]);
+            let earmark = &mut self.demands.earmarks[&id];
+            let (offered, rest) = (earmark.kept.common(&left), earmark.kept.minus(&left));
+            left.saturating_subtract(&offered);
+            let amounts = offered.quantities();
+            details.kept.extend(parts.until.is_none().then(|| KeptRoom::new(earmark.purpose.clone(), amounts.clone())));
+            earmark.offer = Some(KeptOffer { id: details.offer.clone(), amounts, is_ready, until: parts.until });
+            if earmark.ignores_filters && earmark.ready_since.is_some_and(|since| since > earmark.offered_at) {
+                earmark.ready_since = Some(self.now.monotonic);
+            }
+            (earmark.ignores_filters, earmark.offered_at) = (false, self.now.monotonic);
+            self.set_kept(id, rest);
+        }
+    }
+}

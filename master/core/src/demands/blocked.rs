@@ -1,0 +1,63 @@
+//! Finds the demands that need an operator: services and guarantees whose room other frameworks hold.
+
+use super::{PendingDemand, fair_shares::FairShares};
+use crate::{Master, effect::BlockedDemand};
+use proto_types::{FrameworkId, resources::Quantities};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// A shorter wait is normal on a busy cluster.
+const BLOCKED_AFTER: Duration = Duration::from_secs(15);
+/// Finding the holders looks at many agents, so it is done at this interval, and for this many demands of a framework.
+const CHECK_EVERY: Duration = Duration::from_secs(2);
+const SHOWN_MAX: usize = 5;
+
+impl Master {
+    pub(super) fn show_blocked_demands(&mut self, shares: &FairShares) {
+        if self.now.monotonic < self.demands.next_blocked_check {
+            return;
+        }
+        self.demands.next_blocked_check = self.now.monotonic + CHECK_EVERY;
+        let mut all: BTreeMap<FrameworkId, Arc<[BlockedDemand]>> = BTreeMap::new();
+        for (id, list) in &self.demands.lists {
+            let overdue = list.waiting.values().filter(|one| {
+                !one.demand.delayed
+                    && one.can_use_room()
+                    && self.now.monotonic.since(one.progressed.max(one.since)) >= BLOCKED_AFTER
+            });
+            let important = overdue.filter(|one| one.demand.service || self.is_guaranteed(shares, one));
+            let blocked: Vec<_> = important.take(SHOWN_MAX).filter_map(|one| self.blocked(shares, id, one)).collect();
+            if self.frameworks.get(id).is_some_and(|framework| *framework.blocked != *blocked) {
+                all.insert(id.clone(), blocked.into());
+            }
+        }
+        for (id, blocked) in all {
+            if let Some(framework) = self.frameworks.change(&id) {
+                framework.blocked = blocked;
+            }
+        }
+    }
+
+    fn is_guaranteed(&self, shares: &FairShares, PendingDemand { demand, role, .. }: &PendingDemand) -> bool {
+        let need = demand.resources.times(if demand.all_at_once { demand.count } else { 1 });
+        self.guaranteeing_role(role, &need, |role| shares.used_by(role).plus(&need)).is_some()
+    }
+
+    fn blocked(&self, shares: &FairShares, framework: &FrameworkId, waiting: &PendingDemand) -> Option<BlockedDemand> {
+        let (holder, holder_role) =
+            self.holders_of(framework, waiting).into_iter().find(|(holder, _)| *holder != framework)?;
+        let own =
+            self.demands.lists[framework].waiting.values().filter(|one| one.role == waiting.role && one.can_use_room());
+        let wanted =
+            own.fold(Quantities::default(), |sum, one| sum.plus(&one.demand.resources.times(one.demand.count)));
+        Some(BlockedDemand {
+            id: waiting.demand.id.clone(),
+            role: waiting.role.clone(),
+            resources: waiting.demand.resources.clone(),
+            holder: self.frameworks.get(holder)?.info.name.clone(),
+            holder_role: holder_role.clone(),
+            is_reclaimable: self.roles.reclaimable(holder_role).is_some(),
+            guarantee_needed: (!self.is_guaranteed(shares, waiting))
+                .then(|| shares.used_by(&waiting.role).plus(&wanted)),
+        })
+    }
+}

@@ -1,0 +1,160 @@
+//! Handles `SetDemands`, and what new sessions and roles mean for a framework's demands.
+
+use super::{
+    PendingDemand,
+    earmarks::{EarmarkId, Priority},
+};
+use crate::Master;
+use proto_types::{
+    FrameworkId, Role,
+    demand::{Demand, SetDemands},
+    scheduling::{Refusal, Reply},
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// The demands and places of the session before last this long, so that a failover frees no room.
+const DECLARE_WITHIN: Duration = Duration::from_secs(10);
+
+impl Master {
+    pub(crate) fn on_set_demands(&mut self, id: &FrameworkId, call: SetDemands) -> Result<Reply, Refusal> {
+        let roles = self.roles_of_demands(id, &call.demands)?;
+        let list = self.demands.lists.entry(id.clone()).or_default();
+        if list.version <= Some(call.version) {
+            list.version = Some(call.version);
+            let begins_releases = !std::mem::replace(&mut list.releases_tasks, call.releases_tasks);
+            self.replace_demands(
+                id,
+                call.demands.into_iter().zip(roles).filter(|(demand, _)| demand.count > 0).collect(),
+            );
+            self.earmark_replacements(id);
+            if begins_releases && self.demands.victims.keys().any(|key| key.framework == *id) {
+                self.send_release_requests(id);
+            }
+        }
+        Ok(Reply::Done)
+    }
+
+    fn roles_of_demands(&self, id: &FrameworkId, demands: &[Demand]) -> Result<Vec<Role>, Refusal> {
+        let own = self.frameworks.get(id).map_or(&[][..], |framework| &framework.info.roles);
+        let role_of = |(index, demand): (usize, &Demand)| {
+            let role = demand.role.as_ref().or(own.first()).cloned().unwrap_or_else(Role::any);
+            if own.contains(&role) {
+                return Ok(role);
+            }
+            let message = format!("role {role} is not among the framework's roles");
+            Err(Refusal::Invalid { field: format!("demands[{index}].role"), message })
+        };
+        demands.iter().enumerate().map(role_of).collect()
+    }
+
+    /// A demand with the same id and size keeps its earmarks.
+    fn replace_demands(&mut self, id: &FrameworkId, all: Vec<(Demand, Role)>) {
+        let (periods, mut new): (Vec<_>, Vec<_>) = all.into_iter().partition(|(demand, _)| demand.period.is_some());
+        self.set_periods(id, periods.into_iter().map(|(demand, _)| demand).collect());
+        for (demand, role) in new.iter_mut().filter(|(demand, _)| demand.constraints.is_empty()) {
+            let of_offers = self.frameworks.get(id).and_then(|framework| framework.wants.constraints.get(role));
+            demand.constraints = of_offers.map(|constraints| constraints.groups.clone()).unwrap_or_default();
+        }
+        for earmark in self.withdrawn_earmarks(id, &new) {
+            self.waste_earmark(earmark);
+        }
+        let now = self.now.monotonic;
+        let Some(list) = self.demands.lists.get_mut(id) else { return };
+        let mut old = std::mem::take(&mut list.waiting);
+        for (demand, role) in new {
+            let waiting = match old.swap_remove(&demand.id).filter(|old| old.continues_as(&demand, &role)) {
+                Some(old) if demand.count < old.demand.count => PendingDemand { demand, progressed: now, ..old },
+                Some(old) if old.demand.delayed => PendingDemand { demand, since: now, ..old },
+                Some(old) => PendingDemand { demand, ..old },
+                None => PendingDemand::new(demand, role, now),
+            };
+            list.waiting.insert(waiting.demand.id.clone(), waiting);
+        }
+    }
+
+    fn withdrawn_earmarks(&self, id: &FrameworkId, new: &[(Demand, Role)]) -> Vec<EarmarkId> {
+        let new: BTreeMap<&str, &(Demand, Role)> = new.iter().map(|entry| (entry.0.id.as_str(), entry)).collect();
+        let mut withdrawn = Vec::new();
+        for old in self.demands.lists.get(id).into_iter().flat_map(|list| list.waiting.values()) {
+            match new
+                .get(old.demand.id.as_str())
+                .filter(|(demand, role)| old.continues_as(demand, role) && !demand.delayed)
+            {
+                Some((demand, _)) => withdrawn.extend(self.surplus_earmarks(old, demand)),
+                None => withdrawn.extend(&old.earmarks),
+            }
+        }
+        withdrawn
+    }
+
+    /// The earmarks on agents that the demand does not admit, and those beyond its count.
+    pub(super) fn surplus_earmarks(&self, waiting: &PendingDemand, demand: &Demand) -> Vec<EarmarkId> {
+        let (mut admitted, mut surplus): (Vec<EarmarkId>, Vec<EarmarkId>) = waiting.earmarks.iter().partition(|id| {
+            let agent = &self.demands.earmarks[*id].agent;
+            self.agents.get(agent).is_some_and(|found| demand.admits(agent, &found.info))
+        });
+        admitted.sort_by_key(|id| !self.demands.earmarks[id].is_full);
+        surplus.extend(admitted.into_iter().skip(demand.count as usize));
+        surplus
+    }
+
+    /// A session begins. Its scheduler may be of an earlier release, so it gets no new events until it asks for them.
+    pub(crate) fn expect_demands(&mut self, id: &FrameworkId) {
+        let list = self.demands.lists.entry(id.clone()).or_default();
+        (list.version, list.releases_tasks, list.declare_by) = (None, false, self.now.monotonic + DECLARE_WITHIN);
+    }
+
+    /// Forgets the demands that a new session has not repeated in time.
+    pub(super) fn forget_undeclared(&mut self) {
+        let overdue = self.demands.lists.iter().filter(|(id, list)| {
+            list.version.is_none()
+                && list.declare_by <= self.now.monotonic
+                && self.frameworks.get(id).is_some_and(|framework| framework.is_connected())
+        });
+        for id in overdue.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.replace_demands(&id, Vec::new());
+            if self.demands.lists[&id].places.is_empty()
+                && self.frameworks.get(&id).is_some_and(|one| one.blocked.is_empty())
+            {
+                self.demands.lists.remove(&id);
+            }
+        }
+    }
+
+    pub(crate) fn forget_demands_in(&mut self, role: &Role, id: &FrameworkId) {
+        let mut earmarks = self.earmarks_of(id);
+        earmarks.retain(|earmark| self.demands.earmarks[earmark].role == *role);
+        self.remove_earmarks(earmarks);
+        if let Some(list) = self.demands.lists.get_mut(id) {
+            list.waiting.retain(|_, waiting| waiting.role != *role);
+        }
+    }
+
+    /// The framework is removed.
+    pub(crate) fn forget_demands(&mut self, id: &FrameworkId) {
+        self.remove_earmarks(self.earmarks_of(id));
+        self.demands.lists.remove(id);
+        if self.frameworks.with_periods.remove(id) {
+            self.apply_periods();
+        }
+    }
+
+    /// The role's settings have changed, so its demands may have other rights now.
+    pub(crate) fn review_demands_in(&mut self, role: &Role) {
+        let mut earmarks = Vec::new();
+        for waiting in self.demands.lists.values_mut().flat_map(|list| list.waiting.values_mut()) {
+            waiting.retry_at = self.now.monotonic;
+            let is_affected = |id: &&EarmarkId| id.priority >= Priority::Guarantee && waiting.role.is_within(role);
+            earmarks.extend(waiting.earmarks.iter().filter(is_affected));
+        }
+        self.remove_earmarks(earmarks);
+    }
+}
+
+impl PendingDemand {
+    /// Whether earmarks for this demand would have the same sizes.
+    fn continues_as(&self, new: &Demand, role: &Role) -> bool {
+        let layout = |one: &Demand| (one.per_agent, one.whole_agents, one.all_at_once.then_some(one.count));
+        self.role == *role && self.demand.resources == new.resources && layout(&self.demand) == layout(new)
+    }
+}

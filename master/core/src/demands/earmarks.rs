@@ -1,0 +1,243 @@
+//! Earmarks: how they are added, used by launches and removed.
+
+use crate::{Master, offers::plan::Step};
+use proto_types::{
+    AgentId, FrameworkId, OfferId, Resources, Role,
+    demand::KeptFor,
+    resources::Quantities,
+    time::{Monotonic, Wall},
+};
+
+/// Why an earmark may take room. The earlier kinds fill first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) enum Priority {
+    Place,
+    Replacement,
+    Guarantee,
+    FairShare,
+}
+
+/// All agents fill their earmarks in the order of these ids, so two gangs never wait for each other.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(crate) struct EarmarkId {
+    pub(crate) priority: Priority,
+    number: u64,
+}
+
+/// A claim on the room of one agent, for one task or for a gang's tasks there.
+#[derive(Debug)]
+pub(crate) struct Earmark {
+    pub(crate) framework: FrameworkId,
+    pub(crate) role: Role,
+    pub(crate) agent: AgentId,
+    pub(crate) purpose: KeptFor,
+    pub(crate) need: Quantities,
+    /// Without the part that is on offer.
+    pub(crate) kept: Resources,
+    pub(crate) offer: Option<KeptOffer>,
+    pub(super) is_full: bool,
+    /// Whether it would be full with the part that is on offer for other tasks.
+    pub(super) is_collected: bool,
+    /// Whether a limit or a guarantee keeps it from taking free room.
+    pub(super) is_bounded: bool,
+    /// Whether it may take the room in which unused guarantees are kept. They move to another agent then.
+    pub(super) moves_guarantees: bool,
+    /// Whether its next offer ignores the framework's filters.
+    pub(crate) ignores_filters: bool,
+    /// Whether the master has killed a task for the guarantees on its agent.
+    pub(super) has_killed: bool,
+    pub(super) made: Monotonic,
+    /// The least that it has ever lacked, and since when.
+    pub(super) least_lack: Quantities,
+    pub(super) gained: Monotonic,
+    /// Since when a task can start in it, or since when that is offered.
+    pub(crate) ready_since: Option<Monotonic>,
+    /// When it was last offered.
+    pub(crate) offered_at: Monotonic,
+    /// When its demand can start at the latest. Only known while other demands could use the time.
+    pub(crate) start: Option<Wall>,
+    /// For a place: its end, and when its framework last had a reason to keep it.
+    pub(super) expires: Monotonic,
+    pub(super) wanted_at: Monotonic,
+}
+
+/// Kept room that is on offer. It returns to its earmark unless a task takes it.
+#[derive(Debug)]
+pub(crate) struct KeptOffer {
+    pub(crate) id: OfferId,
+    pub(crate) amounts: Quantities,
+    /// Whether the demand itself can start on the offer.
+    pub(crate) is_ready: bool,
+    /// For backfill: when its tasks must have ended.
+    pub(crate) until: Option<Wall>,
+}
+
+impl Earmark {
+    pub(super) fn new(
+        framework: &FrameworkId,
+        role: &Role,
+        agent: AgentId,
+        purpose: KeptFor,
+        need: Quantities,
+        now: Monotonic,
+    ) -> Self {
+        Self {
+            framework: framework.clone(),
+            role: role.clone(),
+            agent,
+            purpose,
+            least_lack: need.clone(),
+            need,
+            kept: Resources::default(),
+            offer: None,
+            is_full: false,
+            is_collected: false,
+            is_bounded: false,
+            moves_guarantees: false,
+            ignores_filters: true,
+            has_killed: false,
+            made: now,
+            gained: now,
+            ready_since: None,
+            offered_at: now,
+            start: None,
+            expires: now,
+            wanted_at: now,
+        }
+    }
+
+    /// Those of the amounts whose names it needs.
+    pub(super) fn relevant(&self, amounts: &Quantities) -> Quantities {
+        self.need.iter().map(|(name, _)| (name.clone(), amounts.get(name))).collect()
+    }
+
+    /// The kept room with the part that is on offer.
+    pub(crate) fn collected(&self) -> Quantities {
+        let mut amounts = self.offer.as_ref().map(|offer| offer.amounts.clone()).unwrap_or_default();
+        amounts.add(&self.kept);
+        amounts
+    }
+}
+
+pub(super) fn need_of<'a>(earmarks: impl Iterator<Item = &'a Earmark>) -> Quantities {
+    earmarks.fold(Quantities::default(), |sum, earmark| sum.plus(&earmark.need))
+}
+
+impl Master {
+    pub(super) fn add_earmark(&mut self, priority: Priority, earmark: Earmark) {
+        let Some(agent) = self.agents.change_unseen(&earmark.agent) else { return };
+        self.demands.earmarks_made += 1;
+        let id = EarmarkId { priority, number: self.demands.earmarks_made };
+        agent.earmarks.insert(id);
+        self.agents.to_keep.insert(earmark.agent.clone());
+        let list = self.demands.lists.entry(earmark.framework.clone()).or_default();
+        match earmark.purpose.demand().and_then(|demand| list.waiting.get_mut(demand)) {
+            Some(waiting) => waiting.earmarks.insert(id),
+            None => list.places.insert(id),
+        };
+        self.demands.earmarks.insert(id, earmark);
+    }
+
+    /// Frees the earmark's room. A gang loses all its earmarks.
+    pub(super) fn remove_earmark(&mut self, id: EarmarkId) {
+        if !self.demands.earmarks.contains_key(&id) {
+            return;
+        }
+        for id in self.demands.group_of(id) {
+            self.set_kept(id, Resources::default());
+            let Some(earmark) = self.demands.earmarks.swap_remove(&id) else { continue };
+            if let Some(agent) = self.agents.change_unseen(&earmark.agent) {
+                agent.earmarks.remove(&id);
+            }
+            let Some(list) = self.demands.lists.get_mut(&earmark.framework) else { continue };
+            list.places.remove(&id);
+            if let Some(waiting) = earmark.purpose.demand().and_then(|demand| list.waiting.get_mut(demand)) {
+                waiting.earmarks.remove(&id);
+                waiting.full -= usize::from(earmark.is_full);
+                waiting.collected -= usize::from(earmark.is_collected);
+            }
+        }
+    }
+
+    pub(crate) fn remove_earmarks(&mut self, ids: Vec<EarmarkId>) {
+        ids.into_iter().for_each(|id| self.remove_earmark(id));
+    }
+
+    /// The agent's earmarks, in the order in which they fill.
+    pub(crate) fn earmarks_on(&self, agent: &AgentId) -> impl Iterator<Item = (EarmarkId, &Earmark)> + use<'_> {
+        let ids = self.agents.get(agent).into_iter().flat_map(|agent| &agent.earmarks);
+        ids.map(|id| (*id, &self.demands.earmarks[id]))
+    }
+
+    pub(super) fn earmarks_of(&self, framework: &FrameworkId) -> Vec<EarmarkId> {
+        let Some(list) = self.demands.lists.get(framework) else { return Vec::new() };
+        list.waiting.values().flat_map(|waiting| &waiting.earmarks).chain(&list.places).copied().collect()
+    }
+
+    /// The framework takes offers again, so the next round looks at its kept room.
+    pub(crate) fn offer_kept_room(&mut self, framework: &FrameworkId) {
+        for id in self.earmarks_of(framework) {
+            let earmark = &self.demands.earmarks[&id];
+            self.demands.to_offer.extend((!earmark.kept.is_empty()).then(|| earmark.agent.clone()));
+        }
+    }
+
+    /// The framework has launched or reserved something, so it has a reason to withdraw a demand.
+    pub(crate) fn note_use_of_room(&mut self, framework: &FrameworkId) {
+        if let Some(list) = self.demands.lists.get_mut(framework) {
+            list.last_launch = Some(self.now.monotonic);
+        }
+    }
+
+    /// Ends the earmarks that the launches of this step use.
+    pub(crate) fn use_earmarks(&mut self, framework: &FrameworkId, step: &Step) {
+        if step.launches.is_empty() {
+            return;
+        }
+        self.note_use_of_room(framework);
+        // A queue that refills has the same count after a launch.
+        if let Some((_, first)) = self.demands.lists.get_mut(framework).and_then(|list| list.waiting.first_mut())
+            && !first.demand.all_at_once
+            && !first.demand.whole_agents
+            && step.launches[0]
+                .tasks
+                .first()
+                .is_some_and(|task| first.demand.resources.fits_in(&task.resources.quantities()))
+        {
+            first.progressed = self.now.monotonic;
+        }
+        for id in self.used_earmarks(step) {
+            let Some(purpose) = self.demands.earmarks.get(&id).map(|earmark| earmark.purpose.clone()) else { continue };
+            self.remove_earmark(id);
+            if let Some(waiting) = purpose.demand().and_then(|demand| self.demands.get_mut(framework, demand)) {
+                waiting.restart(self.now.monotonic);
+            }
+        }
+    }
+
+    /// Tasks don't name their earmarks, so one counts as used if a task has its size, or if its room is gone.
+    fn used_earmarks(&self, step: &Step) -> Vec<EarmarkId> {
+        let is_offered = |offer: &KeptOffer| offer.is_ready && step.offers.contains(&offer.id);
+        let mut offered: Vec<_> =
+            self.earmarks_on(&step.agent).filter(|(_, one)| one.offer.as_ref().is_some_and(is_offered)).collect();
+        if offered.is_empty() {
+            return Vec::new();
+        }
+        let (mut used, mut left) = (Vec::new(), step.left.quantities());
+        if need_of(offered.iter().map(|(_, one)| *one)).fits_in(&left) {
+            // The tasks may have used the free rest. A place that they have replaced is soon freed anyway.
+            offered.retain(|(id, _)| id.priority != Priority::Place);
+        }
+        for task in step.launches.iter().flat_map(|launch| &launch.tasks).filter(|task| task.successor_of().is_none()) {
+            let amounts = task.resources.quantities();
+            used.extend(offered.iter().position(|(_, one)| one.need == amounts).map(|index| offered.remove(index).0));
+        }
+        for (id, earmark) in offered {
+            match earmark.need.fits_in(&left) {
+                true => left = left.minus(&earmark.need),
+                false => used.push(id),
+            }
+        }
+        used
+    }
+}

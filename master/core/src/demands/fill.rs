@@ -1,0 +1,132 @@
+//! Fills the earmarks of changed agents. This follows every input, so no offer or launch can take the room first.
+
+use super::earmarks::{Earmark, EarmarkId, Priority};
+use crate::{Master, agents::Agent};
+use proto_types::{
+    AgentId, Resource, Resources, Role,
+    resources::{Quantities, Value},
+};
+
+impl Agent {
+    /// The amounts among these resources that any task of the role could use. A reservation with volumes belongs to
+    /// particular tasks.
+    pub(crate) fn keepable(&self, resources: &Resources, role: &Role) -> Resources {
+        if !resources.has_reservations() {
+            return resources.clone();
+        }
+        let has_volumes = |resource: &Resource| {
+            let id = resource.kind.reservation.as_ref().and_then(|reservation| reservation.id.as_ref());
+            id.and_then(|id| self.reservations.get(id)).is_some_and(|reserved| !reserved.info.volumes.is_empty())
+        };
+        resources.iter().filter(|resource| resource.kind.usable_by(role) && !has_volumes(resource)).cloned().collect()
+    }
+}
+
+impl Master {
+    pub(crate) fn keep_room(&mut self) {
+        while let Some(agent) = self.agents.to_keep.first().cloned() {
+            self.fill_earmarks(&agent);
+            self.agents.to_keep.remove(&agent);
+        }
+    }
+
+    fn fill_earmarks(&mut self, id: &AgentId) {
+        let Some(agent) = self.agents.get(id) else { return };
+        let is_closed = |earmark: &Earmark| !agent.is_open_to(&earmark.framework);
+        let mut pool = agent.free_and_kept();
+        self.remove_earmarks(self.earmarks_on(id).filter(|(_, one)| is_closed(one)).map(|(id, _)| id).collect());
+        for earmark in self.earmarks_on(id).map(|(id, _)| id).collect::<Vec<_>>() {
+            self.fill(earmark, &mut pool);
+        }
+        if self.agents.get(id).is_some_and(|agent| !agent.kept.is_empty()) {
+            self.demands.to_offer.insert(id.clone());
+        }
+    }
+
+    fn fill(&mut self, id: EarmarkId, pool: &mut Resources) {
+        self.demands.earmarks[&id].offer.take_if(|offer| self.offers.get(&offer.id).is_none());
+        let earmark = &self.demands.earmarks[&id];
+        let Some(agent) = self.agents.get(&earmark.agent) else { return };
+        let wanted =
+            earmark.offer.as_ref().map_or_else(|| earmark.need.clone(), |offer| earmark.need.minus(&offer.amounts));
+        let usable = agent.keepable(pool, &earmark.role);
+        let allowed = self.within_bounds(id, agent, &usable);
+        let kept = take(&allowed, &wanted);
+        let lack = wanted.minus(&kept.quantities());
+        if id.priority == Priority::Place && !lack.is_empty() {
+            // A place must not collect the room of other tasks.
+            return self.remove_earmark(id);
+        }
+        pool.saturating_subtract(&kept);
+        self.set_kept(id, kept);
+        self.demands.earmarks[&id].is_bounded = !lack.is_empty() && allowed != usable;
+        self.note_lack(id, lack);
+    }
+
+    /// The part of the resources that limits and guarantees let the earmark have.
+    fn within_bounds(&self, id: EarmarkId, agent: &Agent, usable: &Resources) -> Resources {
+        let earmark = &self.demands.earmarks[&id];
+        if id.priority == Priority::Place || self.roles.has_no_bounds(&earmark.role) {
+            return usable.clone();
+        }
+        let (room, has) = (self.room(&earmark.role), earmark.kept.unreserved());
+        let yields = id.priority == Priority::FairShare;
+        let bounds = room.limit.iter().chain(room.spare.iter().filter(|_| yields));
+        let usable = match yields && !room.borrows && !earmark.moves_guarantees {
+            true => agent.without_guarantees(usable.clone(), &earmark.role),
+            false => usable.clone(),
+        };
+        usable.shrunk_to(&bounds.map(|(name, more)| (name.clone(), has.scalar(name) + *more)).collect())
+    }
+
+    fn note_lack(&mut self, id: EarmarkId, lack: Quantities) {
+        let earmark = &mut self.demands.earmarks[&id];
+        // A part that is on offer for other tasks has to come back first.
+        let is_full = lack.is_empty() && earmark.offer.as_ref().is_none_or(|offer| offer.is_ready);
+        if !earmark.least_lack.fits_in(&lack) {
+            let least = lack.iter().map(|(name, amount)| (name.clone(), earmark.least_lack.get(name).min(*amount)));
+            (earmark.least_lack, earmark.gained) = (least.collect(), self.now.monotonic);
+        }
+        let (was_full, was_collected) = (earmark.is_full, earmark.is_collected);
+        (earmark.is_full, earmark.is_collected) = (is_full, lack.is_empty());
+        let list = self.demands.lists.get_mut(&earmark.framework);
+        let Some(waiting) = list.and_then(|list| list.waiting.get_mut(earmark.purpose.demand()?)) else { return };
+        waiting.collected = waiting.collected + usize::from(lack.is_empty()) - usize::from(was_collected);
+        if was_full == is_full {
+            return;
+        }
+        waiting.full = if is_full { waiting.full + 1 } else { waiting.full - 1 };
+        // A gang changes only with its last earmark.
+        if waiting.demand.all_at_once && waiting.full + usize::from(!is_full) < waiting.earmarks.len() {
+            return;
+        }
+        let group = self.demands.group_of(id);
+        match is_full {
+            true => self.make_due(&group),
+            false => group.iter().for_each(|id| self.demands.earmarks[id].ready_since = None),
+        }
+    }
+
+    /// Has the next round offer these earmarks together.
+    pub(super) fn make_due(&mut self, group: &[EarmarkId]) {
+        for id in group {
+            let earmark = &mut self.demands.earmarks[id];
+            earmark.ignores_filters = true;
+            earmark.ready_since.get_or_insert(self.now.monotonic);
+            self.demands.to_offer.insert(earmark.agent.clone());
+        }
+    }
+}
+
+/// Up to these amounts of the resources, the reserved ones first.
+fn take(resources: &Resources, wanted: &Quantities) -> Resources {
+    let mut wanted = wanted.clone();
+    let of_kind = |reserved: bool| resources.iter().filter(move |one| one.kind.reservation.is_some() == reserved);
+    let part = |resource: &Resource| {
+        let (Value::Scalar(has), name) = (&resource.value, &resource.kind.name) else { return None };
+        let taken = wanted.get(name).min(*has);
+        wanted.set(name, wanted.get(name).saturating_sub(taken));
+        Some(Resource { kind: resource.kind.clone(), value: Value::Scalar(taken) })
+    };
+    of_kind(true).chain(of_kind(false)).filter_map(part).collect()
+}

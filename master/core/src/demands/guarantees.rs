@@ -1,0 +1,153 @@
+//! Keeps each unused guarantee on as few agents as possible. The allocator only leaves its sum free, which could
+//! otherwise end up as leftovers that no task can use.
+
+use super::placement::wastes_gpus;
+use crate::{Master, agents::Agent, roles::ancestors};
+use proto_types::{AgentId, Resource, Resources, Role, resources::Quantities, time::Monotonic};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// The guarantees move on to equally good agents at this interval, because a task may be bound to one of theirs.
+const MOVE_EVERY: Duration = Duration::from_secs(10);
+/// Each guarantee compares all agents, so further roles only get their sum.
+const STEPS_MAX: usize = 50_000;
+
+#[derive(Debug, Default)]
+pub(super) struct Guarantees {
+    /// What is placed for each role.
+    placed: BTreeMap<Role, Quantities>,
+    /// What was to be placed, and what the cluster had free then.
+    tried: (BTreeMap<Role, Quantities>, Quantities),
+    agents: BTreeSet<AgentId>,
+    next_move: Monotonic,
+    /// Whether a role or an agent has changed. The next round must not wait for a pass then.
+    is_outdated: bool,
+    /// The position of the agent that is preferred among equals.
+    first: usize,
+}
+
+impl Agent {
+    pub(super) fn guaranteed_to_others(&self, role: &Role) -> Quantities {
+        let others = self.guarantees.iter().filter(|(owner, _)| !role.is_within(owner));
+        others.fold(Quantities::default(), |sum, (_, amounts)| sum.plus(amounts))
+    }
+
+    /// What the role may have of these free resources.
+    pub(crate) fn without_guarantees(&self, free: Resources, role: &Role) -> Resources {
+        if self.guarantees.is_empty() {
+            return free;
+        }
+        let kept = self.guaranteed_to_others(role);
+        free.minus(&kept.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect())
+    }
+}
+
+impl Master {
+    pub(crate) fn mark_guarantees_outdated(&mut self) {
+        self.demands.guarantees.is_outdated = true;
+    }
+
+    pub(crate) fn place_outdated_guarantees(&mut self) {
+        if std::mem::take(&mut self.demands.guarantees.is_outdated) {
+            self.place_guarantees();
+        }
+    }
+
+    pub(super) fn place_guarantees(&mut self) {
+        let (unused, now) = (self.unused_guarantees(), self.now.monotonic);
+        let state = &self.demands.guarantees;
+        let moves = !unused.is_empty() && now >= state.next_move;
+        let is_done = unused == state.placed || (unused == state.tried.0 && self.agents.free.fits_in(&state.tried.1));
+        if !moves && is_done && state.agents.iter().all(|id| self.has_room_for_guarantees(id)) {
+            return;
+        }
+        let state = &mut self.demands.guarantees;
+        state.tried = (unused.clone(), self.agents.free.clone());
+        if moves {
+            (state.first, state.next_move) = (state.first.wrapping_add(state.agents.len()), now + MOVE_EVERY);
+        }
+        let mut parts = BTreeMap::new();
+        let placed =
+            unused.iter().map(|(role, amounts)| (role.clone(), self.place_guarantee(role, amounts, &mut parts)));
+        self.demands.guarantees.placed = placed.collect();
+        let before = std::mem::replace(&mut self.demands.guarantees.agents, parts.keys().cloned().collect());
+        for id in before {
+            parts.entry(id).or_default();
+        }
+        for (id, parts) in parts {
+            if let Some(agent) = self.agents.change_unseen(&id).filter(|agent| agent.guarantees != parts) {
+                agent.guarantees = parts;
+                self.forget_refusals(&id);
+                self.agents.account(&id);
+            }
+        }
+    }
+
+    /// A role may have become reclaimable, and can use their room then.
+    pub(crate) fn offer_guarantees_again(&mut self) {
+        for id in self.demands.guarantees.agents.clone() {
+            self.forget_refusals(&id);
+            self.agents.account(&id);
+        }
+    }
+
+    /// Offers come and go, so they count as unused.
+    fn unused_guarantees(&self) -> BTreeMap<Role, Quantities> {
+        if !self.roles.has_guarantees() || self.agents.iter().len() < 2 {
+            return BTreeMap::new();
+        }
+        let mut offered = BTreeMap::<Role, Quantities>::new();
+        for offer in self.offers.iter() {
+            ancestors(&offer.role).for_each(|role| offered.entry(role).or_default().add_unreserved(&offer.resources));
+        }
+        let unused = self
+            .roles
+            .iter()
+            .map(|(role, node)| (role.clone(), node.unused_guarantee(&offered.remove(role).unwrap_or_default())));
+        unused.filter(|(_, amounts)| !amounts.is_empty()).take(STEPS_MAX.div_ceil(self.agents.iter().len())).collect()
+    }
+
+    fn has_room_for_guarantees(&self, id: &AgentId) -> bool {
+        self.agents.get(id).is_some_and(|agent| {
+            let all = agent.guarantees.iter().fold(agent.kept.quantities(), |sum, (_, amounts)| sum.plus(amounts));
+            agent.may_be_offered() && agent.reserved_for.is_none() && all.fits_in(&agent.unused.quantities())
+        })
+    }
+
+    /// Adds the role's parts, and returns their sum.
+    fn place_guarantee(
+        &self,
+        role: &Role,
+        unused: &Quantities,
+        parts: &mut BTreeMap<AgentId, Vec<(Role, Quantities)>>,
+    ) -> Quantities {
+        let mut candidates = Vec::new();
+        for (id, agent) in
+            self.agents.starting_at(self.demands.guarantees.first).filter(|(_, agent)| agent.reserved_for.is_none())
+        {
+            let mut room = Quantities::default();
+            room.add_unreserved(&agent.free);
+            let offers = agent.offers.iter().filter_map(|offer| self.offers.get(offer));
+            offers.filter(|offer| offer.role.is_within(role)).for_each(|offer| room.add_unreserved(&offer.resources));
+            let room = parts.get(id).into_iter().flatten().fold(room, |room, (_, amounts)| room.minus(amounts));
+            let covered = unused
+                .iter()
+                .map(|(name, amount)| room.get(name).min(*amount).milli().saturating_mul(1_000_000) / amount.milli());
+            let covered = covered.min().unwrap_or(0);
+            candidates.extend((covered > 0).then(|| ((wastes_gpus(unused, agent), Reverse(covered)), id, room)));
+        }
+        candidates.sort_by_key(|(cost, ..)| *cost);
+        let mut missing = unused.clone();
+        for (_, id, room) in candidates {
+            let rest = missing.minus(&room);
+            if rest != missing {
+                parts.entry(id.clone()).or_default().push((role.clone(), missing.minus(&rest)));
+                missing = rest;
+            }
+        }
+        unused.minus(&missing)
+    }
+}

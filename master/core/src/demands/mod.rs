@@ -1,0 +1,231 @@
+//! What frameworks wait for, and the room that the master keeps for it.
+//!
+//! A paced [`pass`] gives waiting demands *earmarks* on agents. An earmark takes what becomes free there before the
+//! allocator sees it. Kept room is charged to its role like a task, so shares, limits and guarantees count it. The
+//! allocator offers it to its framework once it is enough.
+
+pub(crate) mod backfill;
+mod blocked;
+mod declare;
+pub(crate) mod earmarks;
+mod fair_shares;
+mod fill;
+mod guarantees;
+mod lapse;
+mod pass;
+mod periods;
+pub(crate) mod placement;
+mod places;
+mod release;
+mod replacements;
+pub(crate) mod unanswered;
+mod victims;
+
+use crate::state::collections::Map;
+use earmarks::{Earmark, EarmarkId};
+use proto_types::{
+    AgentId, FrameworkId, Role, TaskKey,
+    demand::Demand,
+    time::{Monotonic, Wall},
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// Ordinary offers get this time to serve a demand.
+const WAIT_MIN: Duration = Duration::from_millis(400);
+/// A demand is passed over if its framework launches other tasks after it has waited this long.
+const PASSED_OVER_AFTER: Duration = Duration::from_secs(3);
+/// A demand that has left ready room unused this often in a row gets no more victims.
+const REFUSALS_MAX: u32 = 2;
+
+#[derive(Debug, Default)]
+pub(crate) struct Demands {
+    pub(crate) lists: BTreeMap<FrameworkId, DemandList>,
+    pub(crate) earmarks: Map<EarmarkId, Earmark>,
+    earmarks_made: u64,
+    /// The agents whose kept room the next round may be able to offer.
+    pub(crate) to_offer: BTreeSet<AgentId>,
+    /// The demands that may use room which is kept for others, as of the last pass.
+    pub(crate) timed: Vec<(FrameworkId, String)>,
+    /// The tasks that are asked to end, each with the time of its kill if it has one.
+    pub(crate) victims: BTreeMap<TaskKey, Option<Monotonic>>,
+    /// The tasks that the master has told to stop for a guarantee, with the end of their grace time.
+    pub(crate) reclaimed: BTreeMap<TaskKey, Monotonic>,
+    guarantees: guarantees::Guarantees,
+    /// When the next period begins or ends.
+    next_period_change: Option<Wall>,
+    next_pass: Monotonic,
+    next_blocked_check: Monotonic,
+    /// Where the next search for agents begins.
+    cursor: usize,
+}
+
+/// The demands of one framework.
+#[derive(Debug, Default)]
+pub(crate) struct DemandList {
+    /// By id, the most important first.
+    pub(crate) waiting: Map<String, PendingDemand>,
+    /// The places that its ended tasks keep.
+    pub(crate) places: BTreeSet<EarmarkId>,
+    /// None: the scheduler has set no demands in this session.
+    version: Option<u64>,
+    releases_tasks: bool,
+    /// A new session has until then to say what it waits for.
+    declare_by: Monotonic,
+    last_launch: Option<Monotonic>,
+    /// It gets no earmarks for its fair share before this time, because it has wasted kept room.
+    pub(crate) paused_until: Monotonic,
+    /// The same for victims, after it has wasted the room of one.
+    no_kills_until: Monotonic,
+}
+
+/// A demand and its progress.
+#[derive(Debug)]
+pub(crate) struct PendingDemand {
+    pub(crate) demand: Demand,
+    pub(crate) role: Role,
+    since: Monotonic,
+    /// When it was set, or its count last fell.
+    progressed: Monotonic,
+    pub(crate) earmarks: BTreeSet<EarmarkId>,
+    /// How many of its earmarks have all that they need.
+    full: usize,
+    /// The same with those that only wait for a part to return from an offer.
+    pub(crate) collected: usize,
+    /// How many of its tasks can use the places of ended tasks.
+    pub(crate) places: u32,
+    /// Why it has no more earmarks.
+    pub(crate) obstacle: Option<Obstacle>,
+    pub(crate) retry_at: Monotonic,
+    /// The agents on which its earmarks have lapsed. Others are tried first.
+    avoided: BTreeSet<AgentId>,
+    /// How often in a row its earmarks have lapsed because they gained nothing, and because they were not used.
+    stalls: u32,
+    refusals: u32,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Obstacle {
+    /// No agents would have room, even if all tasks but the services ended.
+    NoAgents,
+    Limit,
+    FairShare,
+    /// Its earmarks gained nothing for long.
+    Stalled,
+    /// Its scheduler did not use the kept room.
+    Unused,
+}
+
+impl Demands {
+    pub(crate) fn get(&self, framework: &FrameworkId, id: &str) -> Option<&PendingDemand> {
+        self.lists.get(framework)?.waiting.get(id)
+    }
+
+    fn get_mut(&mut self, framework: &FrameworkId, id: &str) -> Option<&mut PendingDemand> {
+        self.lists.get_mut(framework)?.waiting.get_mut(id)
+    }
+
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&FrameworkId, &PendingDemand)> {
+        self.lists.iter().flat_map(|(id, list)| list.waiting.values().map(move |waiting| (id, waiting)))
+    }
+
+    /// The demand of an earmark. None for a place.
+    pub(crate) fn demand_of(&self, earmark: &Earmark) -> Option<&PendingDemand> {
+        self.get(&earmark.framework, earmark.purpose.demand()?)
+    }
+
+    /// Whether a task can start in the earmark. A gang needs all its earmarks.
+    pub(crate) fn is_ready(&self, earmark: &Earmark) -> bool {
+        earmark.is_full && self.demand_of(earmark).is_none_or(|one| !one.demand.all_at_once || one.is_full())
+    }
+
+    /// The earmarks that are only of use together with this one, and the earmark itself.
+    fn group_of(&self, id: EarmarkId) -> Vec<EarmarkId> {
+        let gang = self.demand_of(&self.earmarks[&id]).filter(|waiting| waiting.demand.all_at_once);
+        gang.map_or_else(|| vec![id], |waiting| waiting.earmarks.iter().copied().collect())
+    }
+
+    /// Nobody is killed for a scheduler that keeps leaving its room unused.
+    fn may_kill_for(&self, earmark: &Earmark, now: Monotonic) -> bool {
+        self.lists[&earmark.framework].no_kills_until <= now
+            && self.demand_of(earmark).is_some_and(|one| one.refusals < REFUSALS_MAX)
+    }
+
+    fn releases_tasks(&self, framework: &FrameworkId) -> bool {
+        self.lists.get(framework).is_some_and(|list| list.releases_tasks)
+    }
+
+    fn are_declared_by(&self, framework: &FrameworkId) -> bool {
+        self.lists.get(framework).is_some_and(|list| list.version.is_some())
+    }
+}
+
+impl DemandList {
+    /// Whether this is the first demand, and the framework keeps filling its share with other tasks. The demand then gets an
+    /// earmark at any share. Kept room counts in the ranking, so these other tasks pay for it.
+    fn has_passed_over(&self, waiting: &PendingDemand) -> bool {
+        waiting.earmarks.is_empty()
+            && self.waiting.get_index_of(&waiting.demand.id) == Some(0)
+            && self.last_launch.is_some_and(|launch| launch.since(waiting.progressed) >= PASSED_OVER_AFTER)
+    }
+}
+
+impl PendingDemand {
+    fn new(demand: Demand, role: Role, now: Monotonic) -> Self {
+        Self {
+            demand,
+            role,
+            since: now,
+            progressed: now,
+            earmarks: BTreeSet::new(),
+            full: 0,
+            collected: 0,
+            places: 0,
+            obstacle: None,
+            retry_at: now,
+            avoided: BTreeSet::new(),
+            stalls: 0,
+            refusals: 0,
+        }
+    }
+
+    /// A task has started in kept room. The new wait gives the scheduler time to lower the count.
+    fn restart(&mut self, now: Monotonic) {
+        (self.since, self.progressed, self.stalls, self.refusals) = (now, now, 0, 0);
+        self.avoided.clear();
+    }
+
+    fn is_full(&self) -> bool {
+        self.full == self.earmarks.len()
+    }
+
+    /// Whether its tasks could be launched now, and ordinary offers have not served them.
+    fn is_overdue(&self, now: Monotonic) -> bool {
+        self.demand.count > 0 && !self.demand.delayed && now.since(self.since) >= WAIT_MIN
+    }
+
+    /// Whether more room would let it start.
+    fn can_use_room(&self) -> bool {
+        !matches!(self.obstacle, Some(Obstacle::NoAgents | Obstacle::Limit | Obstacle::Unused))
+    }
+
+    /// How many of its tasks have neither an earmark nor a place.
+    fn missing(&self) -> u32 {
+        match self.demand.all_at_once {
+            true if self.earmarks.is_empty() => self.demand.count,
+            true => 0,
+            false => self.demand.count.saturating_sub(self.places + self.earmarks.len() as u32),
+        }
+    }
+
+    /// Its earmarks: all together for a gang, otherwise one by one.
+    pub(crate) fn groups(&self) -> Vec<Vec<EarmarkId>> {
+        let ids = self.earmarks.iter().copied();
+        match self.demand.all_at_once && !self.earmarks.is_empty() {
+            true => vec![ids.collect()],
+            false => ids.map(|id| vec![id]).collect(),
+        }
+    }
+}

@@ -1,0 +1,221 @@
+//! The pass over all demands, once per tick: it ends earmarks that are of no use, and makes new ones in fair order.
+
+use super::{
+    Obstacle, PendingDemand, WAIT_MIN,
+    earmarks::{EarmarkId, Priority, need_of},
+    fair_shares::FairShares,
+    placement::{Choice, EARMARKS_MAX, Occupancy},
+};
+use crate::{Master, config::TICK, roles::ancestors, state::collections::Map};
+use proto_types::{AgentId, FrameworkId, Role, Scalar, resources::Quantities};
+use std::time::Duration;
+
+/// A pass makes no more earmarks after it has looked at this many agents and tasks.
+const STEPS_MAX: usize = 40_000;
+/// A search that finds nothing is repeated after this time for each of its steps, so that others get their turn.
+const RETRY_PER_STEP: Duration = Duration::from_millis(2);
+
+pub(super) struct Pass {
+    pub(super) shares: FairShares,
+    pub(super) occupancy: Map<AgentId, Occupancy>,
+    pub(super) cursor: usize,
+    pub(super) steps: usize,
+}
+
+impl Master {
+    pub(crate) fn review_demands(&mut self) {
+        if self.now.monotonic < self.demands.next_pass {
+            return;
+        }
+        self.demands.next_pass = self.now.monotonic + TICK / 2;
+        self.keep_room();
+        self.forget_undeclared();
+        if self.demands.next_period_change.is_some_and(|change| change <= self.now.wall) {
+            self.apply_periods();
+        }
+        self.place_guarantees();
+        let busy = self.demands.lists.iter().filter(|(_, list)| !list.waiting.is_empty() || !list.places.is_empty());
+        for framework in busy.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.review_places(&framework);
+            self.earmark_replacements(&framework);
+        }
+        let shares = if self.demands.iter().next().is_some() { FairShares::new(self) } else { FairShares::default() };
+        let mut pass = Pass { shares, occupancy: Map::default(), cursor: self.demands.cursor, steps: 0 };
+        self.remove_earmarks(self.newly_guaranteed(&pass.shares));
+        self.earmark_in_fair_order(&mut pass);
+        self.demands.cursor = pass.cursor;
+        self.rescind_unanswered(&pass.shares);
+        self.keep_room();
+        self.ask_for_room(&pass.shares);
+        self.lapse_earmarks(&pass.shares);
+        self.plan_backfill();
+        self.show_blocked_demands(&pass.shares);
+        self.retry_earmarks();
+    }
+
+    /// The earmarks for a fair share whose role has fallen below its guarantee since. They are made again with its rights.
+    fn newly_guaranteed(&self, shares: &FairShares) -> Vec<EarmarkId> {
+        let is_guaranteed = |group: &Vec<EarmarkId>| {
+            let (first, need) =
+                (&self.demands.earmarks[&group[0]], need_of(group.iter().map(|id| &self.demands.earmarks[id])));
+            first.ready_since.is_none()
+                && self
+                    .guaranteeing_role(&first.role, &need, |role| shares.guarantee_used_by(role).plus(&need))
+                    .is_some()
+        };
+        let groups =
+            self.demands.iter().take_while(|_| self.roles.has_guarantees()).flat_map(|(_, waiting)| waiting.groups());
+        groups
+            .filter(|group| group[0].priority == Priority::FairShare)
+            .filter(is_guaranteed)
+            .map(|group| group[0])
+            .collect()
+    }
+
+    /// Each framework's first demand goes before anybody's second.
+    fn earmark_in_fair_order(&mut self, pass: &mut Pass) {
+        let (now, has_competition) = (self.now.monotonic, pass.shares.has_competition());
+        let mut turns = Vec::new();
+        for (framework, list) in &self.demands.lists {
+            let is_due = |(_, one): &(usize, &PendingDemand)| {
+                one.missing() > 0
+                    && one.earmarks.len() < EARMARKS_MAX as usize
+                    && one.is_overdue(now)
+                    && one.retry_at <= now
+                    && (has_competition || now.since(one.progressed) >= WAIT_MIN)
+                    && self.roles.active_slot(&one.role, framework).is_some()
+            };
+            for (turn, (index, waiting)) in list.waiting.values().enumerate().filter(is_due).enumerate() {
+                turns.push((turn, pass.shares.rank(framework, &waiting.role), waiting.since, framework.clone(), index));
+            }
+        }
+        turns.sort_unstable();
+        for (.., framework, index) in turns {
+            if pass.steps < STEPS_MAX {
+                self.serve(pass, &framework, index);
+            }
+        }
+    }
+
+    fn serve(&mut self, pass: &mut Pass, framework: &FrameworkId, index: usize) {
+        let (waiting, steps) = (&self.demands.lists[framework].waiting[index], pass.steps);
+        let (id, role) = (waiting.demand.id.clone(), waiting.role.clone());
+        let plan = self.plan_earmarks(pass, framework, waiting);
+        let Some(waiting) = self.demands.get_mut(framework, &id) else { return };
+        waiting.obstacle = plan.as_ref().err().copied().filter(|_| waiting.earmarks.is_empty());
+        match plan {
+            Ok((priority, choices)) => {
+                pass.shares.claim(framework, &role, &total(&choices), priority);
+                self.earmark(framework, &id, priority, choices);
+            }
+            Err(_) => waiting.retry_at = self.now.monotonic + RETRY_PER_STEP * (pass.steps - steps) as u32,
+        }
+    }
+
+    fn plan_earmarks(
+        &self,
+        pass: &mut Pass,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+    ) -> Result<(Priority, Vec<Choice>), Obstacle> {
+        let demand = &waiting.demand;
+        if demand.all_at_once || demand.whole_agents {
+            return self.plan_as_one(pass, framework, waiting);
+        }
+        let after = |earlier: u32| {
+            self.priority(&pass.shares, framework, waiting, &demand.resources.times(earlier), &demand.resources)
+        };
+        let (first, most) = (after(0), waiting.missing().min(EARMARKS_MAX - waiting.earmarks.len() as u32));
+        let (priority, tasks) = match first {
+            // A demand that had no agents does not count in the fair shares, so it has to find one first.
+            Err(Obstacle::FairShare) if waiting.obstacle == Some(Obstacle::NoAgents) => (Priority::FairShare, 1),
+            _ => (first?, (1..most).find(|earlier| after(*earlier) != first).unwrap_or(most)),
+        };
+        let choices = self.choose_agents(pass, framework, waiting, priority, tasks);
+        if choices.is_empty() { Err(Obstacle::NoAgents) } else { Ok((first?, choices)) }
+    }
+
+    /// Plans a gang, or one whole agent. Their rights are only known once the agents are.
+    fn plan_as_one(
+        &self,
+        pass: &mut Pass,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+    ) -> Result<(Priority, Vec<Choice>), Obstacle> {
+        let demand = &waiting.demand;
+        let (none, tasks) = (Quantities::default(), if demand.all_at_once { demand.count } else { 1 });
+        let expected = match self.priority(&pass.shares, framework, waiting, &none, &demand.resources.times(tasks)) {
+            Err(Obstacle::FairShare) => Priority::FairShare,
+            expected => expected?,
+        };
+        let choices = self.choose_agents(pass, framework, waiting, expected, tasks);
+        match self.priority(&pass.shares, framework, waiting, &none, &total(&choices)) {
+            _ if choices.is_empty() => Err(Obstacle::NoAgents),
+            // Ordinary offers may never come together, so a gang gets free room beyond its share too.
+            Err(Obstacle::FairShare) if demand.all_at_once && choices.iter().all(|choice| choice.is_free) => {
+                Ok((Priority::FairShare, choices))
+            }
+            priority => Ok((priority?, choices)),
+        }
+    }
+
+    /// The framework's right to earmark `need` after `earlier`.
+    fn priority(
+        &self,
+        shares: &FairShares,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        earlier: &Quantities,
+        need: &Quantities,
+    ) -> Result<Priority, Obstacle> {
+        let (role, list) = (&waiting.role, &self.demands.lists[framework]);
+        let after = |role: &Role| shares.used_and_claimed_by(role).plus(earlier).plus(need);
+        if ancestors(role).any(|above| {
+            self.roles.get(&above).is_some_and(|node| !node.limit.is_empty() && !node.limit.admit(&after(&above)))
+        }) {
+            Err(Obstacle::Limit)
+        } else if self
+            .guaranteeing_role(role, need, |role| shares.guarantee_used_by(role).plus(earlier).plus(need))
+            .is_some()
+        {
+            Ok(Priority::Guarantee)
+        } else if self.now.monotonic < list.paused_until {
+            Err(Obstacle::Unused)
+        } else if shares.may_claim(framework, role, earlier, need)
+            || (earlier.is_empty() && list.has_passed_over(waiting))
+        {
+            Ok(Priority::FairShare)
+        } else {
+            Err(Obstacle::FairShare)
+        }
+    }
+
+    /// The role, or the nearest one above it, whose guarantee covers `need` if it then has the amounts of `after`.
+    pub(super) fn guaranteeing_role(
+        &self,
+        role: &Role,
+        need: &Quantities,
+        after: impl Fn(&Role) -> Quantities,
+    ) -> Option<Role> {
+        ancestors(role).find(|above| {
+            let named = self.roles.get(above).into_iter().flat_map(|node| node.guarantee.iter());
+            let mut needed = named.filter(|(name, _)| need.get(name) > Scalar::ZERO).peekable();
+            needed.peek().is_some() && needed.all(|(name, guaranteed)| after(above).get(name) <= *guaranteed)
+        })
+    }
+
+    /// Filters, credit, limits and guarantees change without a change of the earmark's agent.
+    fn retry_earmarks(&mut self) {
+        for earmark in self.demands.earmarks.values() {
+            self.agents.to_keep.extend(earmark.is_bounded.then(|| earmark.agent.clone()));
+            let offers_parts = || self.demands.demand_of(earmark).is_some_and(|waiting| waiting.demand.offer_parts);
+            if !earmark.kept.is_empty() && (earmark.is_full || earmark.start.is_some() || offers_parts()) {
+                self.demands.to_offer.insert(earmark.agent.clone());
+            }
+        }
+    }
+}
+
+fn total(choices: &[Choice]) -> Quantities {
+    choices.iter().fold(Quantities::default(), |sum, choice| sum.plus(&choice.need.times(choice.tasks)))
+}

@@ -1,0 +1,260 @@
+//! Chooses the agents for a demand's earmarks: those that lack least.
+
+use super::{
+    PendingDemand,
+    earmarks::{Earmark, Priority, need_of},
+    pass::Pass,
+};
+use crate::{Master, agents::Agent};
+use proto_types::{
+    AgentId, FrameworkId, ResourceName, Scalar,
+    demand::{Demand, KeptFor},
+    resources::Quantities,
+};
+use std::{cmp::Reverse, collections::BinaryHeap};
+
+/// The most earmarks of a demand that is no gang, and on one agent. Every change of an agent walks its earmarks.
+pub(super) const EARMARKS_MAX: u32 = 256;
+/// A search compares this many agents beyond one for each task, so that its cost does not grow with the cluster.
+const CANDIDATES_MIN: usize = 64;
+
+/// Tasks of a demand on one agent.
+#[derive(Debug)]
+pub(super) struct Choice {
+    pub(super) agent: AgentId,
+    /// For each task.
+    pub(super) need: Quantities,
+    pub(super) tasks: u32,
+    /// Whether no task has to end for them.
+    pub(super) is_free: bool,
+    pub(super) moves_guarantees: bool,
+}
+
+/// An agent's tasks, by whether waiting for them helps.
+#[derive(Debug, Default)]
+pub(super) struct Occupancy {
+    /// Tasks that keep their places.
+    services: Quantities,
+    /// Tasks whose frameworks are above their share and release them on request.
+    releasable: Quantities,
+    /// The other tasks of reclaimable roles, and the services among them.
+    reclaimable: Quantities,
+    reclaimable_services: Quantities,
+    /// Tasks that have been told to stop. Their room is as good as free, so no others are stopped in their stead.
+    stopping: Quantities,
+}
+
+struct Candidate {
+    choice: Choice,
+    /// How many tasks could ever fit, and how many beside the unused guarantees.
+    most: u32,
+    beside_guarantees: u32,
+    /// What earlier earmarks need.
+    claimed: Quantities,
+    unused: Quantities,
+    stopping: Quantities,
+    victims: Quantities,
+    is_avoided: bool,
+    wastes_gpus: bool,
+}
+
+/// The cost of one more task on an agent. Lower is better, and earlier fields weigh more.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Cost {
+    moves_guarantees: bool,
+    is_avoided: bool,
+    waits_for_ends: bool,
+    needs_victims: bool,
+    wastes_gpus: bool,
+    /// One victim can make room for several tasks, so an agent that has victims goes first.
+    is_first_with_victims: bool,
+    /// In thousandths of the task's scarcest resource.
+    lack: u64,
+}
+
+impl Candidate {
+    fn next_cost(&self) -> Option<Cost> {
+        let (need, tasks) = (&self.choice.need, self.choice.tasks + 1);
+        let lack = self.claimed.plus(&need.times(tasks)).minus(&self.unused);
+        let part = |lack: &Quantities| {
+            need.iter()
+                .map(|(name, amount)| lack.get(name).milli().saturating_mul(1000).div_ceil(amount.milli()))
+                .max()
+                .unwrap_or(0)
+        };
+        let later = lack.minus(&self.stopping);
+        let (needs_victims, waits_for_ends) = (part(&later) > 0, part(&later.minus(&self.victims)) > 0);
+        let has_victims = !self.claimed.plus(&need.times(tasks - 1)).fits_in(&self.unused);
+        (tasks <= self.most).then(|| Cost {
+            moves_guarantees: tasks > self.beside_guarantees,
+            is_avoided: self.is_avoided,
+            waits_for_ends,
+            needs_victims,
+            is_first_with_victims: needs_victims && !waits_for_ends && !has_victims,
+            wastes_gpus: self.wastes_gpus,
+            lack: part(&lack),
+        })
+    }
+}
+
+impl Master {
+    /// Agents for up to so many tasks. A gang gets all or nothing.
+    pub(super) fn choose_agents(
+        &self,
+        pass: &mut Pass,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        priority: Priority,
+        tasks: u32,
+    ) -> Vec<Choice> {
+        let mut candidates = self.candidates(pass, framework, waiting, priority, tasks as usize + CANDIDATES_MIN);
+        let costs = candidates.iter().enumerate().filter_map(|(index, one)| Some(Reverse((one.next_cost()?, index))));
+        let mut costs: BinaryHeap<_> = costs.collect();
+        let mut missing = tasks;
+        while missing > 0
+            && let Some(Reverse((cost, index))) = costs.pop()
+        {
+            let choice = &mut candidates[index].choice;
+            (choice.tasks, choice.is_free, choice.moves_guarantees) =
+                (choice.tasks + 1, cost.lack == 0, cost.moves_guarantees);
+            costs.extend(candidates[index].next_cost().map(|cost| Reverse((cost, index))));
+            (missing, pass.steps) = (missing - 1, pass.steps + 1);
+            // Without this, each further task of a long queue would at last break up the guarantees.
+            if !waiting.demand.all_at_once && costs.peek().is_some_and(|Reverse((next, _))| next.moves_guarantees) {
+                break;
+            }
+        }
+        if waiting.demand.all_at_once && missing > 0 {
+            return Vec::new();
+        }
+        let is_wanted = |choice: &Choice| choice.tasks > 0 && (!choice.moves_guarantees || waiting.earmarks.is_empty());
+        candidates.into_iter().map(|candidate| candidate.choice).filter(is_wanted).collect()
+    }
+
+    fn candidates(
+        &self,
+        pass: &mut Pass,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        priority: Priority,
+        most: usize,
+    ) -> Vec<Candidate> {
+        let demand = &waiting.demand;
+        let listed = demand.agents.iter().filter_map(|id| Some((id, self.agents.get(id)?)));
+        let all = self.agents.starting_at(pass.cursor).take_while(|_| demand.agents.is_empty());
+        let candidate = |(id, agent): (&AgentId, &Agent)| {
+            (pass.cursor, pass.steps) = (pass.cursor.wrapping_add(1), pass.steps + 1 + demand.constraints.len() / 16);
+            let is_open = agent.is_open_to(framework) && agent.earmarks.len() < EARMARKS_MAX as usize;
+            (is_open && demand.admits(id, &agent.info)).then(|| self.candidate(pass, (id, agent), waiting, priority))?
+        };
+        listed.chain(all).filter_map(candidate).take(most).collect()
+    }
+
+    fn candidate(
+        &self,
+        pass: &mut Pass,
+        (id, agent): (&AgentId, &Agent),
+        waiting: &PendingDemand,
+        priority: Priority,
+    ) -> Option<Candidate> {
+        let PendingDemand { demand, role, .. } = waiting;
+        let (need, total) = (need_on(demand, agent), agent.keepable(&agent.total, role).quantities());
+        if need.is_empty() || !need.fits_in(&total) {
+            return None;
+        }
+        if !pass.occupancy.contains_key(id) {
+            pass.steps += agent.tasks.len();
+            pass.occupancy.insert(id.clone(), self.occupancy(pass, agent));
+        }
+        let tasks = &pass.occupancy[id];
+        let (capacity, victims) = match priority {
+            Priority::Guarantee => (
+                total.minus(&tasks.services.minus(&tasks.reclaimable_services)),
+                tasks.releasable.plus(&tasks.reclaimable),
+            ),
+            _ => (total.minus(&tasks.services), tasks.releasable.clone()),
+        };
+        let yields =
+            priority == Priority::FairShare && !agent.guarantees.is_empty() && self.roles.reclaimable(role).is_none();
+        let guarantees = if yields { agent.guaranteed_to_others(role) } else { Quantities::default() };
+        let own = agent.earmarks.intersection(&waiting.earmarks).count() as u32;
+        let most = tasks_in(&need, &capacity).min(per_agent(demand)).saturating_sub(own);
+        (most > 0).then(|| Candidate {
+            most,
+            beside_guarantees: tasks_in(&need, &capacity.minus(&guarantees)).saturating_sub(own),
+            claimed: self.claimed(id, priority).plus(&guarantees),
+            unused: agent.keepable(&agent.unused, role).quantities(),
+            stopping: tasks.stopping.clone(),
+            victims,
+            is_avoided: waiting.avoided.contains(id),
+            wastes_gpus: wastes_gpus(&demand.resources, agent),
+            choice: Choice { agent: id.clone(), need, tasks: 0, is_free: false, moves_guarantees: false },
+        })
+    }
+
+    fn occupancy(&self, pass: &Pass, agent: &Agent) -> Occupancy {
+        let mut all = Occupancy::default();
+        for (key, task) in self.charged_tasks(agent) {
+            if agent.is_stopping(key, task) {
+                all.stopping.add(&task.resources());
+                continue;
+            }
+            let (is_service, is_reclaimable) =
+                (task.keep_place().is_some(), self.roles.reclaimable(&task.role).is_some());
+            let is_releasable = self.demands.releases_tasks(&key.framework)
+                && pass.shares.is_above(&key.framework, &task.role, &task.resources().quantities());
+            let sums = [
+                (is_service, &mut all.services),
+                (is_releasable && !is_service, &mut all.releasable),
+                (is_reclaimable && (is_service || !is_releasable), &mut all.reclaimable),
+                (is_reclaimable && is_service, &mut all.reclaimable_services),
+            ];
+            sums.into_iter().filter(|(counts, _)| *counts).for_each(|(_, sum)| sum.add(&task.resources()));
+        }
+        all
+    }
+
+    /// What the agent's earmarks need that would fill before a new one of this priority.
+    pub(super) fn claimed(&self, agent: &AgentId, priority: Priority) -> Quantities {
+        let earlier = self.earmarks_on(agent).take_while(|(id, _)| id.priority <= priority);
+        need_of(earlier.map(|(_, earmark)| earmark))
+    }
+
+    pub(super) fn earmark(&mut self, framework: &FrameworkId, id: &str, priority: Priority, choices: Vec<Choice>) {
+        let Some(waiting) = self.demands.get(framework, id) else { return };
+        let (role, is_gang) = (waiting.role.clone(), waiting.demand.all_at_once);
+        for Choice { agent, need, tasks, moves_guarantees, .. } in choices {
+            let (earmarks, need) = if is_gang { (1, need.times(tasks)) } else { (tasks, need) };
+            for _ in 0..earmarks {
+                let purpose = KeptFor::Demand(id.to_owned());
+                let earmark = Earmark::new(framework, &role, agent.clone(), purpose, need.clone(), self.now.monotonic);
+                self.add_earmark(priority, Earmark { moves_guarantees, ..earmark });
+            }
+        }
+    }
+}
+
+/// What one task of the demand needs on this agent.
+pub(crate) fn need_on(demand: &Demand, agent: &Agent) -> Quantities {
+    let mut need = demand.resources.clone();
+    if demand.whole_agents {
+        for name in [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus] {
+            need.set(&name, need.get(&name).max(agent.total.scalar(&name)));
+        }
+    }
+    need
+}
+
+/// How many tasks of this size fit into the room.
+pub(crate) fn tasks_in(need: &Quantities, room: &Quantities) -> u32 {
+    let fits = need.iter().map(|(name, amount)| room.get(name).milli() / amount.milli()).min();
+    u32::try_from(fits.unwrap_or(0)).unwrap_or(u32::MAX)
+}
+
+pub(crate) fn per_agent(demand: &Demand) -> u32 {
+    demand.per_agent.unwrap_or(u32::MAX).min(if demand.all_at_once { u32::MAX } else { EARMARKS_MAX })
+}
+
+pub(super) fn wastes_gpus(need: &Quantities, agent: &Agent) -> bool {
+    need.get(&ResourceName::Gpus) == Scalar::ZERO && agent.total.scalar(&ResourceName::Gpus) > Scalar::ZERO
+}

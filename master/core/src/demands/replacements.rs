@@ -1,0 +1,108 @@
+//! Gives a demand the room of the tasks that it replaces. The framework's share does not grow, so no ranking applies.
+
+use super::{
+    PendingDemand,
+    earmarks::{Earmark, EarmarkId, Priority, need_of},
+    placement::{Choice, need_on, per_agent, tasks_in},
+};
+use crate::Master;
+use proto_types::{AgentId, FrameworkId, Role, TaskId, resources::Quantities};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The amounts of a framework's replaced tasks, by role and agent.
+type Replaced = BTreeMap<(Role, AgentId), Quantities>;
+
+impl Master {
+    pub(super) fn earmark_replacements(&mut self, framework: &FrameworkId) {
+        let Some(list) = self.demands.lists.get(framework) else { return };
+        let is_due = |one: &&PendingDemand| {
+            !one.demand.replaces.is_empty()
+                && !one.demand.delayed
+                && (one.refusals == 0 || one.retry_at <= self.now.monotonic)
+        };
+        let replacing = || list.waiting.values().filter(is_due).map(|waiting| &waiting.demand);
+        let replaced = self.replaced(framework, replacing().flat_map(|demand| &demand.replaces).collect());
+        for id in replacing().map(|demand| demand.id.clone()).collect::<Vec<_>>() {
+            let waiting = &self.demands.lists[framework].waiting[&id];
+            let choices = self.choose_replaced(framework, waiting, &replaced);
+            let is_chosen =
+                |id: &EarmarkId| choices.iter().any(|choice| choice.agent == self.demands.earmarks[id].agent);
+            let of_gang =
+                waiting.earmarks.iter().copied().filter(|_| waiting.demand.all_at_once && !choices.is_empty());
+            self.remove_earmarks(self.small_places(framework, waiting).filter(is_chosen).chain(of_gang).collect());
+            self.earmark(framework, &id, Priority::Replacement, choices);
+            let waiting = &self.demands.lists[framework].waiting[&id];
+            self.remove_earmarks(self.surplus_earmarks(waiting, &waiting.demand));
+        }
+    }
+
+    /// The places that the demand names, but in which none of its tasks can start. An earmark has to join them.
+    fn small_places(&self, framework: &FrameworkId, waiting: &PendingDemand) -> impl Iterator<Item = EarmarkId> {
+        self.demands.lists[framework].places.iter().copied().filter(move |id| {
+            let place = &self.demands.earmarks[id];
+            waiting.names(place) && !waiting.can_start_in(place)
+        })
+    }
+
+    /// What earlier earmarks need of the agent, and what the guarantees of other frameworks have collected there.
+    fn not_for_replacement(&self, agent: &AgentId, framework: &FrameworkId) -> Quantities {
+        let is_protected =
+            |(id, one): &(EarmarkId, &Earmark)| id.priority == Priority::Guarantee && one.framework != *framework;
+        self.earmarks_on(agent)
+            .filter(is_protected)
+            .fold(self.claimed(agent, Priority::Replacement), |sum, (_, one)| sum.plus(&one.collected()))
+    }
+
+    fn replaced(&self, framework: &FrameworkId, ids: BTreeSet<&TaskId>) -> Replaced {
+        let mut replaced = Replaced::new();
+        for task in
+            ids.into_iter().filter_map(|id| self.frameworks.get(framework)?.tasks.get(id)).filter(|task| task.charged)
+        {
+            replaced.entry((task.role.clone(), task.agent.clone())).or_default().add(&task.resources());
+        }
+        replaced
+    }
+
+    /// Where the demand's tasks fit once the replaced ones have ended. A gang may also use its other listed agents.
+    fn choose_replaced(&self, framework: &FrameworkId, waiting: &PendingDemand, replaced: &Replaced) -> Vec<Choice> {
+        let PendingDemand { demand, role, .. } = waiting;
+        let own = self.replaced(framework, demand.replaces.iter().collect());
+        let places: Vec<_> = self.small_places(framework, waiting).map(|id| &self.demands.earmarks[&id]).collect();
+        let own = own.keys().filter(|(of, _)| of == role).map(|(_, agent)| agent);
+        let own: BTreeSet<&AgentId> = own.chain(places.iter().map(|place| &place.agent)).collect();
+        let earmarked = waiting.earmarks.iter().filter(|id| id.priority == Priority::Replacement).count() as u32;
+        if own.is_empty() || (demand.all_at_once && earmarked > 0) {
+            return Vec::new();
+        }
+        let (mut missing, mut choices) = (demand.count.saturating_sub(earmarked + waiting.places), Vec::new());
+        for id in own.iter().copied().chain(demand.agents.iter().filter(|id| demand.all_at_once && !own.contains(id))) {
+            let Some(agent) =
+                self.agents.get(id).filter(|one| one.is_open_to(framework) && demand.admits(id, &one.info))
+            else {
+                continue;
+            };
+            let mut room = replaced.get(&(role.clone(), id.clone())).cloned().unwrap_or_default();
+            room.add(&agent.keepable(&agent.unused, role));
+            room.join(&need_of(places.iter().copied().filter(|place| place.agent == *id)));
+            let here = agent
+                .earmarks
+                .intersection(&waiting.earmarks)
+                .filter(|id| id.priority == Priority::Replacement)
+                .count();
+            let need = need_on(demand, agent);
+            let most = per_agent(demand);
+            let tasks = tasks_in(&need, &room.minus(&self.not_for_replacement(id, framework)))
+                .min(missing)
+                .min(most.saturating_sub(here as u32));
+            missing -= tasks;
+            choices.extend((tasks > 0).then(|| Choice {
+                agent: id.clone(),
+                need,
+                tasks,
+                is_free: false,
+                moves_guarantees: true,
+            }));
+        }
+        if demand.all_at_once && missing > 0 { Vec::new() } else { choices }
+    }
+}

@@ -1,0 +1,178 @@
+//! Chooses the tasks that have to end for earmarks: the fewest and youngest, and none unless the whole demand then fits.
+
+use super::{
+    earmarks::{Earmark, EarmarkId, Priority, need_of},
+    fair_shares::FairShares,
+};
+use crate::{Master, agents::Agent, roles::ancestors, tasks::Task};
+use proto_types::{AgentId, FrameworkId, Resources, Role, TaskKey, resources::Quantities};
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
+
+/// A scheduler has this time to withdraw a demand that was served elsewhere, before anybody is stopped for it.
+const EARMARK_AGE_MIN: Duration = Duration::from_millis(500);
+
+struct Victim<'a> {
+    key: &'a TaskKey,
+    task: &'a Task,
+    amounts: Quantities,
+    /// None: it is only asked.
+    grace: Option<Duration>,
+}
+
+struct VictimSearch<'a> {
+    master: &'a Master,
+    shares: &'a FairShares,
+    /// Whether any scheduler releases tasks on request.
+    may_ask: bool,
+    chosen: BTreeMap<&'a TaskKey, Victim<'a>>,
+    /// What the chosen and the reclaimed tasks use.
+    by_member: BTreeMap<(&'a FrameworkId, &'a Role), Quantities>,
+    by_role: BTreeMap<Role, Quantities>,
+    /// What the earmarks so far need on each agent.
+    claimed: BTreeMap<&'a AgentId, Quantities>,
+}
+
+impl Master {
+    /// All tasks that should end, each with the time that it gets if the master may kill it.
+    pub(super) fn choose_victims(&self, shares: &FairShares) -> BTreeMap<TaskKey, Option<Duration>> {
+        let mut search = VictimSearch {
+            master: self,
+            shares,
+            may_ask: self.demands.lists.values().any(|list| list.releases_tasks),
+            chosen: BTreeMap::new(),
+            by_member: BTreeMap::new(),
+            by_role: BTreeMap::new(),
+            claimed: BTreeMap::new(),
+        };
+        for (key, task) in self.demands.reclaimed.keys().filter_map(|key| Some((key, self.frameworks.task(key)?))) {
+            search.count(key, task, Quantities::add);
+        }
+        let places = self.demands.lists.values().flat_map(|list| &list.places).map(|id| vec![*id]);
+        let mut groups: Vec<Vec<EarmarkId>> =
+            self.demands.iter().flat_map(|(_, waiting)| waiting.groups()).chain(places).collect();
+        groups.sort_unstable();
+        groups.iter().for_each(|group| search.serve(group));
+        search.chosen.into_iter().map(|(key, victim)| (key.clone(), victim.grace)).collect()
+    }
+}
+
+impl<'a> VictimSearch<'a> {
+    fn serve(&mut self, group: &[EarmarkId]) {
+        let master = self.master;
+        let earmarks = || group.iter().map(|id| &master.demands.earmarks[id]);
+        earmarks().for_each(|earmark| self.claimed.entry(&earmark.agent).or_default().join(&earmark.need));
+        let (first, priority) = (&master.demands.earmarks[&group[0]], group[0].priority);
+        let is_awaited = master.roles.active_slot(&first.role, &first.framework).is_some();
+        if priority < Priority::Guarantee || !is_awaited || master.now.monotonic.since(first.made) < EARMARK_AGE_MIN {
+            return;
+        }
+        let need = need_of(earmarks());
+        let guarantee = master.guaranteeing_role(&first.role, &need, |role| self.shares.used_by(role).plus(&need));
+        let guarantee = guarantee
+            .filter(|_| priority == Priority::Guarantee && master.demands.may_kill_for(first, master.now.monotonic));
+        if guarantee.is_none() && !self.may_ask {
+            return;
+        }
+        let mut added = Vec::new();
+        if !earmarks().all(|earmark| earmark.is_full || self.make_room(earmark, guarantee.as_ref(), &mut added)) {
+            added.into_iter().for_each(|key| self.spare(key));
+        }
+    }
+
+    /// Chooses victims for one earmark, and lists them in `added`. Returns whether they are enough.
+    fn make_room(&mut self, earmark: &'a Earmark, guarantee: Option<&Role>, added: &mut Vec<&'a TaskKey>) -> bool {
+        let Some(agent) = self.master.agents.get(&earmark.agent) else { return false };
+        let (lack, mut candidates) = self.candidates(earmark, agent, guarantee);
+        candidates.sort_by_cached_key(|victim| {
+            let is_asked = self.master.demands.victims.contains_key(victim.key);
+            let is_killed = !self.master.demands.releases_tasks(&victim.key.framework);
+            (!is_asked, is_killed, Reverse(coverage(&victim.amounts, &lack)), Reverse(victim.task.latest.timestamp))
+        });
+        let (mut freed, first) = (Quantities::default(), added.len());
+        for victim in candidates {
+            if coverage(&victim.amounts, &lack.minus(&freed)) > 0
+                && self.may_lose(&victim, earmark, guarantee.is_some())
+            {
+                freed.join(&victim.amounts);
+                added.push(victim.key);
+                self.count(victim.key, victim.task, Quantities::add);
+                self.chosen.insert(victim.key, victim);
+            }
+        }
+        for key in &added[first..] {
+            let without = freed.minus(&self.chosen[key].amounts);
+            if lack.fits_in(&without) {
+                freed = without;
+                self.spare(key);
+            }
+        }
+        lack.fits_in(&freed)
+    }
+
+    /// What the earmark still lacks when the tasks that are ending have ended, and the tasks that could end for it.
+    fn candidates(
+        &self,
+        earmark: &Earmark,
+        agent: &'a Agent,
+        guarantee: Option<&Role>,
+    ) -> (Quantities, Vec<Victim<'a>>) {
+        let master = self.master;
+        let (mut lack, mut candidates) = (earmark.relevant(&self.claimed[&earmark.agent]), Vec::new());
+        lack.subtract(&agent.keepable(&agent.unused, &earmark.role));
+        for (key, task) in master.charged_tasks(agent) {
+            let amounts = agent.keepable(&task.resources(), &earmark.role).quantities();
+            let grace =
+                guarantee.filter(|role| !task.role.is_within(role)).and_then(|_| master.roles.reclaimable(&task.role));
+            let may_ask = key.framework != earmark.framework
+                && task.keep_place().is_none()
+                && master.demands.releases_tasks(&key.framework);
+            if self.chosen.contains_key(key) || agent.is_stopping(key, task) {
+                lack = lack.minus(&amounts);
+            } else if grace.is_some() || may_ask {
+                candidates.push(Victim { key, task, amounts, grace });
+            }
+        }
+        (lack, candidates)
+    }
+
+    /// Nobody falls below their guarantee. Only a guarantee, or a framework that has nothing, takes somebody below their
+    /// fair share: otherwise two frameworks would pass the odd task back and forth.
+    fn may_lose(&self, victim: &Victim<'_>, earmark: &Earmark, is_for_guarantee: bool) -> bool {
+        let (framework, role) = (&victim.key.framework, &victim.task.role);
+        let with_victim =
+            |lost: Option<&Quantities>| lost.map_or_else(|| victim.amounts.clone(), |lost| lost.plus(&victim.amounts));
+        let keeps_guarantee = |above: Role| {
+            let left = self.shares.used_by(&above).minus(&with_victim(self.by_role.get(&above)));
+            let guarantee = self.master.roles.get(&above).map(|node| &node.guarantee).filter(|all| !all.is_empty());
+            // A role that has borrowed cpus is not protected by the memory that it leaves unused.
+            let was_met = |(name, amount): &&(_, _)| self.shares.used_by(&above).get(name) >= *amount;
+            guarantee.is_none_or(|guarantee| {
+                let mut met = guarantee.iter().filter(was_met).peekable();
+                met.peek().is_some() && met.all(|(name, amount)| left.get(name) >= *amount)
+            })
+        };
+        let has_nothing = self.master.frameworks.get(&earmark.framework).is_some_and(|one| one.active_tasks == 0);
+        let can_spare = || self.shares.can_spare(framework, role, &with_victim(self.by_member.get(&(framework, role))));
+        ancestors(role).take_while(|above| !earmark.role.is_within(above)).all(keeps_guarantee)
+            && (is_for_guarantee
+                || (self.shares.is_above(framework, role, &victim.amounts) && (has_nothing || can_spare())))
+    }
+
+    fn spare(&mut self, key: &TaskKey) {
+        if let Some(victim) = self.chosen.remove(key) {
+            self.count(victim.key, victim.task, Quantities::subtract);
+        }
+    }
+
+    fn count(&mut self, key: &'a TaskKey, task: &'a Task, change: fn(&mut Quantities, &Resources)) {
+        change(self.by_member.entry((&key.framework, &task.role)).or_default(), &task.resources());
+        ancestors(&task.role).for_each(|role| change(self.by_role.entry(role).or_default(), &task.resources()));
+    }
+}
+
+/// How much of the lack the amounts cover, in thousandths for each of its names.
+fn coverage(amounts: &Quantities, lack: &Quantities) -> u64 {
+    lack.iter()
+        .map(|(name, lacking)| amounts.get(name).min(*lacking).milli().saturating_mul(1000).div_ceil(lacking.milli()))
+        .sum()
+}

@@ -1,0 +1,56 @@
+//! Services and guarantees that wait for room which other frameworks hold.
+
+use super::schedulers::Schedulers;
+use crate::effect::BlockedDemand;
+use proto_types::{
+    FrameworkId,
+    problem::{Problem, ProblemKind, Severity},
+    time::Wall,
+    wording::shell_word,
+};
+
+pub(super) fn problems(schedulers: &Schedulers, now: Wall) -> Vec<Problem> {
+    let connected = schedulers.iter().filter(|(_, scheduler)| scheduler.view.connected);
+    let blocked =
+        connected.flat_map(|(id, scheduler)| scheduler.view.blocked.iter().map(move |one| (id, scheduler, one)));
+    blocked
+        .map(|(id, scheduler, demand)| Problem {
+            kind: ProblemKind::RoomHeld,
+            severity: Severity::Warning,
+            since: now,
+            subjects: vec![scheduler.subject(id)],
+            title: format!("{} of {} waits for room that others hold", demand.id, scheduler.view.info.name),
+            reason: reason(demand),
+            remedy: remedy(id, demand),
+        })
+        .collect()
+}
+
+fn reason(demand: &BlockedDemand) -> String {
+    let BlockedDemand { role, resources, holder, holder_role, .. } = demand;
+    let rule = match (&demand.guarantee_needed, demand.is_reclaimable) {
+        _ if holder_role.is_within(role) => {
+            "Both are in the same role, so give them separate roles before you set a guarantee.".to_owned()
+        }
+        (Some(_), _) => {
+            format!("The master only stops them if role {role} has a guarantee, and their role is reclaimable.")
+        }
+        (None, false) => format!("The guarantee of role {role} is not met, because their role is not reclaimable."),
+        (None, true) => format!("The guarantee of role {role} is not met until enough of them have stopped."),
+    };
+    format!("It needs {resources}, and tasks of {holder} in role {holder_role} hold that room. {rule}")
+}
+
+fn remedy(framework: &FrameworkId, demand: &BlockedDemand) -> String {
+    let [role, holder] = [&demand.role, &demand.holder_role].map(|role| shell_word(role.as_str()));
+    let guarantee = demand
+        .guarantee_needed
+        .iter()
+        .map(|all| format!("proffer role set {role} --guarantee {}", shell_word(&all.to_string())));
+    let reclaim = (!demand.is_reclaimable).then(|| format!("proffer role set {holder} --reclaimable 2m"));
+    let commands: Vec<String> = guarantee.chain(reclaim).collect();
+    if commands.is_empty() || demand.holder_role.is_within(&demand.role) {
+        return format!("proffer why {}", shell_word(framework.as_str()));
+    }
+    commands.join(" && ")
+}

@@ -1,0 +1,261 @@
+//! Freed room goes to the work that waits for it.
+
+use super::*;
+use proto_types::{KillPolicy, agent::Unavailability, time::Wall};
+
+fn busy_with_short_tasks() -> Cluster {
+    let mut cluster = Cluster::new(4);
+    cluster.add("small", 100_000, "cpus:1", 4);
+    cluster.run(10);
+    cluster
+}
+
+#[test]
+fn a_large_task_and_a_gang_start_among_short_tasks() {
+    for (tasks, size) in [(1, "cpus:4"), (4, "cpus:2"), (4, "cpus:4")] {
+        let mut cluster = busy_with_short_tasks();
+        cluster.add("large", tasks, size, FOREVER).demand.all_at_once = tasks > 1;
+        assert!(cluster.until_running("large", tasks) <= secs(5), "{tasks} of {size}");
+        cluster.run(1);
+        assert_eq!(cluster.kept(), "");
+    }
+}
+
+#[test]
+fn without_a_demand_the_large_task_starves() {
+    let mut cluster = busy_with_short_tasks();
+    cluster.add("large", 1, "cpus:4", FOREVER).is_old = true;
+    cluster.run(15);
+    assert_eq!(cluster.running("large"), 0);
+}
+
+#[test]
+fn two_gangs_that_each_need_most_of_the_cluster_both_run() {
+    let mut cluster = busy_with_short_tasks();
+    cluster.add("one", 3, "cpus:4", 4).demand.all_at_once = true;
+    cluster.add("two", 3, "cpus:4", 4).demand.all_at_once = true;
+    cluster.run(12);
+    assert_eq!((cluster.get("one").started, cluster.get("two").started), (3, 3));
+}
+
+#[test]
+fn an_old_scheduler_keeps_its_fair_share() {
+    let mut cluster = busy_with_short_tasks();
+    cluster.add("wide", 100_000, "cpus:2", 4);
+    cluster.add("old", 100_000, "cpus:1", 4).is_old = true;
+    cluster.run(10);
+    let samples = (0..30).map(|_| {
+        cluster.run(1);
+        cluster.running("old")
+    });
+    let mean = samples.sum::<usize>() as f64 / 30.0;
+    assert!(mean > 16.0 / 3.0 - 1.0, "{mean}");
+}
+
+#[test]
+fn schedulers_that_fill_whole_offers_reach_the_shares_of_drfs_example() {
+    let mut cluster = Cluster::of(&["cpus:9;mem:18432"]);
+    cluster.add("a", 1000, "cpus:1;mem:4096", 4);
+    cluster.add("b", 1000, "cpus:3;mem:1024", 4);
+    cluster.run(10);
+    let fair = (0..30).filter(|_| {
+        cluster.run(1);
+        (cluster.running("a"), cluster.running("b")) == (3, 2)
+    });
+    assert!(fair.count() >= 24);
+}
+
+/// A service with three of four cpus, so that the ranking prefers the waiting jobs.
+fn service_beside_jobs() -> Cluster {
+    let mut cluster = Cluster::new(1);
+    cluster.add("web", 3, "cpus:1", FOREVER).is_service = true;
+    cluster.run(1);
+    cluster.add("jobs", 100, "cpus:1", FOREVER);
+    cluster.run(2);
+    cluster
+}
+
+#[test]
+fn a_replacement_gets_its_place_at_once() {
+    let mut cluster = service_beside_jobs();
+    cluster.end(0);
+    cluster.get("web").demand.count = 1;
+    assert_eq!(cluster.until_running("web", 3), TICK);
+}
+
+#[test]
+fn a_place_waits_for_a_frozen_scheduler_and_for_a_delayed_demand() {
+    let mut cluster = service_beside_jobs();
+    cluster.get("web").is_frozen = true;
+    cluster.end(0);
+    cluster.run(20);
+    let web = cluster.get("web");
+    (web.is_frozen, web.demand.count, web.demand.delayed) = (false, 1, true);
+    cluster.world.acknowledge(&cluster.workloads["web"].scheduler, "t1", 1);
+    cluster.run(20);
+    assert_eq!((cluster.running("jobs"), cluster.kept().as_str()), (1, "cpus:1"));
+    assert!(cluster.until_running("jobs", 2) <= secs(21), "the task asked for a minute");
+}
+
+#[test]
+fn a_place_that_nobody_wants_is_freed() {
+    let mut cluster = service_beside_jobs();
+    cluster.end(0);
+    assert!(cluster.until_running("jobs", 2) <= secs(2));
+}
+
+#[test]
+fn a_place_survives_a_failover_that_the_jobs_notice_first() {
+    let mut cluster = service_beside_jobs();
+    let key = cluster.tasks[0].key.clone();
+    cluster.fail_over(vec![KeptPlace {
+        key,
+        role: role("web"),
+        resources: "cpus:1".parse().unwrap(),
+        remaining: secs(60),
+    }]);
+    cluster.resubscribe("jobs");
+    cluster.run(20);
+    cluster.resubscribe("web");
+    cluster.get("web").demand.count = 1;
+    assert_eq!(cluster.until_running("web", 1), TICK);
+}
+
+#[test]
+fn the_room_of_victims_reaches_the_demand_that_replaces_them() {
+    let mut cluster = Cluster::new(1);
+    cluster.add("jobs", 4, "cpus:1", FOREVER);
+    cluster.run(1);
+    cluster.add("other", 100, "cpus:1", FOREVER);
+    cluster.run(2);
+    let victims: Vec<_> = cluster.tasks[..2].iter().map(|task| task.key.task.clone()).collect();
+    cluster.get("jobs").demand = Demand::new("urgent", &"cpus:2".parse().unwrap(), 1);
+    cluster.get("jobs").demand.replaces = victims.clone();
+    cluster.declare("jobs");
+    for victim in victims {
+        let kill = Call::Kill { tasks: vec![victim], policy: KillPolicy::default() };
+        cluster.world.call(&cluster.workloads["jobs"].scheduler, kill).unwrap();
+        cluster.run(10);
+    }
+    assert_eq!((cluster.get("jobs").started, cluster.running("other")), (5, 0));
+}
+
+fn waiting_for_a_time_limit() -> Cluster {
+    let mut cluster = Cluster::new(1);
+    cluster.add("long", 1, "cpus:1", 12).demand.time_limit = Some(secs(12));
+    cluster.run(1);
+    cluster.add("large", 1, "cpus:4", FOREVER);
+    cluster.run(1);
+    cluster
+}
+
+#[test]
+fn only_tasks_that_end_in_time_use_kept_room() {
+    let mut cluster = waiting_for_a_time_limit();
+    let why = cluster.why("large");
+    assert!(
+        why.contains(
+            "cpus:3 are kept for it on host1; tasks of long (role long) hold the room; enough is free within 10"
+        ),
+        "{why}"
+    );
+    cluster.add("short", 100, "cpus:1", 3).demand.time_limit = Some(secs(3));
+    cluster.add("too-long", 100, "cpus:1", 3).demand.time_limit = Some(secs(30));
+    assert!(cluster.until_running("large", 1) <= secs(11));
+    assert!(cluster.get("short").started >= 6);
+    assert_eq!(cluster.get("too-long").started, 0);
+}
+
+#[test]
+fn a_task_without_a_time_limit_is_refused_in_lent_room() {
+    let mut cluster = waiting_for_a_time_limit();
+    let short = cluster.add("short", 1, "cpus:1", 3);
+    (short.demand.time_limit, short.is_frozen) = (Some(secs(3)), true);
+    cluster.declare("short");
+    cluster.run(1);
+    let scheduler = &cluster.workloads["short"].scheduler;
+    let verdicts =
+        cluster.world.accept(scheduler, &cluster.world.offers(scheduler), vec![launch(&[task("t", "cpus:1")])]);
+    assert!(verdicts[0].result.as_ref().unwrap_err().field.ends_with("max_completion_time_ms"));
+    assert_eq!(cluster.kept(), "cpus:3");
+}
+
+#[test]
+fn an_unused_guarantee_stays_in_one_piece() {
+    let mut cluster = Cluster::new(4);
+    cluster.guarantee("web", "cpus:4;mem:4096");
+    cluster.add("jobs", 8, "cpus:3;mem:64", FOREVER);
+    // The jobs get their offers before the next tick.
+    for _ in 0..4 {
+        cluster.world.allocate();
+        cluster.answer("jobs");
+    }
+    cluster.run(70);
+    assert_eq!(cluster.running("jobs"), 3);
+    let shape = Subject::Shape { resources: "cpus:3".parse().unwrap(), role: None };
+    let why = cluster.world.explain(&cluster.workloads["jobs"].scheduler, shape);
+    assert!(why.starts_with("guaranteed: "), "{why}");
+    cluster.add("web", 2, "cpus:2", FOREVER);
+    assert_eq!(cluster.until_running("web", 2), TICK);
+}
+
+#[test]
+fn a_guarantee_makes_way_for_a_task_that_needs_its_agent() {
+    let mut cluster = Cluster::of(&["cpus:8", "cpus:4", "cpus:4"]);
+    cluster.guarantee("web", "cpus:6");
+    cluster.add("jobs", 1, "cpus:8", FOREVER);
+    assert!(cluster.until_running("jobs", 1) <= secs(2));
+}
+
+#[test]
+fn a_period_keeps_others_off_its_agents_also_after_a_failover() {
+    let mut cluster = Cluster::new(2);
+    let (agent, end) = (cluster.agents[0].id.clone(), Wall(cluster.world.now.wall.0 + 30_000));
+    let course = cluster.add("course", 1, "cpus:1", FOREVER);
+    (course.demand.period, course.demand.agents, course.declines_all) =
+        (Some(Unavailability { start: Wall(0), end: Some(end) }), [agent].into(), true);
+    cluster.run(1);
+    cluster.add("other", 100, "cpus:1", FOREVER);
+    cluster.fail_over(Vec::new());
+    cluster.resubscribe("other");
+    cluster.run(20);
+    assert_eq!(cluster.running("other"), 4);
+    assert!(cluster.why("other").contains("1 agent reserved by course (work)"));
+    assert!(cluster.until_running("other", 8) <= secs(10));
+}
+
+#[test]
+fn a_machine_with_gpus_is_offered_last() {
+    let mut cluster = Cluster::of(&["cpus:4;gpus:1", "cpus:4"]);
+    let connection = cluster.add("jobs", 1, "cpus:1", FOREVER).scheduler.connection;
+    cluster.world.allocate();
+    let Some((_, Event::Offers(offers, _))) = cluster.world.events[&connection].last() else { panic!("no offers") };
+    assert_eq!(offers[1].agent, cluster.agents[0].id);
+}
+
+#[test]
+fn a_larger_replacement_joins_the_places_that_it_names() {
+    let mut cluster = service_beside_jobs();
+    cluster.get("web").demand = Demand::new("pod", &"cpus:2".parse().unwrap(), 1);
+    cluster.get("web").demand.replaces = cluster.tasks[..2].iter().map(|task| task.key.task.clone()).collect();
+    cluster.end(0);
+    cluster.declare("web");
+    cluster.run(5);
+    cluster.end(0);
+    assert_eq!(cluster.until_running("web", 2), TICK);
+    assert_eq!(cluster.kept(), "");
+}
+
+#[test]
+fn a_wide_task_gets_room_although_its_framework_fills_its_share_with_small_ones() {
+    let mut cluster = busy_with_short_tasks();
+    cluster.add("jobs", 100_000, "cpus:1", 4).is_old = true;
+    cluster.run(10);
+    let jobs = &cluster.workloads["jobs"];
+    let demands = vec![Demand::new("wide", &"cpus:4".parse().unwrap(), 1), jobs.demand.clone()];
+    cluster.world.call(&jobs.scheduler, Call::SetDemands(SetDemands { demands, ..SetDemands::default() })).unwrap();
+    let connection = jobs.scheduler.connection;
+    cluster.run(12);
+    let is_for_wide = |(_, event): &(u64, Event)| matches!(event, Event::Offers(_, all) if all.iter().flat_map(|one| &one.kept).any(|kept| kept.purpose.demand() == Some("wide")));
+    assert!(cluster.world.events[&connection].iter().any(is_for_wide));
+}

@@ -1,0 +1,249 @@
+//! Several frameworks on a full cluster. Their schedulers launch equal tasks wherever these fit, and hold no offers.
+
+mod bounds;
+mod keeping;
+mod taking_back;
+
+use super::harness::{AgentHandle, Scheduler, World, framework, launch, role, task};
+use crate::{Config, OperatorCall, RoleChange, config::TICK};
+use proto_types::{
+    FrameworkInfo, Resource, Resources, TaskInfo, TaskKey, TaskState,
+    demand::{Demand, SetDemands},
+    link::KeptPlace,
+    scheduling::{Call, Event, Subject, Wants},
+    time::Monotonic,
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+const AGENT: &str = "cpus:4;mem:8192;ports:[1-9]";
+const FOREVER: u64 = 1_000_000;
+
+const fn secs(seconds: u64) -> Duration {
+    Duration::from_secs(seconds)
+}
+
+struct Workload {
+    scheduler: Scheduler,
+    demand: Demand,
+    length: Duration,
+    is_old: bool,
+    is_service: bool,
+    /// Whether it ends tasks on request, and whether it only says so.
+    releases: bool,
+    ignores_requests: bool,
+    is_frozen: bool,
+    declines_all: bool,
+    started: usize,
+    killed: usize,
+}
+
+struct Running {
+    name: &'static str,
+    key: TaskKey,
+    agent: usize,
+    end: Monotonic,
+}
+
+struct Cluster {
+    world: World,
+    agents: Vec<AgentHandle>,
+    workloads: BTreeMap<&'static str, Workload>,
+    tasks: Vec<Running>,
+}
+
+impl Cluster {
+    fn new(agents: usize) -> Self {
+        Self::of(&vec![AGENT; agents])
+    }
+
+    fn of(agents: &[&str]) -> Self {
+        let mut world = World::with(Config { ping_misses: 100_000, ..Config::default() });
+        let agents = agents.iter().map(|resources| world.agent(resources)).collect();
+        Self { world, agents, workloads: BTreeMap::new(), tasks: Vec::new() }
+    }
+
+    /// A framework in the role of its name.
+    fn add(&mut self, name: &'static str, count: usize, size: &str, seconds: u64) -> &mut Workload {
+        self.workloads.entry(name).or_insert(Workload {
+            scheduler: self.world.scheduler(name, &[name]),
+            demand: Demand::new("work", &size.parse().unwrap(), count),
+            length: secs(seconds),
+            is_old: false,
+            is_service: false,
+            releases: false,
+            ignores_requests: false,
+            is_frozen: false,
+            declines_all: false,
+            started: 0,
+            killed: 0,
+        })
+    }
+
+    fn get(&mut self, name: &str) -> &mut Workload {
+        self.workloads.get_mut(name).unwrap()
+    }
+
+    fn running(&self, name: &str) -> usize {
+        self.tasks.iter().filter(|task| task.name == name).count()
+    }
+
+    fn kept(&self) -> String {
+        self.world
+            .master
+            .agents
+            .iter()
+            .flat_map(|(_, agent)| agent.kept.iter().cloned())
+            .collect::<Resources>()
+            .to_string()
+    }
+
+    fn why(&mut self, name: &str) -> String {
+        self.world.explain(&self.workloads[name].scheduler, Subject::Framework)
+    }
+
+    fn set_role(&mut self, name: &str, change: RoleChange) {
+        self.world.operate(OperatorCall::UpdateRole { role: role(name), change: Box::new(change) }).unwrap();
+    }
+
+    fn guarantee(&mut self, name: &str, amounts: &str) {
+        let guarantee = Some(amounts.parse::<Resources>().unwrap().quantities());
+        self.set_role(name, RoleChange { guarantee, ..RoleChange::default() });
+    }
+
+    fn reclaimable(&mut self, name: &str, seconds: u64) {
+        self.set_role(name, RoleChange { reclaimable: Some(Some(secs(seconds))), ..RoleChange::default() });
+    }
+
+    fn run(&mut self, seconds: u64) {
+        (0..seconds * 4).for_each(|_| self.tick());
+    }
+
+    /// How long it takes until so many tasks of the framework run.
+    fn until_running(&mut self, name: &str, tasks: usize) -> Duration {
+        let start = self.world.now.monotonic;
+        while self.running(name) < tasks {
+            assert!(self.world.now.monotonic < start + secs(600), "{}", self.why(name));
+            self.tick();
+        }
+        self.world.now.monotonic.since(start)
+    }
+
+    fn tick(&mut self) {
+        self.world.advance(TICK);
+        while let Some(index) = self.tasks.iter().position(|task| self.is_over(task)) {
+            self.end(index);
+        }
+        self.world.effects.clear();
+        let awake: Vec<_> = self.workloads.iter().filter(|(_, one)| !one.is_frozen).map(|(name, _)| *name).collect();
+        loop {
+            self.world.allocate();
+            if awake.iter().filter(|name| self.answer(name)).count() == 0 {
+                break;
+            }
+        }
+        awake.iter().for_each(|name| self.declare(name));
+    }
+
+    fn is_killed(&self, task: &Running) -> bool {
+        self.world.master.agents.get(&self.agents[task.agent].id).unwrap().kills.contains_key(&task.key)
+    }
+
+    fn is_over(&self, task: &Running) -> bool {
+        let workload = &self.workloads[task.name];
+        let names_task = |(_, event): &(u64, Event)| matches!(event, Event::Release(all) if all.iter().any(|one| one.task == task.key.task));
+        let is_released = workload.releases
+            && !workload.ignores_requests
+            && self.world.events[&workload.scheduler.connection].iter().any(names_task);
+        task.end <= self.world.now.monotonic || self.is_killed(task) || is_released
+    }
+
+    fn end(&mut self, index: usize) {
+        let task = self.tasks.remove(index);
+        let is_killed = self.is_killed(&task);
+        self.get(task.name).killed += usize::from(is_killed);
+        self.world.update(
+            &self.agents[task.agent],
+            &task.key,
+            if is_killed { TaskState::Killed } else { TaskState::Finished },
+            1,
+        );
+        if !self.workloads[task.name].is_frozen {
+            self.world.acknowledge(&self.workloads[task.name].scheduler, task.key.task.as_str(), 1);
+        }
+    }
+
+    fn declare(&mut self, name: &str) {
+        let one = &self.workloads[name];
+        if !one.is_old {
+            let call = SetDemands { version: 0, demands: vec![one.demand.clone()], releases_tasks: one.releases };
+            self.world.call(&one.scheduler, Call::SetDemands(call)).unwrap();
+        }
+    }
+
+    /// Returns whether there were offers.
+    fn answer(&mut self, name: &'static str) -> bool {
+        let one = self.workloads.get_mut(name).unwrap();
+        let offers = self.world.master.offers.iter().filter(|offer| offer.framework == one.scheduler.id);
+        let offers: Vec<_> = offers.map(|offer| (**offer).clone()).collect();
+        let size = one.demand.resources.clone();
+        let fits =
+            |offer: &proto_types::Offer| crate::demands::placement::tasks_in(&size, &offer.resources.quantities());
+        let waits = one.declines_all
+            || one.demand.delayed
+            || (one.demand.all_at_once && offers.iter().map(fits).sum::<u32>() < one.demand.count);
+        for offer in &offers {
+            let agent = self.agents.iter().position(|agent| agent.id == offer.agent).unwrap();
+            let count = if waits || !one.demand.admits(&offer.agent, &offer.agent_info) {
+                0
+            } else {
+                fits(offer).min(one.demand.count)
+            };
+            let tasks: Vec<_> = (0..count).map(|_| one.next_task()).collect();
+            if tasks.is_empty() {
+                self.world.decline(&one.scheduler, std::slice::from_ref(offer), secs(5));
+                continue;
+            }
+            for verdict in self.world.accept(&one.scheduler, std::slice::from_ref(offer), vec![launch(&tasks)]) {
+                assert_eq!(verdict.result, Ok(()));
+                // Tasks that end together would free large pieces by themselves.
+                let end = self.world.now.monotonic + (one.length - TICK * (self.world.number() % 7) as u32);
+                self.tasks.push(Running {
+                    name,
+                    key: TaskKey { framework: offer.framework.clone(), task: verdict.task },
+                    agent,
+                    end,
+                });
+            }
+        }
+        !offers.is_empty()
+    }
+
+    fn resubscribe(&mut self, name: &str) {
+        let info = FrameworkInfo { id: Some(self.get(name).scheduler.id.clone()), ..framework(name, &[name]) };
+        self.get(name).scheduler = self.world.subscribe(info, 1, Wants::default(), None);
+        self.get(name).is_frozen = false;
+    }
+
+    /// A new leader, to which the agents return without tasks. Each reports these places.
+    fn fail_over(&mut self, places: Vec<KeptPlace>) {
+        self.world.fail_over();
+        self.tasks.clear();
+        self.workloads.values_mut().for_each(|workload| workload.is_frozen = true);
+        self.world.places = places;
+        for agent in &mut self.agents {
+            *agent = self.world.register(Some(&agent.id), AGENT, Vec::new());
+        }
+    }
+}
+
+impl Workload {
+    fn next_task(&mut self) -> Arc<TaskInfo> {
+        (self.started, self.demand.count) = (self.started + 1, self.demand.count - 1);
+        let mut info = TaskInfo::clone(&task(&format!("t{}", self.started), "cpus:1"));
+        info.resources =
+            self.demand.resources.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect();
+        (info.max_completion_time, info.options.keep_place) =
+            (self.demand.time_limit, self.is_service.then_some(secs(60)));
+        Arc::new(info)
+    }
+}

@@ -1,0 +1,133 @@
+//! Pools release tasks, and reclaimable roles give back what they have borrowed.
+
+use super::*;
+use crate::problems::{Observations, ProblemDetector};
+use proto_types::{problem::ProblemKind, status::Reason};
+
+#[test]
+fn a_pool_gives_a_newcomer_its_fair_share_and_no_more() {
+    let mut cluster = Cluster::of(&["cpus:4", "cpus:3"]);
+    cluster.add("first", 1000, "cpus:1", FOREVER).releases = true;
+    cluster.run(2);
+    cluster.add("second", 1000, "cpus:1", FOREVER).releases = true;
+    assert!(cluster.until_running("second", 3) <= secs(2));
+    cluster.run(40);
+    assert_eq!((cluster.running("first").abs_diff(cluster.running("second")), cluster.get("first").started), (1, 7));
+}
+
+fn jobs_hold_the_guarantee(size: &str) -> Cluster {
+    let mut cluster = Cluster::new(4);
+    cluster.guarantee("web", "cpus:4");
+    cluster.reclaimable("jobs", 10);
+    cluster.add("jobs", 1000, size, FOREVER);
+    cluster.run(2);
+    cluster
+}
+
+#[test]
+fn a_guarantee_stops_the_fewest_tasks_and_only_for_itself() {
+    let mut cluster = jobs_hold_the_guarantee("cpus:1");
+    assert_eq!(cluster.running("jobs"), 16);
+    cluster.add("web", 1, "cpus:1", FOREVER);
+    assert!(cluster.until_running("web", 1) <= secs(2));
+    cluster.run(5);
+    assert_eq!(cluster.get("jobs").killed, 1);
+    let events = &cluster.world.events[&cluster.workloads["jobs"].scheduler.connection];
+    assert!(
+        events.iter().any(
+            |(_, event)| matches!(event, Event::Updates(all) if all[0].reason == Some(Reason::ContainerPreempted))
+        )
+    );
+    assert!(!events.iter().any(|(_, event)| matches!(event, Event::Release(_))));
+    cluster.get("web").demand.count = 100;
+    cluster.run(40);
+    assert_eq!((cluster.running("web"), cluster.get("jobs").killed), (4, 4));
+}
+
+#[test]
+fn several_instances_share_the_room_of_one_large_victim() {
+    let mut cluster = jobs_hold_the_guarantee("cpus:4");
+    cluster.add("web", 4, "cpus:1", FOREVER);
+    cluster.until_running("web", 4);
+    assert_eq!(cluster.get("jobs").killed, 1);
+}
+
+#[test]
+fn a_warned_task_is_killed_at_its_deadline_unless_the_demand_is_gone() {
+    let mut cluster = jobs_hold_the_guarantee("cpus:1");
+    (cluster.get("jobs").releases, cluster.get("jobs").ignores_requests) = (true, true);
+    cluster.add("web", 2, "cpus:1", FOREVER);
+    cluster.run(10);
+    cluster.get("web").demand.count = 1;
+    assert_eq!(cluster.get("jobs").killed, 0);
+    cluster.run(2);
+    assert_eq!((cluster.running("web"), cluster.get("jobs").killed), (1, 1));
+}
+
+#[test]
+fn nobody_is_stopped_in_vain_or_below_their_own_guarantee() {
+    for (size, own) in [("cpus:4", ""), ("cpus:2", "cpus:2")] {
+        let mut cluster = Cluster::of(&["cpus:4", "cpus:1", "cpus:1"]);
+        cluster.add("safe", 3, "cpus:1", FOREVER).demand.agents =
+            [1, 2].map(|index| cluster.agents[index].id.clone()).into();
+        cluster.add("jobs", 3, "cpus:1", FOREVER).demand.agents = [cluster.agents[0].id.clone()].into();
+        cluster.run(1);
+        cluster.get("safe").demand.agents.clear();
+        cluster.until_running("safe", 3);
+        cluster.guarantee("web", "cpus:4");
+        cluster.guarantee("jobs", own);
+        cluster.reclaimable("jobs", 1);
+        cluster.add("web", 1, size, FOREVER);
+        cluster.run(20);
+        assert_eq!(cluster.get("jobs").killed, 0, "{size}");
+    }
+}
+
+#[test]
+fn by_default_nothing_is_killed_and_the_problem_has_the_commands() {
+    let mut cluster = Cluster::new(1);
+    cluster.add("jobs", 1000, "cpus:1", FOREVER);
+    cluster.run(1);
+    cluster.add("web", 2, "cpus:1;mem:64", FOREVER).demand.service = true;
+    let remedy = |cluster: &mut Cluster| {
+        cluster.run(20);
+        let (mut detector, now) = (ProblemDetector::default(), cluster.world.now);
+        cluster
+            .world
+            .master
+            .frameworks
+            .iter()
+            .for_each(|(id, one)| detector.note_framework(id, None, Some(&Arc::new(one.view())), now));
+        let problem =
+            detector.problems(&Observations::default(), now).into_iter().find(|one| one.kind == ProblemKind::RoomHeld);
+        problem.map(|problem| problem.remedy).unwrap_or_default()
+    };
+    assert_eq!(
+        remedy(&mut cluster),
+        "proffer role set web --guarantee 'cpus:2;mem:128' && proffer role set jobs --reclaimable 2m"
+    );
+    cluster.guarantee("web", "cpus:2;mem:128");
+    assert_eq!(remedy(&mut cluster), "proffer role set jobs --reclaimable 2m");
+    assert_eq!(cluster.get("jobs").killed, 0);
+    cluster.reclaimable("jobs", 120);
+    assert_eq!((remedy(&mut cluster).as_str(), cluster.running("web")), ("", 2));
+}
+
+#[test]
+fn waiting_instances_beyond_the_guarantee_do_not_use_it_up() {
+    let mut cluster = jobs_hold_the_guarantee("cpus:1");
+    cluster.add("web", 6, "cpus:1", FOREVER);
+    cluster.run(5);
+    let agent = cluster.agents[cluster.tasks.last().unwrap().agent].id.clone();
+    cluster.world.operate(OperatorCall::DeactivateAgent(agent)).unwrap();
+    cluster.end(cluster.tasks.len() - 1);
+    assert!(cluster.until_running("web", 4) <= secs(2));
+}
+
+#[test]
+fn a_scheduler_that_leaves_the_room_unused_gets_no_more_victims() {
+    let mut cluster = jobs_hold_the_guarantee("cpus:1");
+    cluster.add("web", 1, "cpus:1", FOREVER).declines_all = true;
+    cluster.run(200);
+    assert_eq!(cluster.get("jobs").killed, 2);
+}

@@ -1,0 +1,100 @@
+//! Converts demands and requests to release tasks.
+
+use super::constraints::{groups, groups_to_wire};
+use crate::{
+    convert::{
+        DESCRIPTION_BYTES_MAX, Invalid,
+        agent::drain::unavailability,
+        field_path::{FieldPath, list, optional},
+        resources::{quantities, quantities_to_wire},
+        text::{check_size, filled, id, ids, millis, or_empty, role, texts, to_millis},
+    },
+    v1,
+};
+use proto_types::{
+    Resources,
+    demand::{DEMAND_ID_BYTES_MAX, DEMANDS_MAX, Demand, GANG_TASKS_MAX, ReleaseRequest, SetDemands},
+};
+use std::collections::BTreeSet;
+
+pub(crate) fn set_demands(wire: v1::SetDemandsRequest, at: &FieldPath<'_>) -> Result<SetDemands, Invalid> {
+    let (at, count) = (at.field("demands"), wire.demands.len());
+    if count > DEMANDS_MAX {
+        return Err(at.invalid(format_args!("has {count} entries; send only the {DEMANDS_MAX} most important ones")));
+    }
+    check_size(&wire, DESCRIPTION_BYTES_MAX, &at)?;
+    let demands = list(wire.demands, &at, demand)?;
+    let mut seen = BTreeSet::new();
+    if let Some(index) = demands.iter().position(|demand| !seen.insert(&demand.id)) {
+        return Err(at.index(index).field("id").invalid(format_args!("{} appears twice", demands[index].id)));
+    }
+    Ok(SetDemands { version: wire.version, demands, releases_tasks: wire.releases_tasks })
+}
+
+pub(crate) fn demand(wire: v1::Demand, at: &FieldPath<'_>) -> Result<Demand, Invalid> {
+    let mut demand = Demand::new(filled(wire.id, &at.field("id"))?, &Resources::default(), wire.count as usize);
+    demand.role = (!wire.role.is_empty()).then(|| role(&wire.role, &at.field("role"))).transpose()?;
+    demand.resources = quantities(wire.resources, &at.field("resources"))?;
+    demand.constraints = groups(wire.constraints, &at.field("constraints"))?;
+    demand.agents = ids(wire.agent_ids, &at.field("agent_ids"))?.into_iter().collect();
+    demand.excluded_agents = ids(wire.excluded_agent_ids, &at.field("excluded_agent_ids"))?.into_iter().collect();
+    demand.per_agent = wire.per_agent;
+    demand.all_at_once = wire.all_at_once;
+    demand.whole_agents = wire.whole_agents;
+    demand.replaces = ids(wire.replaces_task_ids, &at.field("replaces_task_ids"))?;
+    demand.time_limit = wire.time_limit_ms.map(millis);
+    demand.period = optional(wire.period, &at.field("period"), unavailability)?;
+    demand.offer_parts = wire.offer_parts;
+    demand.delayed = wire.delayed;
+    demand.service = wire.service;
+    check(&demand, at).map(|()| demand)
+}
+
+fn check(demand: &Demand, at: &FieldPath<'_>) -> Result<(), Invalid> {
+    if demand.id.len() > DEMAND_ID_BYTES_MAX || demand.id.contains(char::is_control) {
+        return Err(at.field("id").invalid(format_args!("must be one line of at most {DEMAND_ID_BYTES_MAX} bytes")));
+    }
+    if demand.resources.is_empty() && demand.count > 0 && !demand.whole_agents && demand.period.is_none() {
+        return Err(at.field("resources").invalid("must not be empty; request at least some cpus or mem"));
+    }
+    if demand.per_agent == Some(0) {
+        return Err(at.field("per_agent").invalid("must be at least 1; leave it out for no limit"));
+    }
+    if demand.all_at_once && demand.count > GANG_TASKS_MAX {
+        return Err(at.field("count").invalid(format_args!("must be at most {GANG_TASKS_MAX} with all_at_once")));
+    }
+    Ok(())
+}
+
+impl From<&Demand> for v1::Demand {
+    fn from(demand: &Demand) -> Self {
+        Self {
+            id: demand.id.clone(),
+            role: or_empty(demand.role.as_ref()),
+            resources: quantities_to_wire(&demand.resources),
+            count: demand.count,
+            constraints: groups_to_wire(demand.constraints.clone()),
+            agent_ids: texts(&demand.agents),
+            excluded_agent_ids: texts(&demand.excluded_agents),
+            per_agent: demand.per_agent,
+            all_at_once: demand.all_at_once,
+            whole_agents: demand.whole_agents,
+            replaces_task_ids: texts(&demand.replaces),
+            time_limit_ms: demand.time_limit.map(to_millis),
+            period: demand.period.map(Into::into),
+            offer_parts: demand.offer_parts,
+            delayed: demand.delayed,
+            service: demand.service,
+        }
+    }
+}
+
+pub(crate) fn release_request(wire: v1::ReleaseRequest, at: &FieldPath<'_>) -> Result<ReleaseRequest, Invalid> {
+    Ok(ReleaseRequest::new(id(&wire.task_id, &at.field("task_id"))?, wire.within_ms.map(millis)))
+}
+
+impl From<&ReleaseRequest> for v1::ReleaseRequest {
+    fn from(request: &ReleaseRequest) -> Self {
+        Self { task_id: request.task.to_string(), within_ms: request.within.map(to_millis) }
+    }
+}

@@ -1,0 +1,192 @@
+//! Demands: what a scheduler waits for. The master keeps freed room for them, and may ask others to give room back.
+
+use crate::{
+    AgentId, AgentInfo, ExecutorId, OfferId, Resources, Role, TaskId, agent::Unavailability, constraints::Constraint,
+    resources::Quantities,
+};
+use std::{collections::BTreeSet, time::Duration};
+
+/// The most demands of one framework.
+pub const DEMANDS_MAX: usize = 256;
+/// The longest id of a demand, in bytes.
+pub const DEMAND_ID_BYTES_MAX: usize = 256;
+/// The most tasks of a demand that must start all at once.
+pub const GANG_TASKS_MAX: u32 = 100_000;
+
+/// Equal tasks that a scheduler would launch now if it had room for them.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Demand {
+    /// Unique within the framework. Explanations show it, so use a name such as `/shop/db` or `job 17`.
+    pub id: String,
+    /// None: the framework's first role.
+    pub role: Option<Role>,
+    /// What each task needs. The master keeps no ports.
+    pub resources: Quantities,
+    /// How many tasks wait. The master ignores a demand with 0.
+    pub count: u32,
+    /// An agent must meet all conditions of one of these groups. Empty: the role's offer constraints apply.
+    pub constraints: Vec<Vec<Constraint>>,
+    /// Only these agents will do. Empty: all.
+    pub agents: BTreeSet<AgentId>,
+    /// These agents will not do.
+    pub excluded_agents: BTreeSet<AgentId>,
+    /// The most of these tasks on one agent. None: unlimited.
+    pub per_agent: Option<u32>,
+    /// Whether the tasks are a gang. The master then offers their room together.
+    pub all_at_once: bool,
+    /// Whether each task needs all CPUs, memory and GPUs of its agent.
+    pub whole_agents: bool,
+    /// The framework's own tasks whose room goes to this demand when they end. Set the demand before you kill them.
+    pub replaces: Vec<TaskId>,
+    /// The tasks' `max_completion_time`. With it, they may use room that another demand cannot use yet.
+    pub time_limit: Option<Duration>,
+    /// Reserves all matching agents for the framework during this time, whatever `resources` says. This needs the
+    /// permission `operate`.
+    pub period: Option<Unavailability>,
+    /// Whether the master offers the kept room before it is enough. This is for schedulers with their own backfill.
+    pub offer_parts: bool,
+    /// Whether the scheduler waits before it launches the tasks. The master then only keeps the places of ended tasks.
+    pub delayed: bool,
+    /// Whether a service lacks these tasks. `proffer status` reports it if other frameworks hold their room.
+    pub service: bool,
+}
+
+impl Demand {
+    /// A demand for `count` independent tasks, each with these resources, on any agents.
+    #[must_use]
+    pub fn new(id: impl Into<String>, resources: &Resources, count: usize) -> Self {
+        Self {
+            id: id.into(),
+            role: None,
+            resources: resources.quantities(),
+            count: u32::try_from(count).unwrap_or(u32::MAX),
+            constraints: Vec::new(),
+            agents: BTreeSet::new(),
+            excluded_agents: BTreeSet::new(),
+            per_agent: None,
+            all_at_once: false,
+            whole_agents: false,
+            replaces: Vec::new(),
+            time_limit: None,
+            period: None,
+            offer_parts: false,
+            delayed: false,
+            service: false,
+        }
+    }
+
+    /// Makes the tasks a gang.
+    #[must_use]
+    pub fn all_at_once(self) -> Self {
+        Self { all_at_once: true, ..self }
+    }
+
+    /// Whether the tasks may run on this agent, whatever its size.
+    #[must_use]
+    pub fn admits(&self, id: &AgentId, agent: &AgentInfo) -> bool {
+        let holds = |group: &Vec<Constraint>| group.iter().all(|constraint| constraint.admits(agent));
+        (self.agents.is_empty() || self.agents.contains(id))
+            && !self.excluded_agents.contains(id)
+            && (self.constraints.is_empty() || self.constraints.iter().any(holds))
+    }
+}
+
+/// All that a framework waits for.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct SetDemands {
+    /// Calls can overtake each other, so the master ignores a lower version than it has seen in this session.
+    pub version: u64,
+    /// The most important first.
+    pub demands: Vec<Demand>,
+    /// Whether the scheduler handles [`ReleaseRequest`]s.
+    pub releases_tasks: bool,
+}
+
+/// The master asks a scheduler to end a task soon, because another framework waits for its room.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ReleaseRequest {
+    /// The task.
+    pub task: TaskId,
+    /// The master kills the task after this time. None: it never does.
+    pub within: Option<Duration>,
+}
+
+impl ReleaseRequest {
+    /// Creates a request.
+    #[must_use]
+    pub const fn new(task: TaskId, within: Option<Duration>) -> Self {
+        Self { task, within }
+    }
+}
+
+/// Further facts about an offer. Most offers have none.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct OfferDetails {
+    /// The offer.
+    pub offer: OfferId,
+    /// The framework's custom executors on the agent. Further tasks need no resources for them.
+    pub executors: Vec<ExecutorId>,
+    /// The parts of the offer that the master has kept for this framework.
+    pub kept: Vec<KeptRoom>,
+    /// Another demand waits for this room, so tasks need a `max_completion_time` of at most this. None: no limit.
+    pub time_limit: Option<Duration>,
+}
+
+impl OfferDetails {
+    /// Details that say nothing.
+    #[must_use]
+    pub const fn new(offer: OfferId) -> Self {
+        Self { offer, executors: Vec::new(), kept: Vec::new(), time_limit: None }
+    }
+
+    /// Whether they say nothing.
+    #[must_use]
+    pub const fn is_empty(&self) -> bool {
+        self.executors.is_empty() && self.kept.is_empty() && self.time_limit.is_none()
+    }
+}
+
+/// Room that the master has kept.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct KeptRoom {
+    /// What it is for.
+    pub purpose: KeptFor,
+    /// How much it is.
+    pub resources: Quantities,
+}
+
+impl KeptRoom {
+    /// Describes kept room.
+    #[must_use]
+    pub const fn new(purpose: KeptFor, resources: Quantities) -> Self {
+        Self { purpose, resources }
+    }
+}
+
+/// Why the master keeps room.
+#[derive(Debug, Clone, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum KeptFor {
+    /// The demand with this id waits for it.
+    Demand(String),
+    /// This task has ended, and keeps its place for a replacement.
+    PlaceOf(TaskId),
+}
+
+impl KeptFor {
+    /// The id of the demand, if the room is for one.
+    #[must_use]
+    pub fn demand(&self) -> Option<&str> {
+        if let Self::Demand(id) = self { Some(id) } else { None }
+    }
+
+    /// The ended task, if the room is its place.
+    #[must_use]
+    pub const fn task(&self) -> Option<&TaskId> {
+        if let Self::PlaceOf(task) = self { Some(task) } else { None }
+    }
+}
