@@ -5,7 +5,7 @@ use anyhow::{Result, anyhow};
 use proffer_framework::testing::{StartedTask, TaskEnd, cluster::Cluster};
 use proffer_proto::v1;
 use prost::Message;
-use proto_types::{AgentInfo, resources::parse_attributes};
+use proto_types::{AgentInfo, Resources, resources::parse_attributes};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use std::time::Duration;
@@ -19,6 +19,7 @@ pub(super) enum Command {
     ForgetScheduler,
     MoveTime { timer: Option<u64> },
     Advance { duration: u64 },
+    AddCompetitor { resources: String, duration: u64 },
     AddAgent(NewAgent),
     DisconnectAgent { hostname: String },
     LoseAgent { hostname: String },
@@ -79,6 +80,9 @@ impl Command {
             Self::ForgetScheduler => cluster.forget_scheduler(),
             Self::MoveTime { timer } => cluster.move_time(timer.map(Duration::from_nanos)),
             Self::Advance { duration } => cluster.advance(Duration::from_nanos(duration)),
+            Self::AddCompetitor { resources, duration } => {
+                cluster.add_competitor(&parse_resources(&resources)?, Duration::from_nanos(duration))?;
+            }
             Self::AddAgent(agent) => return Ok(cluster.add_agent(agent.into_info()?)?.as_str().into()),
             Self::DisconnectAgent { hostname } => cluster.disconnect_agent(&hostname)?,
             Self::LoseAgent { hostname } => cluster.lose_agent(&hostname)?,
@@ -107,9 +111,13 @@ impl Command {
     }
 }
 
+fn parse_resources(text: &str) -> Result<Resources> {
+    text.parse().map_err(|error| anyhow!("invalid resources: {error}"))
+}
+
 impl NewAgent {
     fn into_info(self) -> Result<AgentInfo> {
-        let resources = self.resources.parse().map_err(|error| anyhow!("invalid resources: {error}"))?;
+        let resources = parse_resources(&self.resources)?;
         let attributes = parse_attributes(&self.attributes).map_err(|error| anyhow!("invalid attributes: {error}"))?;
         let Self { hostname, region, zone, .. } = self;
         Ok(AgentInfo { hostname, resources, attributes, region, zone, ..AgentInfo::default() })

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{Error, Framework, Handle, Scheduler, handle::Command};
 use framework_core::Config;
-use proto_types::{AgentId, AgentInfo, ClusterId, ExecutorId, FrameworkId};
+use proto_types::{AgentId, AgentInfo, ClusterId, ExecutorId, FrameworkId, Resources};
 use std::{fmt::Debug, time::Duration};
 use tokio::sync::mpsc;
 
@@ -78,6 +78,14 @@ impl<S: Scheduler> World<S> {
         self.start_driver(handle, commands, scheduler);
     }
 
+    /// Adds another framework, in the role `competitor`. It fills all free room with tasks of these resources, and always
+    /// demands more. Each task runs for between half of `duration` and all of it. Observations leave these tasks out.
+    #[track_caller]
+    pub fn add_competitor(&mut self, resources: &str, duration: Duration) {
+        let resources = parse_resources(resources);
+        self.try_step(|cluster| cluster.add_competitor(&resources, duration));
+    }
+
     /// Moves the time. All timers expire in order, in the scheduler and in the cluster.
     #[track_caller]
     pub fn advance(&mut self, duration: Duration) {
@@ -146,17 +154,21 @@ impl<S: Scheduler> World<S> {
 
 const NO_SCHEDULER: &str = "the world has no scheduler; call World::start first";
 
+#[track_caller]
+fn parse_resources(text: &str) -> Resources {
+    match text.parse() {
+        Ok(resources) => resources,
+        Err(invalid) => panic!("invalid resources: {invalid}"),
+    }
+}
+
 /// # Agents
 impl<S: Scheduler> World<S> {
     /// Adds an agent with resources such as `cpus:4;mem:8192;ports:[31000-32000]`.
     #[track_caller]
     pub fn add_agent(&mut self, hostname: &str, resources: &str) -> AgentId {
-        match resources.parse() {
-            Ok(resources) => {
-                self.add_agent_with(AgentInfo { hostname: hostname.to_owned(), resources, ..AgentInfo::default() })
-            }
-            Err(invalid) => panic!("invalid resources: {invalid}"),
-        }
+        let resources = parse_resources(resources);
+        self.add_agent_with(AgentInfo { hostname: hostname.to_owned(), resources, ..AgentInfo::default() })
     }
 
     /// Adds an agent that may have attributes, a region and a zone.

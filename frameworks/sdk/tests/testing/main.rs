@@ -1,5 +1,6 @@
 //! Tests of `proffer_framework::testing`.
 
+mod demands;
 mod faults;
 mod manual;
 mod queue;

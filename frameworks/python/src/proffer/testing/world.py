@@ -99,6 +99,13 @@ class World:
         name, settings = self._arguments
         return self.start(scheduler, name, **settings)
 
+    def add_competitor(self, resources: str | Resources, duration: float) -> None:
+        """Adds another framework, which fills all free room with tasks of these resources, and always demands more.
+
+        Each task runs for between half of `duration` and all of it. Observations leave these tasks out.
+        """
+        self._step("add_competitor", resources=str(resources), duration=_nanoseconds("duration", duration))
+
     def advance(self, duration: float) -> None:
         """Moves the time. All timers expire in order, in the scheduler and in the cluster."""
         self._step("advance", duration=_nanoseconds("duration", duration))

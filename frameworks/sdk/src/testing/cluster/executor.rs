@@ -29,8 +29,8 @@ pub(super) struct Executor {
 /// A task's process. It runs until a test or a signal ends it.
 #[derive(Debug)]
 pub(super) struct Process {
-    /// Its position among all started tasks.
-    pub(super) number: usize,
+    /// Its position among all started tasks. None for a competitor's task.
+    pub(super) number: Option<usize>,
     pub(super) is_healthy: bool,
     pub(super) ignores_sigterm: bool,
 }
@@ -106,9 +106,12 @@ impl Executor {
     }
 
     fn start_process(&mut self, launch: &TaskLaunch, environment: &mut Environment) {
-        let (task, number) = (launch.task.id.clone(), environment.started.len());
-        let info = crate::TaskInfo::from_typed((*launch.task).clone()).into();
-        environment.started.push(StartedTask { info, hostname: self.hostname.clone() });
+        let task = launch.task.id.clone();
+        let number = (!environment.is_competitor(&self.identity.framework)).then_some(environment.started.len());
+        if number.is_some() {
+            let info = crate::TaskInfo::from_typed((*launch.task).clone()).into();
+            environment.started.push(StartedTask { info, hostname: self.hostname.clone() });
+        }
         self.processes.insert(task.clone(), Process { number, is_healthy: true, ignores_sigterm: false });
         self.push(Input::Started { task, container: ContainerStatus::default() });
     }

@@ -6,6 +6,7 @@
 //! [`Cluster::move_time`] and exchange messages again.
 
 mod agent;
+mod competitor;
 mod connection;
 mod executor;
 mod steps;
@@ -16,13 +17,14 @@ pub use steps::InvalidStep;
 
 use super::StartedTask;
 use agent::Agent;
+use competitor::Competitor;
 use connection::Connection;
-use master_core::{Body, Change, Config, Input, LinkId, Master, OperatorReply, effect::AgentState};
+use master_core::{Body, Change, Config, ConnectionId, Input, LinkId, Master, OperatorReply, effect::AgentState};
 use proto_types::{
-    AgentId, ClusterId, Epoch, ExecutorId, Now, OfferId,
+    AgentId, ClusterId, Epoch, ExecutorId, FrameworkId, Now, OfferId,
     link::ToAgent,
     registry::RegistryChange,
-    scheduling::{Refusal, Reply},
+    scheduling::{NumberedEvent, Refusal, Reply},
     time::Monotonic,
 };
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -59,6 +61,14 @@ struct Environment {
     started: Vec<StartedTask>,
     /// What the scheduler has sent to executors.
     messages: Vec<(ExecutorId, Vec<u8>)>,
+    competitors: Vec<Competitor>,
+}
+
+impl Environment {
+    /// Observations leave out the tasks and offers of competitors.
+    fn is_competitor(&self, framework: &FrameworkId) -> bool {
+        self.competitors.iter().any(|competitor| competitor.id.as_ref() == Some(framework))
+    }
 }
 
 /// The master's answer to an input.
@@ -74,7 +84,13 @@ impl Default for Cluster {
             master: elect(Epoch(1), Vec::new(), now),
             registry: Vec::new(),
             agents: BTreeMap::new(),
-            environment: Environment { now, to_master: VecDeque::new(), started: Vec::new(), messages: Vec::new() },
+            environment: Environment {
+                now,
+                to_master: VecDeque::new(),
+                started: Vec::new(),
+                messages: Vec::new(),
+                competitors: Vec::new(),
+            },
             connection: Connection::default(),
             links: BTreeMap::new(),
             last_number: 0,
@@ -98,7 +114,7 @@ impl Cluster {
     pub fn running(&self) -> Vec<usize> {
         let executors = self.agents.values().flat_map(|agent| agent.executors.values());
         let processes = executors.flat_map(|executor| executor.processes.values());
-        let mut numbers: Vec<usize> = processes.map(|process| process.number).collect();
+        let mut numbers: Vec<usize> = processes.filter_map(|process| process.number).collect();
         numbers.sort_unstable();
         numbers
     }
@@ -115,14 +131,23 @@ impl Cluster {
         &self.environment.messages
     }
 
-    /// Lets the master and the agents talk until they are done, and then allocates.
+    /// Lets the master, the agents and the competitors talk until they are done.
     fn settle(&mut self) {
-        self.deliver_to_master();
+        loop {
+            self.deliver_to_master();
+            self.allocate();
+            if self.environment.to_master.is_empty() {
+                return;
+            }
+        }
+    }
+
+    fn allocate(&mut self) {
         let offers = self.offers.len();
         while self.idle_rounds < self.idle_rounds_max() && self.master.wants_allocation() {
             self.give(Input::Allocate);
         }
-        self.idle_rounds += usize::from(self.offers.len() > offers);
+        self.idle_rounds += usize::from(self.offers.len() > offers || !self.environment.to_master.is_empty());
     }
 
     fn idle_rounds_max(&self) -> usize {
@@ -144,7 +169,7 @@ impl Cluster {
                 Body::Append(_, change) => self.registry.push(*change),
                 Body::ToAgent(link, message) => self.send_to_agent(link, message),
                 Body::CloseLink(link) => self.close_link(link),
-                Body::ToScheduler(connection, event) => self.connection.send(connection, &event),
+                Body::ToScheduler(connection, event) => self.send_to_scheduler(connection, &event),
                 Body::RefuseSubscription(connection, refusal) => self.connection.refuse(connection, &refusal),
                 Body::CloseConnection(connection) => self.connection.close(connection),
                 Body::Reply(_, reply) => answer = Some(Answer::Scheduler(reply)),
@@ -155,6 +180,14 @@ impl Cluster {
             }
         }
         answer
+    }
+
+    fn send_to_scheduler(&mut self, connection: ConnectionId, event: &NumberedEvent) {
+        let Environment { competitors, to_master, .. } = &mut self.environment;
+        match competitors.iter_mut().find(|competitor| competitor.connection == connection) {
+            Some(competitor) => to_master.extend(competitor.answer(&event.event)),
+            None => self.connection.send(connection, event),
+        }
     }
 
     fn send_to_agent(&mut self, link: LinkId, message: ToAgent) {
@@ -177,7 +210,7 @@ impl Cluster {
 
     fn note(&mut self, change: Change) {
         match change {
-            Change::Offer(id, _) => self.offers.insert(id),
+            Change::Offer(id, offer) if !self.environment.is_competitor(&offer.framework) => self.offers.insert(id),
             Change::OfferRemoved(id) => self.offers.remove(&id),
             Change::Agent(id, view) if matches!(view.state, AgentState::Unreachable | AgentState::Gone) => {
                 self.unreachable.insert(id)

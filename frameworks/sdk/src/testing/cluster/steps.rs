@@ -1,14 +1,16 @@
 //! What a test does to agents, tasks and the master. [`crate::testing::World`] documents the steps.
 
 use super::{
-    Agent, Answer, Cluster, Environment, elect,
+    Agent, Answer, Cluster, Competitor, Environment, elect,
     executor::{Executor, Process},
     time::Wait,
 };
 use crate::testing::TaskEnd;
 use agent_core::ConnectionId;
 use master_core::{CallId, Input, LinkId, OperatorCall};
-use proto_types::{AgentId, AgentInfo, Epoch, Principal, TaskId, executor_messages::FromExecutor, scheduling::Refusal};
+use proto_types::{
+    AgentId, AgentInfo, Epoch, Principal, Resources, TaskId, executor_messages::FromExecutor, scheduling::Refusal,
+};
 use std::time::Duration;
 
 /// The most names in an error message.
@@ -25,6 +27,8 @@ pub enum InvalidStep {
     NotAdmitted(String),
     #[error("task {task:?} is not running; running tasks: {running}")]
     NotRunning { task: String, running: String },
+    #[error("the competitor's tasks are invalid: {0}")]
+    Competitor(String),
     #[error("the master refused: {0}")]
     Refused(Refusal),
 }
@@ -32,6 +36,14 @@ pub enum InvalidStep {
 impl Cluster {
     pub fn advance(&mut self, duration: Duration) {
         self.wait = Some(Wait::Until(self.environment.now.monotonic + duration));
+    }
+
+    pub fn add_competitor(&mut self, resources: &Resources, duration: Duration) -> Result<(), InvalidStep> {
+        let competitor = Competitor::new(master_core::ConnectionId(self.next_number()), resources, duration)?;
+        self.environment.to_master.push_back(competitor.subscription());
+        self.environment.competitors.push(competitor);
+        self.idle_rounds = 0;
+        Ok(())
     }
 
     pub fn add_agent(&mut self, info: AgentInfo) -> Result<AgentId, InvalidStep> {
@@ -103,6 +115,7 @@ impl Cluster {
         for hostname in connected {
             self.reconnect_agent(&hostname).expect("the agent exists");
         }
+        self.environment.to_master.extend(self.environment.competitors.iter().map(Competitor::subscription));
         self.wait = Some(Wait::Subscription);
     }
 
