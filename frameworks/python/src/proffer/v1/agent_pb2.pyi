@@ -138,6 +138,14 @@ class AgentTask(_message.Message):
     unacknowledged: _containers.RepeatedCompositeFieldContainer[_types_pb2.TaskStatus]
     def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., task: _Optional[_Union[_types_pb2.TaskInfo, _Mapping]] = ..., task_id: _Optional[str] = ..., latest: _Optional[_Union[_types_pb2.TaskStatus, _Mapping]] = ..., unacknowledged: _Optional[_Iterable[_Union[_types_pb2.TaskStatus, _Mapping]]] = ..., role: _Optional[str] = ...) -> None: ...
 
+class AgentTaskControl(_message.Message):
+    __slots__ = ["control", "framework_id"]
+    CONTROL_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    control: _types_pb2.TaskControl
+    framework_id: str
+    def __init__(self, framework_id: _Optional[str] = ..., control: _Optional[_Union[_types_pb2.TaskControl, _Mapping]] = ...) -> None: ...
+
 class AgentUpdate(_message.Message):
     __slots__ = ["framework_id", "status"]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
@@ -228,6 +236,20 @@ class FileRequest(_message.Message):
     whole_output: bool
     def __init__(self, framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., path: _Optional[str] = ..., action: _Optional[_Union[FileAction, str]] = ..., offset: _Optional[int] = ..., length: _Optional[int] = ..., agent_id: _Optional[str] = ..., whole_output: bool = ...) -> None: ...
 
+class KeptPlace(_message.Message):
+    __slots__ = ["framework_id", "remaining_ms", "resources", "role", "task_id"]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    REMAINING_MS_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    framework_id: str
+    remaining_ms: int
+    resources: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
+    role: str
+    task_id: str
+    def __init__(self, framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., remaining_ms: _Optional[int] = ...) -> None: ...
+
 class MasterData(_message.Message):
     __slots__ = ["input", "only_user"]
     INPUT_FIELD_NUMBER: _ClassVar[int]
@@ -237,8 +259,9 @@ class MasterData(_message.Message):
     def __init__(self, input: _Optional[_Union[_exec_pb2.ExecInput, _Mapping]] = ..., only_user: _Optional[str] = ...) -> None: ...
 
 class MasterMessage(_message.Message):
-    __slots__ = ["acknowledge", "epoch", "executor_message", "kill", "launch", "open_data", "ping", "refused", "registered", "shutdown_framework", "wipe_volumes"]
+    __slots__ = ["acknowledge", "control", "epoch", "executor_message", "kill", "launch", "open_data", "ping", "refused", "registered", "shutdown_framework", "wipe_volumes"]
     ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
+    CONTROL_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     EXECUTOR_MESSAGE_FIELD_NUMBER: _ClassVar[int]
     KILL_FIELD_NUMBER: _ClassVar[int]
@@ -250,6 +273,7 @@ class MasterMessage(_message.Message):
     SHUTDOWN_FRAMEWORK_FIELD_NUMBER: _ClassVar[int]
     WIPE_VOLUMES_FIELD_NUMBER: _ClassVar[int]
     acknowledge: AgentAcknowledge
+    control: AgentTaskControl
     epoch: int
     executor_message: AgentExecutorMessage
     kill: AgentKill
@@ -260,7 +284,7 @@ class MasterMessage(_message.Message):
     registered: Registered
     shutdown_framework: ShutdownFramework
     wipe_volumes: AgentVolumes
-    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ...) -> None: ...
+    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ..., control: _Optional[_Union[AgentTaskControl, _Mapping]] = ...) -> None: ...
 
 class OpenData(_message.Message):
     __slots__ = ["request", "session", "token"]
@@ -320,24 +344,28 @@ class Refused(_message.Message):
     def __init__(self, reason: _Optional[_Union[RefusedReason, str]] = ..., message: _Optional[str] = ...) -> None: ...
 
 class Register(_message.Message):
-    __slots__ = ["agent", "agent_id", "cluster_id", "epoch", "executors", "task_format", "tasks", "version"]
+    __slots__ = ["agent", "agent_id", "capabilities", "cluster_id", "epoch", "executors", "places", "task_format", "tasks", "version"]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    CAPABILITIES_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
     EXECUTORS_FIELD_NUMBER: _ClassVar[int]
+    PLACES_FIELD_NUMBER: _ClassVar[int]
     TASKS_FIELD_NUMBER: _ClassVar[int]
     TASK_FORMAT_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
     agent: _types_pb2.AgentInfo
     agent_id: str
+    capabilities: _containers.RepeatedScalarFieldContainer[_types_pb2.Capability]
     cluster_id: str
     epoch: int
     executors: _containers.RepeatedCompositeFieldContainer[AgentExecutor]
+    places: _containers.RepeatedCompositeFieldContainer[KeptPlace]
     task_format: int
     tasks: _containers.RepeatedCompositeFieldContainer[AgentTask]
     version: str
-    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ...) -> None: ...
+    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ..., places: _Optional[_Iterable[_Union[KeptPlace, _Mapping]]] = ...) -> None: ...
 
 class RegisterPart(_message.Message):
     __slots__ = ["executors", "tasks"]

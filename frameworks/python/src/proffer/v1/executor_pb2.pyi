@@ -31,20 +31,22 @@ class ExecutorCall(_message.Message):
     def __init__(self, subscribe: _Optional[_Union[ExecutorSubscribe, _Mapping]] = ..., updates: _Optional[_Union[ExecutorUpdates, _Mapping]] = ..., message: _Optional[bytes] = ...) -> None: ...
 
 class ExecutorEvent(_message.Message):
-    __slots__ = ["acknowledged", "kill", "launch", "message", "shutdown", "subscribed"]
+    __slots__ = ["acknowledged", "control", "kill", "launch", "message", "shutdown", "subscribed"]
     ACKNOWLEDGED_FIELD_NUMBER: _ClassVar[int]
+    CONTROL_FIELD_NUMBER: _ClassVar[int]
     KILL_FIELD_NUMBER: _ClassVar[int]
     LAUNCH_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     SHUTDOWN_FIELD_NUMBER: _ClassVar[int]
     SUBSCRIBED_FIELD_NUMBER: _ClassVar[int]
     acknowledged: ExecutorAcknowledged
+    control: _types_pb2.TaskControl
     kill: ExecutorKill
     launch: ExecutorLaunch
     message: bytes
     shutdown: ExecutorShutdown
     subscribed: ExecutorSubscribed
-    def __init__(self, subscribed: _Optional[_Union[ExecutorSubscribed, _Mapping]] = ..., launch: _Optional[_Union[ExecutorLaunch, _Mapping]] = ..., kill: _Optional[_Union[ExecutorKill, _Mapping]] = ..., acknowledged: _Optional[_Union[ExecutorAcknowledged, _Mapping]] = ..., message: _Optional[bytes] = ..., shutdown: _Optional[_Union[ExecutorShutdown, _Mapping]] = ...) -> None: ...
+    def __init__(self, subscribed: _Optional[_Union[ExecutorSubscribed, _Mapping]] = ..., launch: _Optional[_Union[ExecutorLaunch, _Mapping]] = ..., kill: _Optional[_Union[ExecutorKill, _Mapping]] = ..., acknowledged: _Optional[_Union[ExecutorAcknowledged, _Mapping]] = ..., message: _Optional[bytes] = ..., shutdown: _Optional[_Union[ExecutorShutdown, _Mapping]] = ..., control: _Optional[_Union[_types_pb2.TaskControl, _Mapping]] = ...) -> None: ...
 
 class ExecutorKill(_message.Message):
     __slots__ = ["drain_ms", "grace_ms", "task_ids"]
@@ -73,20 +75,22 @@ class ExecutorShutdown(_message.Message):
     def __init__(self, grace_ms: _Optional[int] = ..., framework_removed: bool = ...) -> None: ...
 
 class ExecutorSubscribe(_message.Message):
-    __slots__ = ["executor_id", "framework_id", "pid", "task_ids", "token", "unacknowledged"]
+    __slots__ = ["capabilities", "executor_id", "framework_id", "pid", "task_ids", "token", "unacknowledged"]
+    CAPABILITIES_FIELD_NUMBER: _ClassVar[int]
     EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     PID_FIELD_NUMBER: _ClassVar[int]
     TASK_IDS_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     UNACKNOWLEDGED_FIELD_NUMBER: _ClassVar[int]
+    capabilities: _containers.RepeatedScalarFieldContainer[_types_pb2.Capability]
     executor_id: str
     framework_id: str
     pid: int
     task_ids: _containers.RepeatedScalarFieldContainer[str]
     token: str
     unacknowledged: _containers.RepeatedCompositeFieldContainer[ExecutorUpdate]
-    def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., token: _Optional[str] = ..., task_ids: _Optional[_Iterable[str]] = ..., unacknowledged: _Optional[_Iterable[_Union[ExecutorUpdate, _Mapping]]] = ..., pid: _Optional[int] = ...) -> None: ...
+    def __init__(self, framework_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., token: _Optional[str] = ..., task_ids: _Optional[_Iterable[str]] = ..., unacknowledged: _Optional[_Iterable[_Union[ExecutorUpdate, _Mapping]]] = ..., pid: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ...) -> None: ...
 
 class ExecutorSubscribed(_message.Message):
     __slots__ = ["agent_id", "hostname", "kill_grace_ms"]

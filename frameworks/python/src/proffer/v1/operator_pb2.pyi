@@ -317,11 +317,12 @@ class ReserveResourcesResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class RoleRecord(_message.Message):
-    __slots__ = ["allocated", "frameworks", "guarantee", "limit", "reserved", "role", "share_milli", "weight_milli"]
+    __slots__ = ["allocated", "frameworks", "guarantee", "limit", "reclaimable_ms", "reserved", "role", "share_milli", "weight_milli"]
     ALLOCATED_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORKS_FIELD_NUMBER: _ClassVar[int]
     GUARANTEE_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    RECLAIMABLE_MS_FIELD_NUMBER: _ClassVar[int]
     RESERVED_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     SHARE_MILLI_FIELD_NUMBER: _ClassVar[int]
@@ -330,11 +331,12 @@ class RoleRecord(_message.Message):
     frameworks: _containers.RepeatedScalarFieldContainer[str]
     guarantee: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     limit: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
+    reclaimable_ms: int
     reserved: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     role: str
     share_milli: int
     weight_milli: int
-    def __init__(self, role: _Optional[str] = ..., weight_milli: _Optional[int] = ..., limit: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., allocated: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., share_milli: _Optional[int] = ..., frameworks: _Optional[_Iterable[str]] = ..., guarantee: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., reserved: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ...) -> None: ...
+    def __init__(self, role: _Optional[str] = ..., weight_milli: _Optional[int] = ..., limit: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., allocated: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., share_milli: _Optional[int] = ..., frameworks: _Optional[_Iterable[str]] = ..., guarantee: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., reserved: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., reclaimable_ms: _Optional[int] = ...) -> None: ...
 
 class ScheduleMaintenanceRequest(_message.Message):
     __slots__ = ["agent_ids", "unavailability"]
@@ -401,22 +403,26 @@ class UnreserveResourcesResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class UpdateRoleRequest(_message.Message):
-    __slots__ = ["force", "guarantee", "limit", "role", "set_guarantee", "set_limit", "weight_milli"]
+    __slots__ = ["force", "guarantee", "limit", "reclaimable_ms", "role", "set_guarantee", "set_limit", "set_reclaimable", "weight_milli"]
     FORCE_FIELD_NUMBER: _ClassVar[int]
     GUARANTEE_FIELD_NUMBER: _ClassVar[int]
     LIMIT_FIELD_NUMBER: _ClassVar[int]
+    RECLAIMABLE_MS_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     SET_GUARANTEE_FIELD_NUMBER: _ClassVar[int]
     SET_LIMIT_FIELD_NUMBER: _ClassVar[int]
+    SET_RECLAIMABLE_FIELD_NUMBER: _ClassVar[int]
     WEIGHT_MILLI_FIELD_NUMBER: _ClassVar[int]
     force: bool
     guarantee: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
     limit: _containers.RepeatedCompositeFieldContainer[_types_pb2.Resource]
+    reclaimable_ms: int
     role: str
     set_guarantee: bool
     set_limit: bool
+    set_reclaimable: bool
     weight_milli: int
-    def __init__(self, role: _Optional[str] = ..., weight_milli: _Optional[int] = ..., set_limit: bool = ..., limit: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., set_guarantee: bool = ..., guarantee: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., force: bool = ...) -> None: ...
+    def __init__(self, role: _Optional[str] = ..., weight_milli: _Optional[int] = ..., set_limit: bool = ..., limit: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., set_guarantee: bool = ..., guarantee: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., force: bool = ..., set_reclaimable: bool = ..., reclaimable_ms: _Optional[int] = ...) -> None: ...
 
 class UpdateRoleResponse(_message.Message):
     __slots__ = []

@@ -108,7 +108,7 @@ class DeclineResponse(_message.Message):
     def __init__(self, declined: _Optional[int] = ..., invalid: _Optional[_Iterable[_Union[InvalidItem, _Mapping]]] = ...) -> None: ...
 
 class Event(_message.Message):
-    __slots__ = ["agent_notices", "closed", "epoch", "failure", "heartbeat", "message", "number", "offers", "rescinded", "subscribed", "updates"]
+    __slots__ = ["agent_notices", "closed", "epoch", "failure", "heartbeat", "message", "number", "offers", "release", "rescinded", "subscribed", "updates"]
     AGENT_NOTICES_FIELD_NUMBER: _ClassVar[int]
     CLOSED_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -117,6 +117,7 @@ class Event(_message.Message):
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     OFFERS_FIELD_NUMBER: _ClassVar[int]
+    RELEASE_FIELD_NUMBER: _ClassVar[int]
     RESCINDED_FIELD_NUMBER: _ClassVar[int]
     SUBSCRIBED_FIELD_NUMBER: _ClassVar[int]
     UPDATES_FIELD_NUMBER: _ClassVar[int]
@@ -128,10 +129,11 @@ class Event(_message.Message):
     message: ExecutorMessage
     number: int
     offers: Offers
+    release: Release
     rescinded: Rescinded
     subscribed: Subscribed
     updates: Updates
-    def __init__(self, number: _Optional[int] = ..., epoch: _Optional[int] = ..., subscribed: _Optional[_Union[Subscribed, _Mapping]] = ..., offers: _Optional[_Union[Offers, _Mapping]] = ..., rescinded: _Optional[_Union[Rescinded, _Mapping]] = ..., updates: _Optional[_Union[Updates, _Mapping]] = ..., message: _Optional[_Union[ExecutorMessage, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ..., closed: _Optional[_Union[Closed, _Mapping]] = ..., agent_notices: _Optional[_Union[AgentNotices, _Mapping]] = ...) -> None: ...
+    def __init__(self, number: _Optional[int] = ..., epoch: _Optional[int] = ..., subscribed: _Optional[_Union[Subscribed, _Mapping]] = ..., offers: _Optional[_Union[Offers, _Mapping]] = ..., rescinded: _Optional[_Union[Rescinded, _Mapping]] = ..., updates: _Optional[_Union[Updates, _Mapping]] = ..., message: _Optional[_Union[ExecutorMessage, _Mapping]] = ..., failure: _Optional[_Union[Failure, _Mapping]] = ..., heartbeat: _Optional[_Union[Heartbeat, _Mapping]] = ..., closed: _Optional[_Union[Closed, _Mapping]] = ..., agent_notices: _Optional[_Union[AgentNotices, _Mapping]] = ..., release: _Optional[_Union[Release, _Mapping]] = ...) -> None: ...
 
 class ExecutorMessage(_message.Message):
     __slots__ = ["agent_id", "data", "executor_id"]
@@ -291,6 +293,20 @@ class Recovering(_message.Message):
     task_id: str
     def __init__(self, task_id: _Optional[str] = ..., retry_after_ms: _Optional[int] = ...) -> None: ...
 
+class Release(_message.Message):
+    __slots__ = ["requests"]
+    REQUESTS_FIELD_NUMBER: _ClassVar[int]
+    requests: _containers.RepeatedCompositeFieldContainer[ReleaseRequest]
+    def __init__(self, requests: _Optional[_Iterable[_Union[ReleaseRequest, _Mapping]]] = ...) -> None: ...
+
+class ReleaseRequest(_message.Message):
+    __slots__ = ["task_id", "within_ms"]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    WITHIN_MS_FIELD_NUMBER: _ClassVar[int]
+    task_id: str
+    within_ms: int
+    def __init__(self, task_id: _Optional[str] = ..., within_ms: _Optional[int] = ...) -> None: ...
+
 class Rescinded(_message.Message):
     __slots__ = ["offer_ids"]
     OFFER_IDS_FIELD_NUMBER: _ClassVar[int]
@@ -332,22 +348,40 @@ class ReviveResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class SendMessageRequest(_message.Message):
-    __slots__ = ["agent_id", "data", "executor_id", "session_id"]
+    __slots__ = ["agent_id", "control", "data", "executor_id", "session_id"]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    CONTROL_FIELD_NUMBER: _ClassVar[int]
     DATA_FIELD_NUMBER: _ClassVar[int]
     EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
     SESSION_ID_FIELD_NUMBER: _ClassVar[int]
     agent_id: str
+    control: _types_pb2.TaskControl
     data: bytes
     executor_id: str
     session_id: str
-    def __init__(self, session_id: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., data: _Optional[bytes] = ...) -> None: ...
+    def __init__(self, session_id: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., data: _Optional[bytes] = ..., control: _Optional[_Union[_types_pb2.TaskControl, _Mapping]] = ...) -> None: ...
 
 class SendMessageResponse(_message.Message):
     __slots__ = ["sent"]
     SENT_FIELD_NUMBER: _ClassVar[int]
     sent: bool
     def __init__(self, sent: bool = ...) -> None: ...
+
+class SetDemandsRequest(_message.Message):
+    __slots__ = ["demands", "releases_tasks", "session_id", "version"]
+    DEMANDS_FIELD_NUMBER: _ClassVar[int]
+    RELEASES_TASKS_FIELD_NUMBER: _ClassVar[int]
+    SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    VERSION_FIELD_NUMBER: _ClassVar[int]
+    demands: _containers.RepeatedCompositeFieldContainer[_types_pb2.Demand]
+    releases_tasks: bool
+    session_id: str
+    version: int
+    def __init__(self, session_id: _Optional[str] = ..., version: _Optional[int] = ..., demands: _Optional[_Iterable[_Union[_types_pb2.Demand, _Mapping]]] = ..., releases_tasks: bool = ...) -> None: ...
+
+class SetDemandsResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
 
 class SubscribeRequest(_message.Message):
     __slots__ = ["cluster_id", "credit", "drain_policy", "framework", "incarnation", "offer_constraints", "resume", "scheduler_id", "suppressed_roles"]
@@ -379,20 +413,22 @@ class SubscribeRequest(_message.Message):
     def __init__(self, framework: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., incarnation: _Optional[int] = ..., cluster_id: _Optional[str] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., offer_constraints: _Optional[_Mapping[str, _types_pb2.OfferConstraints]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., resume: _Optional[_Union[Resume, _Mapping]] = ..., scheduler_id: _Optional[str] = ..., drain_policy: _Optional[_Union[_types_pb2.DrainPolicy, str]] = ...) -> None: ...
 
 class Subscribed(_message.Message):
-    __slots__ = ["cluster_id", "framework_id", "heartbeat_interval_ms", "master_version", "resumed", "session_id"]
+    __slots__ = ["capabilities", "cluster_id", "framework_id", "heartbeat_interval_ms", "master_version", "resumed", "session_id"]
+    CAPABILITIES_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_ID_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     HEARTBEAT_INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     MASTER_VERSION_FIELD_NUMBER: _ClassVar[int]
     RESUMED_FIELD_NUMBER: _ClassVar[int]
     SESSION_ID_FIELD_NUMBER: _ClassVar[int]
+    capabilities: _containers.RepeatedScalarFieldContainer[_types_pb2.Capability]
     cluster_id: str
     framework_id: str
     heartbeat_interval_ms: int
     master_version: str
     resumed: bool
     session_id: str
-    def __init__(self, framework_id: _Optional[str] = ..., session_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., heartbeat_interval_ms: _Optional[int] = ..., resumed: bool = ..., master_version: _Optional[str] = ...) -> None: ...
+    def __init__(self, framework_id: _Optional[str] = ..., session_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., heartbeat_interval_ms: _Optional[int] = ..., resumed: bool = ..., master_version: _Optional[str] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ...) -> None: ...
 
 class SuppressRequest(_message.Message):
     __slots__ = ["roles", "session_id"]

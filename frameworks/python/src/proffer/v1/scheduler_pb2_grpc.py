@@ -40,6 +40,11 @@ class SchedulerServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_scheduler__pb2.SuppressRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_scheduler__pb2.SuppressResponse.FromString,
                 )
+        self.SetDemands = channel.unary_unary(
+                '/proffer.v1.SchedulerService/SetDemands',
+                request_serializer=proffer_dot_v1_dot_scheduler__pb2.SetDemandsRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_scheduler__pb2.SetDemandsResponse.FromString,
+                )
         self.Kill = channel.unary_unary(
                 '/proffer.v1.SchedulerService/Kill',
                 request_serializer=proffer_dot_v1_dot_scheduler__pb2.KillRequest.SerializeToString,
@@ -122,6 +127,14 @@ class SchedulerServiceServicer(object):
 
     def Suppress(self, request, context):
         """Stops offers for roles.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def SetDemands(self, request, context):
+        """Says what the framework waits for. The master keeps freed room for it, and offers that room once it is enough.
+        Call this again after every new subscription. It needs the master's capability CAPABILITY_DEMANDS.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -219,6 +232,11 @@ def add_SchedulerServiceServicer_to_server(servicer, server):
                     servicer.Suppress,
                     request_deserializer=proffer_dot_v1_dot_scheduler__pb2.SuppressRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_scheduler__pb2.SuppressResponse.SerializeToString,
+            ),
+            'SetDemands': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetDemands,
+                    request_deserializer=proffer_dot_v1_dot_scheduler__pb2.SetDemandsRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_scheduler__pb2.SetDemandsResponse.SerializeToString,
             ),
             'Kill': grpc.unary_unary_rpc_method_handler(
                     servicer.Kill,

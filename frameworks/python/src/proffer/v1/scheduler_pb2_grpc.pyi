@@ -72,6 +72,14 @@ class SchedulerServiceStub:
     ]
     """Stops offers for roles."""
 
+    SetDemands: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.SetDemandsRequest,
+        proffer.v1.scheduler_pb2.SetDemandsResponse,
+    ]
+    """Says what the framework waits for. The master keeps freed room for it, and offers that room once it is enough.
+    Call this again after every new subscription. It needs the master's capability CAPABILITY_DEMANDS.
+    """
+
     Kill: grpc.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.KillRequest,
         proffer.v1.scheduler_pb2.KillResponse,
@@ -163,6 +171,14 @@ class SchedulerServiceAsyncStub:
         proffer.v1.scheduler_pb2.SuppressResponse,
     ]
     """Stops offers for roles."""
+
+    SetDemands: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.scheduler_pb2.SetDemandsRequest,
+        proffer.v1.scheduler_pb2.SetDemandsResponse,
+    ]
+    """Says what the framework waits for. The master keeps freed room for it, and offers that room once it is enough.
+    Call this again after every new subscription. It needs the master's capability CAPABILITY_DEMANDS.
+    """
 
     Kill: grpc.aio.UnaryUnaryMultiCallable[
         proffer.v1.scheduler_pb2.KillRequest,
@@ -265,6 +281,16 @@ class SchedulerServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.scheduler_pb2.SuppressResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.SuppressResponse]]:
         """Stops offers for roles."""
+
+    @abc.abstractmethod
+    def SetDemands(
+        self,
+        request: proffer.v1.scheduler_pb2.SetDemandsRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.scheduler_pb2.SetDemandsResponse, collections.abc.Awaitable[proffer.v1.scheduler_pb2.SetDemandsResponse]]:
+        """Says what the framework waits for. The master keeps freed room for it, and offers that room once it is enough.
+        Call this again after every new subscription. It needs the master's capability CAPABILITY_DEMANDS.
+        """
 
     @abc.abstractmethod
     def Kill(

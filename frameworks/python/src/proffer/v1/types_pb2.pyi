@@ -8,6 +8,9 @@ AGENT_FIELD_HOSTNAME: AgentField
 AGENT_FIELD_REGION: AgentField
 AGENT_FIELD_UNSPECIFIED: AgentField
 AGENT_FIELD_ZONE: AgentField
+CAPABILITY_DEMANDS: Capability
+CAPABILITY_TASK_CONTROL: Capability
+CAPABILITY_UNSPECIFIED: Capability
 DESCRIPTOR: _descriptor.FileDescriptor
 DOCKER_NETWORK_BRIDGE: DockerNetwork
 DOCKER_NETWORK_HOST: DockerNetwork
@@ -17,6 +20,9 @@ DOCKER_NETWORK_UNSPECIFIED: DockerNetwork
 DRAIN_POLICY_FINISH_JOBS: DrainPolicy
 DRAIN_POLICY_MOVE_TASKS: DrainPolicy
 DRAIN_POLICY_UNSPECIFIED: DrainPolicy
+JOB_START_REDIRECTED: JobStart
+JOB_START_SUPERVISOR: JobStart
+JOB_START_UNSPECIFIED: JobStart
 REASON_AGENT_DISCONNECTED: Reason
 REASON_AGENT_DRAINING: Reason
 REASON_AGENT_REMOVED: Reason
@@ -201,6 +207,42 @@ class ContainerStatus(_message.Message):
     pid: int
     def __init__(self, container_id: _Optional[str] = ..., pid: _Optional[int] = ..., ip_address: _Optional[str] = ...) -> None: ...
 
+class Demand(_message.Message):
+    __slots__ = ["agent_ids", "all_at_once", "constraints", "count", "delayed", "excluded_agent_ids", "id", "offer_parts", "per_agent", "period", "replaces_task_ids", "resources", "role", "service", "time_limit_ms", "whole_agents"]
+    AGENT_IDS_FIELD_NUMBER: _ClassVar[int]
+    ALL_AT_ONCE_FIELD_NUMBER: _ClassVar[int]
+    CONSTRAINTS_FIELD_NUMBER: _ClassVar[int]
+    COUNT_FIELD_NUMBER: _ClassVar[int]
+    DELAYED_FIELD_NUMBER: _ClassVar[int]
+    EXCLUDED_AGENT_IDS_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    OFFER_PARTS_FIELD_NUMBER: _ClassVar[int]
+    PERIOD_FIELD_NUMBER: _ClassVar[int]
+    PER_AGENT_FIELD_NUMBER: _ClassVar[int]
+    REPLACES_TASK_IDS_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    SERVICE_FIELD_NUMBER: _ClassVar[int]
+    TIME_LIMIT_MS_FIELD_NUMBER: _ClassVar[int]
+    WHOLE_AGENTS_FIELD_NUMBER: _ClassVar[int]
+    agent_ids: _containers.RepeatedScalarFieldContainer[str]
+    all_at_once: bool
+    constraints: _containers.RepeatedCompositeFieldContainer[ConstraintGroup]
+    count: int
+    delayed: bool
+    excluded_agent_ids: _containers.RepeatedScalarFieldContainer[str]
+    id: str
+    offer_parts: bool
+    per_agent: int
+    period: Unavailability
+    replaces_task_ids: _containers.RepeatedScalarFieldContainer[str]
+    resources: _containers.RepeatedCompositeFieldContainer[Resource]
+    role: str
+    service: bool
+    time_limit_ms: int
+    whole_agents: bool
+    def __init__(self, id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., count: _Optional[int] = ..., constraints: _Optional[_Iterable[_Union[ConstraintGroup, _Mapping]]] = ..., agent_ids: _Optional[_Iterable[str]] = ..., excluded_agent_ids: _Optional[_Iterable[str]] = ..., per_agent: _Optional[int] = ..., all_at_once: bool = ..., whole_agents: bool = ..., replaces_task_ids: _Optional[_Iterable[str]] = ..., time_limit_ms: _Optional[int] = ..., period: _Optional[_Union[Unavailability, _Mapping]] = ..., offer_parts: bool = ..., delayed: bool = ..., service: bool = ...) -> None: ...
+
 class Directory(_message.Message):
     __slots__ = ["path", "read_only", "source", "volume_id"]
     PATH_FIELD_NUMBER: _ClassVar[int]
@@ -372,6 +414,30 @@ class HttpProbe(_message.Message):
     scheme: str
     def __init__(self, scheme: _Optional[str] = ..., port: _Optional[int] = ..., path: _Optional[str] = ...) -> None: ...
 
+class JobDetails(_message.Message):
+    __slots__ = ["account", "index", "number", "partition", "qos"]
+    ACCOUNT_FIELD_NUMBER: _ClassVar[int]
+    INDEX_FIELD_NUMBER: _ClassVar[int]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    PARTITION_FIELD_NUMBER: _ClassVar[int]
+    QOS_FIELD_NUMBER: _ClassVar[int]
+    account: str
+    index: int
+    number: int
+    partition: str
+    qos: str
+    def __init__(self, number: _Optional[int] = ..., index: _Optional[int] = ..., partition: _Optional[str] = ..., account: _Optional[str] = ..., qos: _Optional[str] = ...) -> None: ...
+
+class KeptRoom(_message.Message):
+    __slots__ = ["demand_id", "resources", "task_id"]
+    DEMAND_ID_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    demand_id: str
+    resources: _containers.RepeatedCompositeFieldContainer[Resource]
+    task_id: str
+    def __init__(self, demand_id: _Optional[str] = ..., task_id: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ...) -> None: ...
+
 class Mount(_message.Message):
     __slots__ = ["container_path", "read_only", "source"]
     CONTAINER_PATH_FIELD_NUMBER: _ClassVar[int]
@@ -383,22 +449,28 @@ class Mount(_message.Message):
     def __init__(self, source: _Optional[str] = ..., container_path: _Optional[str] = ..., read_only: bool = ...) -> None: ...
 
 class Offer(_message.Message):
-    __slots__ = ["agent", "agent_id", "framework_id", "id", "resources", "role", "unavailability"]
+    __slots__ = ["agent", "agent_id", "executor_ids", "framework_id", "id", "kept", "resources", "role", "time_limit_ms", "unavailability"]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    EXECUTOR_IDS_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    KEPT_FIELD_NUMBER: _ClassVar[int]
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
+    TIME_LIMIT_MS_FIELD_NUMBER: _ClassVar[int]
     UNAVAILABILITY_FIELD_NUMBER: _ClassVar[int]
     agent: AgentInfo
     agent_id: str
+    executor_ids: _containers.RepeatedScalarFieldContainer[str]
     framework_id: str
     id: str
+    kept: _containers.RepeatedCompositeFieldContainer[KeptRoom]
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
     role: str
+    time_limit_ms: int
     unavailability: Unavailability
-    def __init__(self, id: _Optional[str] = ..., framework_id: _Optional[str] = ..., role: _Optional[str] = ..., agent_id: _Optional[str] = ..., agent: _Optional[_Union[AgentInfo, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., unavailability: _Optional[_Union[Unavailability, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., framework_id: _Optional[str] = ..., role: _Optional[str] = ..., agent_id: _Optional[str] = ..., agent: _Optional[_Union[AgentInfo, _Mapping]] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., unavailability: _Optional[_Union[Unavailability, _Mapping]] = ..., executor_ids: _Optional[_Iterable[str]] = ..., kept: _Optional[_Iterable[_Union[KeptRoom, _Mapping]]] = ..., time_limit_ms: _Optional[int] = ...) -> None: ...
 
 class OfferConstraints(_message.Message):
     __slots__ = ["groups", "minimum"]
@@ -425,6 +497,14 @@ class PortMapping(_message.Message):
     host_port: int
     udp: bool
     def __init__(self, host_port: _Optional[int] = ..., container_port: _Optional[int] = ..., udp: bool = ...) -> None: ...
+
+class PreemptionSignal(_message.Message):
+    __slots__ = ["grace_seconds", "signal"]
+    GRACE_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    SIGNAL_FIELD_NUMBER: _ClassVar[int]
+    grace_seconds: int
+    signal: int
+    def __init__(self, signal: _Optional[int] = ..., grace_seconds: _Optional[int] = ...) -> None: ...
 
 class PrivateIpc(_message.Message):
     __slots__ = ["name", "shm_size_mib"]
@@ -522,8 +602,22 @@ class StringSet(_message.Message):
     items: _containers.RepeatedScalarFieldContainer[str]
     def __init__(self, items: _Optional[_Iterable[str]] = ...) -> None: ...
 
+class TaskControl(_message.Message):
+    __slots__ = ["number", "preemption", "suspended", "task_id", "time_limit_seconds"]
+    NUMBER_FIELD_NUMBER: _ClassVar[int]
+    PREEMPTION_FIELD_NUMBER: _ClassVar[int]
+    SUSPENDED_FIELD_NUMBER: _ClassVar[int]
+    TASK_ID_FIELD_NUMBER: _ClassVar[int]
+    TIME_LIMIT_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    number: int
+    preemption: PreemptionSignal
+    suspended: bool
+    task_id: str
+    time_limit_seconds: int
+    def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ...) -> None: ...
+
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_id", "keep_output_mib", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
+    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -539,8 +633,11 @@ class TaskInfo(_message.Message):
     EXCLUSIVE_CORES_FIELD_NUMBER: _ClassVar[int]
     HEALTH_CHECK_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
+    JOB_DETAILS_FIELD_NUMBER: _ClassVar[int]
     JOB_ID_FIELD_NUMBER: _ClassVar[int]
+    JOB_START_FIELD_NUMBER: _ClassVar[int]
     KEEP_OUTPUT_MIB_FIELD_NUMBER: _ClassVar[int]
+    KEEP_PLACE_MS_FIELD_NUMBER: _ClassVar[int]
     KILL_DRAIN_MS_FIELD_NUMBER: _ClassVar[int]
     KILL_GRACE_MS_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
@@ -561,8 +658,11 @@ class TaskInfo(_message.Message):
     exclusive_cores: bool
     health_check: HealthCheck
     id: str
+    job_details: JobDetails
     job_id: int
+    job_start: JobStart
     keep_output_mib: int
+    keep_place_ms: int
     kill_drain_ms: int
     kill_grace_ms: int
     labels: _containers.ScalarMap[str, str]
@@ -575,7 +675,7 @@ class TaskInfo(_message.Message):
     report_usage: bool
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
     successor_of: str
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]
@@ -586,7 +686,7 @@ class TaskOutput(_message.Message):
     def __init__(self, stdout: _Optional[bytes] = ..., stderr: _Optional[bytes] = ...) -> None: ...
 
 class TaskStatus(_message.Message):
-    __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "labels", "message", "output", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
+    __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "labels", "message", "node_failure", "output", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -602,6 +702,7 @@ class TaskStatus(_message.Message):
     HEALTHY_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
+    NODE_FAILURE_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     SEQUENCE_FIELD_NUMBER: _ClassVar[int]
@@ -620,6 +721,7 @@ class TaskStatus(_message.Message):
     healthy: bool
     labels: _containers.ScalarMap[str, str]
     message: str
+    node_failure: str
     output: TaskOutput
     reason: Reason
     sequence: int
@@ -630,7 +732,7 @@ class TaskStatus(_message.Message):
     timestamp_ms: int
     unreachable_since_ms: int
     usage: TaskUsage
-    def __init__(self, task_id: _Optional[str] = ..., state: _Optional[_Union[TaskState, str]] = ..., sequence: _Optional[int] = ..., source: _Optional[_Union[Source, str]] = ..., reason: _Optional[_Union[Reason, str]] = ..., message: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., timestamp_ms: _Optional[int] = ..., healthy: bool = ..., exit_code: _Optional[int] = ..., signal: _Optional[int] = ..., container: _Optional[_Union[ContainerStatus, _Mapping]] = ..., unreachable_since_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., labels: _Optional[_Mapping[str, str]] = ..., usage: _Optional[_Union[TaskUsage, _Mapping]] = ..., output: _Optional[_Union[TaskOutput, _Mapping]] = ...) -> None: ...
+    def __init__(self, task_id: _Optional[str] = ..., state: _Optional[_Union[TaskState, str]] = ..., sequence: _Optional[int] = ..., source: _Optional[_Union[Source, str]] = ..., reason: _Optional[_Union[Reason, str]] = ..., message: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., timestamp_ms: _Optional[int] = ..., healthy: bool = ..., exit_code: _Optional[int] = ..., signal: _Optional[int] = ..., container: _Optional[_Union[ContainerStatus, _Mapping]] = ..., unreachable_since_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., labels: _Optional[_Mapping[str, str]] = ..., usage: _Optional[_Union[TaskUsage, _Mapping]] = ..., output: _Optional[_Union[TaskOutput, _Mapping]] = ..., node_failure: _Optional[str] = ...) -> None: ...
 
 class TaskUsage(_message.Message):
     __slots__ = ["cpu_system_ms", "cpu_user_ms", "memory_peak_bytes"]
@@ -683,6 +785,9 @@ class DrainPolicy(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
 class DockerNetwork(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
+class JobStart(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
 class TaskState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
@@ -693,4 +798,7 @@ class Reason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class RejectionKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class Capability(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
