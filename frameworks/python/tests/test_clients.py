@@ -152,6 +152,14 @@ def test_agents_and_roles_are_changed(operator, cluster):
     operator.set_role("ml", limit=proffer.Resources())
     until("only its limit is removed", lambda: role() == [(2500, 0)])
 
+    def grace():
+        return [one.reclaimable_ms for one in operator.roles() if one.HasField("reclaimable_ms")]
+
+    operator.set_role("ml", reclaimable=0)
+    until("the role is reclaimable", lambda: grace() == [0])
+    operator.set_role("ml", reclaimable=False)
+    until("it is no longer reclaimable", lambda: grace() == [])
+
 
 def test_the_manuals_examples_run(cluster):
     page = (Path(__file__).parents[3] / "docs/run/python.md").read_text().split("\n## Jobs\n")[1]

@@ -1,10 +1,11 @@
 """A client for the calls of operators."""
 
 from collections.abc import Callable, Iterator
-from typing import TypeVar
+from typing import Literal, TypeVar
 
 import grpc
 
+from proffer.arguments import optional_milliseconds
 from proffer.connection import Cluster
 from proffer.errors import InvalidArgument, from_rpc
 from proffer.resources import Resources
@@ -118,8 +119,15 @@ class Operator:
         weight: float | None = None,
         limit: Resources | None = None,
         guarantee: Resources | None = None,
+        reclaimable: float | Literal[False] | None = None,
     ) -> None:
-        """Changes the given settings of a role. An empty `Resources()` removes a limit or guarantee."""
+        """Changes the given settings of a role. An empty `Resources()` removes a limit or guarantee.
+
+        With `reclaimable`, the role borrows unused guarantees, and its tasks get so many seconds to give them back.
+        False turns that off.
+        """
+        if reclaimable is True:
+            raise TypeError("reclaimable: expected seconds or False, not True")
         request = pb.UpdateRoleRequest(
             role=role,
             weight_milli=None if weight is None else round(weight * 1000),
@@ -127,6 +135,8 @@ class Operator:
             limit=None if limit is None else limit.to_proto(),
             set_guarantee=guarantee is not None,
             guarantee=None if guarantee is None else guarantee.to_proto(),
+            set_reclaimable=reclaimable is not None,
+            reclaimable_ms=None if reclaimable is False else optional_milliseconds("reclaimable", reclaimable),
         )
         self._call(lambda stub: stub.UpdateRole, request)
 
