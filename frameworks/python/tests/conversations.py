@@ -38,7 +38,7 @@ def read_line(line):
             kind = getattr(scheduler_pb2, f"{method}Response")
         case ["user", "SetRoles"]:
             kind = types_pb2.FrameworkInfo
-        case ["call", _, method] | ["user", method] if method != "Stop":
+        case ["call", _, method] | ["user", method] if method not in ("Stop", "ReleaseOnRequest"):
             kind = getattr(scheduler_pb2, f"{method}Request")
         case _:
             return words, body
@@ -96,7 +96,7 @@ def replay(text):
     assert steps, "the conversation is empty"
     player = Player()
     for number, line, expected in steps:
-        actual = [read_line(effect_line(effect)) for effect in player.feed(line)]
+        actual = [read_line(text) for effect in player.feed(line) for text in effect_lines(effect)]
         assert actual == expected, f"line {number}: expected {expected}, but got {actual}"
 
 
@@ -116,6 +116,8 @@ def user_call(method, request):
             return getattr(messages, method)(list(request.roles))
         case "SetRoles":
             return messages.UpdateFramework(lambda subscription: apply(subscription, {"roles": list(request.roles)}))
+        case "SetDemands":
+            return messages.SetDemands(list(request.demands))
         case "Kill":
             times = [getattr(request, name) if request.HasField(name) else None for name in ("drain_ms", "grace_ms")]
             return messages.Kill(list(request.task_ids), messages.KillPolicy(*times))
@@ -123,9 +125,17 @@ def user_call(method, request):
             return messages.Acknowledge(request.acknowledgements[0].task_id, request.acknowledgements[0].sequence)
         case "Reconcile":
             return messages.Reconcile({query.task_id: query.agent_id or None for query in request.tasks})
-        case "Teardown" | "Stop":
+        case "Teardown" | "Stop" | "ReleaseOnRequest":
             return getattr(messages, method)()
     return messages.Ask(None, method, request)
+
+
+def effect_lines(effect):
+    """The Rust SDK has a separate handler for the details of offers."""
+    offers = effect.arguments[0] if isinstance(effect, messages.Deliver) and effect.handler == "on_offers" else []
+    if detailed := [offer for offer in offers if offer.executors or offer.kept or offer.time_limit is not None]:
+        yield f"handler offer_details {len(detailed)}"
+    yield effect_line(effect)
 
 
 def effect_line(effect):
@@ -153,6 +163,8 @@ def handler_words(name, arguments):
             return [framework_id, f"resumed={str(resumed).lower()}"]
         case "offers", offers:
             return [f"{offer.id}@{offer.agent_id} {offer.resources}" for offer in offers]
+        case "release", requests:
+            return [request.task_id for request in requests]
         case "rescinded", offer_ids:
             return offer_ids
         case "update", status:

@@ -6,7 +6,7 @@ import textwrap
 
 import grpc
 
-from conversations import DIRECTORY, Player, effect_line, replay, write_line
+from conversations import DIRECTORY, Player, effect_lines, replay, write_line
 from proffer.connection.channels import Target
 from proffer.scheduler import Acceptance, Launch
 from proffer.scheduler.core import messages
@@ -150,7 +150,7 @@ class Recorder:
     def _feed(self, line):
         self.lines.append(line)
         for effect in self._player.feed(line):
-            self.lines.append(f"  {effect_line(effect)}")
+            self.lines += [f"  {text}" for text in effect_lines(effect)]
             match effect:
                 case messages.OpenStream(stream, leader, request):
                     self.master = leader or self.master

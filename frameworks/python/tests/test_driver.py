@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from proffer import AsyncScheduler, RejectionKind, Scheduler, SchedulerStopped, Task, errors
+from proffer import AsyncScheduler, Demand, RejectionKind, Scheduler, SchedulerStopped, Task, errors
 from proffer.scheduler.core.messages import CallFailed, Received, Replied, StreamEnded
 from proffer.scheduler.driver import Driver
 from proffer.scheduler.settings import make_config
@@ -360,3 +360,14 @@ def test_the_other_tasks_are_sent_again_if_a_master_refuses_an_accept_because_of
 def test_an_invalid_setting_is_named(settings, message):
     with pytest.raises((TypeError, ValueError), match=message):
         Scheduler().run("test", "127.0.0.1:0", **settings)
+
+
+def test_an_old_master_gets_no_demands_and_the_scheduler_is_told():
+    scheduler, told = Collector(), []
+    scheduler.on_demands_unsupported = lambda: told.append(True)
+    script = Script(scheduler)
+    scheduler.set_demands(Demand("work", "cpus:1", replaces="a"))
+    scheduler.set_demands(Demand("work", "cpus:1", 2))
+    scheduler.kill("a")
+    script.advance(1)
+    assert ([method for method, _ in script.answer_all()], told) == (["Kill"], [True])

@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from proffer import AgentInfo, Candidate, Offer, Resources, Strategy, Task, pack
+from proffer import AgentInfo, Candidate, ExecutorInfo, Offer, Packing, Resources, Strategy, Task, pack
 
 
 def place(strategy, free, cpus):
@@ -25,6 +25,36 @@ def test_pack_follows_the_strategy():
     assert sorted(place("random", [1, 2, 1], [1] * 5)) == list("-abbc")
     with pytest.raises(ValueError, match="strategy: must be spread, binpack or random, but is 'tight'"):
         place("tight", [1, 1, 1], [])
+
+
+def offer(name, resources, **details):
+    return Offer(name, "f", "*", name, AgentInfo(name), Resources.parse(resources), **details)
+
+
+def packed(offers, tasks, **settings):
+    return [[task.id for task in one.tasks] for one in pack(offers, tasks, **settings)[0]]
+
+
+def test_a_running_executor_needs_no_room():
+    offers = [offer("a", "cpus:2", executors=("other",)), offer("b", "cpus:2", executors=("model",))]
+    tasks = [Task(name, "true", cpus=1) for name in "wxyz"]
+    assert packed(offers, tasks, executor=ExecutorInfo("model", "true", cpus=1)) == [["w"], ["x", "y"]]
+
+
+@pytest.mark.parametrize("strategy", [None, *Strategy])
+def test_agents_with_gpus_come_last(strategy):
+    tasks = [Task(name, "true", cpus=1) for name in "xyz"]
+    assert packed([offer("a", "cpus:2;gpus:1"), offer("b", "cpus:2")], tasks, strategy=strategy) == [["z"], ["x", "y"]]
+
+
+@pytest.mark.parametrize("strategy", [None, "binpack"])
+def test_an_offer_with_a_time_limit_gets_only_tasks_that_end_in_time(strategy):
+    times = {"endless": None, "long": 61, "first": 1, "short": 60}
+    tasks = [Task(name, "true", cpus=1, max_completion_time=time) for name, time in times.items()]
+    tasks.append(Task("next", "true", cpus=1, max_completion_time=1, successor_of="first"))
+    offers = [offer("a", "cpus:4", time_limit=60), offer("a", "cpus:9")]
+    assert packed(offers, tasks, strategy=strategy) == [["short"], ["endless", "long", "first", "next"]]
+    assert [task.id for task in tasks if Packing(*offers).fit(task)] == ["first", "short"]
 
 
 def test_the_scarcer_resource_decides_how_full_an_agent_is():

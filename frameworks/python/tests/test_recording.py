@@ -9,6 +9,7 @@ from processes import until
 from proffer import (
     Acceptance,
     Constraint,
+    Demand,
     DrainPolicy,
     HealthCheck,
     Launch,
@@ -154,6 +155,51 @@ def test_rejections(cluster, operator):
     scheduler.until("refused Revive", "update never UNKNOWN")
     scheduler.tear_down()
     scheduler.save("rejections", "The master and the session reject launches and calls.")
+
+
+def test_demands(cluster, operator):
+    def demand(count, **settings):
+        return [Demand("work", "cpus:2;mem:32", count, agents=cluster.agent_ids[0], **settings).to_proto()]
+
+    scheduler = Recorder(cluster.master, constraints=ONE_AGENT)
+    scheduler.launch(scheduler.take_offer(), sleeper("a", cpus=2), refuse=600)
+    scheduler.until("update a RUNNING")
+    scheduler.finish_calls()
+    scheduler.note("Only the latest change is sent. A lost call and a new subscription repeat it.")
+    scheduler.user("ReleaseOnRequest")
+    scheduler.user("SetDemands", demands=demand(2))
+    scheduler.user("SetDemands", demands=demand(0))
+    scheduler.wait()
+    scheduler.lose_call(arrives=False)
+    scheduler.finish_calls()
+    scheduler.break_stream()
+    scheduler.until("resumed=true")
+    scheduler.user("SetDemands")
+    scheduler.finish_calls()
+    assert scheduler.count(r"call \d+ SetDemands") == 3
+    scheduler.note("The kill waits for the demand that replaces its task.")
+    scheduler.user("SetDemands", demands=demand(1, replaces="a"))
+    scheduler.user("Kill", task_ids=["a"])
+    scheduler.handled()
+    assert [call.method for call in scheduler.calls] == ["SetDemands"]
+    scheduler.until("update a KILLED", "offer_details 1")
+    scheduler.launch(scheduler.take_offer(), sleeper("b", cpus=2), refuse=600)
+    scheduler.user("SetDemands")
+    scheduler.until("update b RUNNING")
+    scheduler.finish_calls()
+    scheduler.note("Another framework waits for the room of its guarantee.")
+    operator.set_role("other", guarantee=Resources(cpus=2))
+    try:
+        other = Recorder(cluster.master, roles="other", constraints={"other": ONE_AGENT["*"]})
+        other.user("SetDemands", demands=demand(1))
+        other.until(r"reply \d+ SetDemands")
+        scheduler.until("handler release b")
+        other.tear_down()
+    finally:
+        operator.set_role("other", guarantee=Resources())
+    scheduler.until("handler release$")
+    scheduler.tear_down()
+    scheduler.save("demands", "A scheduler sets demands, gets kept room, and is asked to release a task.")
 
 
 def test_new_leader(cluster, operator):

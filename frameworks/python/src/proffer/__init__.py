@@ -31,6 +31,7 @@ _EXPORTS = {
     "AsyncScheduler": "scheduler",
     "Candidate": "scheduler",
     "Constraint": "scheduler",
+    "Demand": "scheduler",
     "Launch": "scheduler",
     "OfferConstraints": "scheduler",
     "Packing": "scheduler",
@@ -53,11 +54,13 @@ _EXPORTS = {
     "AgentNotice": "types",
     "DrainPolicy": "types",
     "Explanation": "types",
+    "KeptRoom": "types",
     "Offer": "types",
     "Reason": "types",
     "ReasonLine": "types",
     "Rejection": "types",
     "RejectionKind": "types",
+    "ReleaseRequest": "types",
     "Source": "types",
     "TaskOutput": "types",
     "TaskState": "types",
@@ -91,6 +94,7 @@ if TYPE_CHECKING:
     from proffer.scheduler import AsyncScheduler as AsyncScheduler
     from proffer.scheduler import Candidate as Candidate
     from proffer.scheduler import Constraint as Constraint
+    from proffer.scheduler import Demand as Demand
     from proffer.scheduler import Launch as Launch
     from proffer.scheduler import OfferConstraints as OfferConstraints
     from proffer.scheduler import Packing as Packing
@@ -113,11 +117,13 @@ if TYPE_CHECKING:
     from proffer.types import AgentNotice as AgentNotice
     from proffer.types import DrainPolicy as DrainPolicy
     from proffer.types import Explanation as Explanation
+    from proffer.types import KeptRoom as KeptRoom
     from proffer.types import Offer as Offer
     from proffer.types import Reason as Reason
     from proffer.types import ReasonLine as ReasonLine
     from proffer.types import Rejection as Rejection
     from proffer.types import RejectionKind as RejectionKind
+    from proffer.types import ReleaseRequest as ReleaseRequest
     from proffer.types import Source as Source
     from proffer.types import TaskOutput as TaskOutput
     from proffer.types import TaskState as TaskState

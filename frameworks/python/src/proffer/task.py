@@ -19,6 +19,8 @@ from proffer.task_settings import (
 )
 from proffer.v1 import types_pb2
 
+_KEEP_PLACE_MAX = 600
+
 
 class Task:
     """The immutable description of a task, such as ``Task("a", ["echo", "hello"], cpus=0.1, mem=32)``.
@@ -42,6 +44,7 @@ class Task:
         kill_grace: The time between SIGTERM and SIGKILL. Default: the agent's setting.
         kill_drain: The time between a kill and SIGTERM, in which load balancers take the task out of service.
         max_completion_time: A time limit, after which the task fails.
+        keep_place: After the task ends, the master keeps its room for a replacement for up to this long. At most 600.
         successor_of: An earlier task of the same launch. This task waits on the agent and takes over its resources.
         exclusive_cores: Gives the task one core per CPU that no other such task gets.
         report_usage: Requests `TaskStatus.usage` in the terminal update.
@@ -81,6 +84,7 @@ class Task:
         kill_grace: float | None = None,
         kill_drain: float | None = None,
         max_completion_time: float | None = None,
+        keep_place: float | None = None,
         labels: Mapping[str, str] | None = None,
         successor_of: str | None = None,
         exclusive_cores: bool = False,
@@ -107,6 +111,7 @@ class Task:
             kill_grace_ms=optional_milliseconds("kill_grace", kill_grace),
             kill_drain_ms=optional_milliseconds("kill_drain", kill_drain),
             max_completion_time_ms=optional_milliseconds("max_completion_time", max_completion_time),
+            keep_place_ms=optional_milliseconds("keep_place", keep_place),
             labels=text_map("labels", labels),
             data=_data(data),
             discovery=discovery.to_proto() if discovery else None,
@@ -180,6 +185,10 @@ class Task:
     @property
     def data(self) -> bytes:
         return self._info.data
+
+    @property
+    def max_completion_time(self) -> float | None:
+        return self._info.max_completion_time_ms / 1000 if self._info.HasField("max_completion_time_ms") else None
 
     @property
     def successor_of(self) -> str | None:
@@ -302,6 +311,8 @@ def _check(info: types_pb2.TaskInfo) -> None:
         raise ValueError("command: missing; a task needs a command, a container, or data or labels for its executor")
     if not info.resources:
         raise ValueError("resources: missing; a task needs some cpus, mem, disk, gpus or ports")
+    if info.keep_place_ms > _KEEP_PLACE_MAX * 1000:
+        raise ValueError(f"keep_place: must be at most {_KEEP_PLACE_MAX} seconds")
     if info.HasField("keep_output_mib") and not info.keep_output_mib:
         raise ValueError("keep_output: must be at least 1 MiB")
     if info.HasField("private_ipc") and not info.private_ipc.shm_size_mib:

@@ -154,6 +154,19 @@ class Unavailability:
 
 
 @dataclass(frozen=True)
+class KeptRoom:
+    """Room that the master has kept, either for a demand or as the place of an ended task."""
+
+    resources: Resources
+    demand_id: str | None = None
+    task_id: str | None = None
+
+    @classmethod
+    def from_proto(cls, room: types_pb2.KeptRoom) -> KeptRoom:
+        return cls(Resources.from_proto(room.resources), room.demand_id or None, room.task_id or None)
+
+
+@dataclass(frozen=True)
 class Offer:
     """Free resources of one agent, offered for one of the framework's roles."""
 
@@ -164,6 +177,12 @@ class Offer:
     agent: AgentInfo
     resources: Resources
     unavailability: Unavailability | None = None
+    executors: tuple[str, ...] = ()
+    """The ids of the framework's custom executors on the agent. Further tasks need no resources for them."""
+    kept: tuple[KeptRoom, ...] = ()
+    """The parts that the master has kept for this framework. Declined parts stay kept."""
+    time_limit: float | None = None
+    """Another demand waits for this room, so tasks need a `max_completion_time` of at most this."""
 
     @property
     def hostname(self) -> str:
@@ -172,8 +191,31 @@ class Offer:
     @classmethod
     def from_proto(cls, offer: types_pb2.Offer) -> Offer:
         planned = Unavailability.from_proto(offer.unavailability) if offer.HasField("unavailability") else None
-        agent, resources = AgentInfo.from_proto(offer.agent), Resources.from_proto(offer.resources)
-        return cls(offer.id, offer.framework_id, offer.role, offer.agent_id, agent, resources, planned)
+        return cls(
+            id=offer.id,
+            framework_id=offer.framework_id,
+            role=offer.role,
+            agent_id=offer.agent_id,
+            agent=AgentInfo.from_proto(offer.agent),
+            resources=Resources.from_proto(offer.resources),
+            unavailability=planned,
+            executors=tuple(offer.executor_ids),
+            kept=tuple(map(KeptRoom.from_proto, offer.kept)),
+            time_limit=offer.time_limit_ms / 1000 if offer.HasField("time_limit_ms") else None,
+        )
+
+
+@dataclass(frozen=True)
+class ReleaseRequest:
+    """The master asks for the end of a task, because another framework waits for its room."""
+
+    task_id: str
+    within: float | None = None
+    """The master kills the task after this time. None: it never does."""
+
+    @classmethod
+    def from_proto(cls, request: scheduler_pb2.ReleaseRequest) -> ReleaseRequest:
+        return cls(request.task_id, request.within_ms / 1000 if request.HasField("within_ms") else None)
 
 
 @dataclass(frozen=True)

@@ -2,6 +2,7 @@
 
 from proffer.scheduler.asynchronous import AsyncScheduler
 from proffer.scheduler.core.messages import SchedulerStopped
+from proffer.scheduler.demand import Demand
 from proffer.scheduler.packing import Acceptance, Launch, Packing, pack
 from proffer.scheduler.pending_calls import Answer, Timer
 from proffer.scheduler.placement import Candidate, Strategy
@@ -14,6 +15,7 @@ __all__ = [
     "AsyncScheduler",
     "Candidate",
     "Constraint",
+    "Demand",
     "Launch",
     "OfferConstraints",
     "Packing",

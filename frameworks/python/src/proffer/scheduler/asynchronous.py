@@ -11,7 +11,7 @@ from proffer.scheduler.base import BaseScheduler, log
 from proffer.scheduler.driver import Driver
 from proffer.scheduler.settings import Settings
 from proffer.scheduler.start import cluster_driver
-from proffer.types import AgentNotice, Offer, Rejection, TaskStatus
+from proffer.types import AgentNotice, Offer, Rejection, ReleaseRequest, TaskStatus
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -82,6 +82,12 @@ class AsyncScheduler(BaseScheduler):
 
     async def on_agent_notices(self, notices: list[AgentNotice], snapshot: bool) -> None:
         """See `Scheduler.on_agent_notices`."""
+
+    async def on_release(self, requests: list[ReleaseRequest]) -> None:
+        """See `Scheduler.on_release`."""
+
+    async def on_demands_unsupported(self) -> None:
+        """See `Scheduler.on_demands_unsupported`."""
 
     async def on_refused(self, call: str, error: Exception) -> None:
         """See `Scheduler.on_refused`."""

@@ -14,6 +14,7 @@ from google.protobuf.message import Message
 from proffer.arguments import milliseconds, one_or_many, optional_milliseconds, seconds, valid_id
 from proffer.resources import Resources
 from proffer.scheduler.core import messages
+from proffer.scheduler.demand import Demand, valid_demands
 from proffer.scheduler.packing import REFUSE_DEFAULT, Acceptance, Launch
 from proffer.scheduler.pending_calls import Answer, PendingCalls, Timer
 from proffer.scheduler.settings import ChangeableSettings, apply, check_names, valid_roles
@@ -100,6 +101,18 @@ class BaseScheduler:
     def suppress(self, roles: str | Iterable[str] = ()) -> None:
         """Stops offers until `revive`. Default: for all roles."""
         self._proffer_pending.put(messages.Suppress(valid_roles("roles", roles)))
+
+    def set_demands(self, demands: Demand | Iterable[Demand]) -> None:
+        """Says what the scheduler waits for, the most important first. The list replaces the one before.
+
+        The master keeps freed room for the demands, and offers it once it is enough. So decline offers that are too
+        small. Call this whenever the list may have changed: only changes are sent, and a new leader gets it again.
+        """
+        self._proffer_pending.put(messages.SetDemands(valid_demands(demands)))
+
+    def release_on_request(self) -> None:
+        """From now on, `on_release` is called if the framework has more than its fair share while others wait."""
+        self._proffer_pending.put(messages.ReleaseOnRequest())
 
     def set_roles(self, roles: str | Iterable[str]) -> None:
         """Replaces the roles for which the framework gets offers."""

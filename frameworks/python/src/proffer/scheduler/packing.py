@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+import bisect
+import math
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from typing import NamedTuple
 
 from proffer.arguments import milliseconds, one_or_many
 from proffer.resources import Kind, Resources, without
 from proffer.scheduler.placement import Candidate, Ranking, Strategy
 from proffer.task import ExecutorInfo, Task
-from proffer.types import AgentInfo, Offer
+from proffer.types import Offer
 from proffer.v1 import scheduler_pb2, types_pb2
 
 REFUSE_DEFAULT = 5.0
@@ -60,6 +63,7 @@ class Packing:
             for kind, value in offer.resources.items()
             if not kind.role or f"{offer.role}/".startswith(f"{kind.role}/")
         )
+        self.time_limit = min((offer.time_limit for offer in offers if offer.time_limit is not None), default=math.inf)
 
     def take(self, needed: Resources) -> Resources | None:
         """Takes resources and returns them, or returns None if too little is left.
@@ -82,8 +86,8 @@ class Packing:
         return taken
 
     def fit(self, task: Task) -> Task | None:
-        """Takes a task's resources. Returns the task to launch, or None if it does not fit."""
-        taken = self.take(task.resources)
+        """Takes a task's resources. Returns the task to launch, or None if it does not fit or may run too long."""
+        taken = self.take(task.resources) if _duration(task) <= self.time_limit else None
         if taken is None:
             return None
         return task if taken is task.resources else task.with_resources(taken)
@@ -107,72 +111,117 @@ def pack(
 ) -> tuple[list[Acceptance], list[Task]]:
     """Puts each task on the first agent that has room for it, and each successor after its first task.
 
-    Returns one acceptance for each agent and role, and the tasks that did not fit. An acceptance without tasks declines
-    its offers. Each agent keeps room for the `executor`, even if that runs there already.
+    Returns one acceptance for each agent, role and time limit, and the tasks that did not fit. An acceptance without
+    tasks declines its offers. Each agent keeps room for the `executor`, unless that runs there already. Agents that
+    offer GPUs come last.
 
     With a `strategy`, that chooses among the agents with room. To spread, it counts the tasks of this call.
     """
-    by_agent: dict[tuple[str, str], list[Offer]] = {}
+    grouped: dict[tuple[str, str, float | None], list[Offer]] = {}
     for offer in one_or_many("offers", Offer, offers):
-        by_agent.setdefault((offer.agent_id, offer.role), []).append(offer)
-    packings = [Packing(*together) for together in by_agent.values()]
-    for packing in packings:
-        if executor and packing.take(executor.resources) is None:
-            packing.left = Resources()
-    assigned: list[list[Task]] = [[] for _ in packings]
-    placed: dict[str, tuple[int, Task]] = {}
-    agents = [together[0].agent for together in by_agent.values()]
-    search = _FirstFit(packings) if strategy is None else _BestFit(Strategy(strategy), packings, agents)
+        grouped.setdefault((offer.agent_id, offer.role, offer.time_limit), []).append(offer)
+    bins = [_Bin(together, executor) for together in grouped.values()]
+    search = _Search(bins, None if strategy is None else Strategy(strategy))
+    rest = _assign(one_or_many("tasks", Task, tasks), search)
+    return [Acceptance(one.offers, [Launch(one.tasks, executor)] if one.tasks else []) for one in bins], rest
+
+
+def _assign(tasks: list[Task], search: _Search) -> list[Task]:
+    """Returns the tasks that did not fit."""
+    followed = {task.successor_of for task in tasks}
+    placed: dict[str, tuple[_Bin, Task]] = {}
     rest = []
-    for task in one_or_many("tasks", Task, tasks):
+    for task in tasks:
         found = None
         if task.successor_of is None:
-            found = search.place(task)
+            # An offer with a time limit takes no successors.
+            found = search.place(task, math.inf if task.id in followed else _duration(task))
         elif task.successor_of in placed:
-            index, first = placed[task.successor_of]
-            found = index, task.with_resources(first.resources)
+            chosen, first = placed[task.successor_of]
+            found = chosen, task.with_resources(first.resources)
         if found is None:
             rest.append(task)
         else:
-            assigned[found[0]].append(found[1])
+            found[0].tasks.append(found[1])
             placed[task.id] = found
-    pairs = zip(by_agent.values(), assigned, strict=True)
-    return [Acceptance(together, [Launch(own, executor)] if own else []) for together, own in pairs], rest
+    return rest
+
+
+class _Shape(NamedTuple):
+    """Tasks of the same shape fit into the same bins."""
+
+    resources: Resources
+    time_limit: float
+
+
+class _Bin:
+    """The offers and the tasks of one acceptance."""
+
+    def __init__(self, offers: list[Offer], executor: ExecutorInfo | None) -> None:
+        self.offers = offers
+        self.tasks: list[Task] = []
+        self.packing = Packing(*offers)
+        self.has_gpus = self.packing.left.gpus > 0
+        is_running = executor and any(executor.id in offer.executors for offer in offers)
+        if executor and not is_running and self.packing.take(executor.resources) is None:
+            self.packing.left = Resources()
+
+    def fit(self, task: Task, shape: _Shape) -> Task | None:
+        return self.packing.fit(task) if shape.time_limit <= self.packing.time_limit else None
+
+
+class _Search:
+    """Tries the bins without GPUs first, because a GPU is of no use without free CPUs and memory."""
+
+    def __init__(self, bins: list[_Bin], strategy: Strategy | None) -> None:
+        self._time_limits = sorted({math.inf, *(one.packing.time_limit for one in bins)})
+        tiers = [[one for one in bins if one.has_gpus == has_gpus] for has_gpus in (False, True)]
+        self._tiers = [_FirstFit(tier) if strategy is None else _BestFit(strategy, tier) for tier in tiers]
+
+    def place(self, task: Task, duration: float) -> tuple[_Bin, Task] | None:
+        shape = _Shape(task.resources, self._time_limits[bisect.bisect_left(self._time_limits, duration)])
+        return self._tiers[0].place(task, shape) or self._tiers[1].place(task, shape)
 
 
 class _FirstFit:
-    def __init__(self, packings: list[Packing]) -> None:
-        self._packings = packings
-        # An agent that had no room for some resources never will, so the search for equal tasks continues after it.
-        self._first_with_room: dict[Resources, int] = {}
+    def __init__(self, bins: list[_Bin]) -> None:
+        self._bins = bins
+        # An agent that had no room for a shape never will, so the search for equal tasks continues after it.
+        self._first_with_room: dict[_Shape, int] = {}
 
-    def place(self, task: Task) -> tuple[int, Task] | None:
-        index, fitted = self._first_with_room.get(task.resources, 0), None
-        while index < len(self._packings) and (fitted := self._packings[index].fit(task)) is None:
+    def place(self, task: Task, shape: _Shape) -> tuple[_Bin, Task] | None:
+        index, fitted = self._first_with_room.get(shape, 0), None
+        while index < len(self._bins) and (fitted := self._bins[index].fit(task, shape)) is None:
             index += 1
-        self._first_with_room[task.resources] = index
-        return None if fitted is None else (index, fitted)
+        self._first_with_room[shape] = index
+        return None if fitted is None else (self._bins[index], fitted)
 
 
 class _BestFit:
-    def __init__(self, strategy: Strategy, packings: list[Packing], agents: list[AgentInfo]) -> None:
-        self._strategy, self._packings = strategy, packings
-        self._candidates = [Candidate(agent, packing.left) for agent, packing in zip(agents, packings, strict=True)]
-        # The ranking drops agents without room, so it only serves tasks that need these resources.
-        self._needed: Resources | None = None
+    def __init__(self, strategy: Strategy, bins: list[_Bin]) -> None:
+        self._strategy, self._bins = strategy, bins
+        self._candidates = [Candidate(one.offers[0].agent, one.packing.left) for one in bins]
+        # The ranking drops agents without room, so it only serves tasks of this shape.
+        self._shape: _Shape | None = None
         self._ranking = Ranking(strategy, [])
 
-    def place(self, task: Task) -> tuple[int, Task] | None:
-        if task.resources != self._needed:
-            self._needed, self._ranking = task.resources, Ranking(self._strategy, self._candidates)
+    def place(self, task: Task, shape: _Shape) -> tuple[_Bin, Task] | None:
+        if shape != self._shape:
+            self._shape, self._ranking = shape, Ranking(self._strategy, self._candidates)
         while (index := self._ranking.best()) is not None:
-            if (fitted := self._packings[index].fit(task)) is not None:
-                before = self._candidates[index]
-                self._candidates[index] = Candidate(before.agent, self._packings[index].left, before.tasks + 1)
+            best, before = self._bins[index], self._candidates[index]
+            if (fitted := best.fit(task, shape)) is not None:
+                self._candidates[index] = Candidate(before.agent, best.packing.left, before.tasks + 1)
                 self._ranking.update_best(self._candidates[index])
-                return index, fitted
+                return best, fitted
             self._ranking.remove_best()
         return None
+
+
+def _duration(task: Task) -> float:
+    """The time until the task has ended at the latest. A successor's start is unknown."""
+    time = task.max_completion_time
+    return math.inf if time is None or task.successor_of else time
 
 
 def _of_one_agent(offers: Sequence[Offer]) -> list[Offer]:

@@ -14,7 +14,7 @@ from proffer.scheduler.base import BaseScheduler, log
 from proffer.scheduler.driver import Driver
 from proffer.scheduler.settings import Settings
 from proffer.scheduler.start import cluster_driver
-from proffer.types import AgentNotice, Offer, Rejection, TaskStatus
+from proffer.types import AgentNotice, Offer, Rejection, ReleaseRequest, TaskStatus
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -97,6 +97,12 @@ class Scheduler(BaseScheduler):
 
     def on_agent_notices(self, notices: list[AgentNotice], snapshot: bool) -> None:
         """Drains or maintenance have changed. A snapshot replaces all earlier notices. This needs a `drain_policy`."""
+
+    def on_release(self, requests: list[ReleaseRequest]) -> None:
+        """End these tasks as soon as that loses no work. The list replaces the one before. See `release_on_request`."""
+
+    def on_demands_unsupported(self) -> None:
+        """The master of this subscription is older than 0.4, so `set_demands` has no effect."""
 
     def on_refused(self, call: str, error: Exception) -> None:
         """The master refused a whole call, which indicates a bug in the scheduler. Default: log it."""

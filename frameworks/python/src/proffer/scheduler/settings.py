@@ -135,7 +135,7 @@ def make_config(
     request = scheduler_pb2.SubscribeRequest(
         framework=types_pb2.FrameworkInfo(id=framework_id, name=name, hostname=hostname),
         # A clock that was set back must not make this scheduler the older one.
-        incarnation=max(incarnation, previous + 1) if chosen is None else _count("incarnation", chosen, least=0),
+        incarnation=max(incarnation, previous + 1) if chosen is None else valid_count("incarnation", chosen, least=0),
         cluster_id=cluster_id,
         scheduler_id=scheduler_id,
         drain_policy=_DRAIN_POLICIES[policy],
@@ -147,7 +147,7 @@ def make_config(
     return Config(
         subscribe=request,
         explicit_acknowledgements=settings.get("explicit_acknowledgements", False),
-        tasks_max=_count("tasks_max", settings.get("tasks_max", 1_000_000)),
+        tasks_max=valid_count("tasks_max", settings.get("tasks_max", 1_000_000)),
         connect_timeout=None if timeout is None else milliseconds("connect_timeout", timeout) * MILLISECOND,
     )
 
@@ -166,9 +166,11 @@ def apply(request: scheduler_pb2.SubscribeRequest, settings: ChangeableSettings)
     if "labels" in settings:
         framework.labels.clear()
         framework.labels.update(text_map("labels", settings["labels"]))
-    request.credit.offers = min(_count("max_offers", settings.get("max_offers", request.credit.offers)), _CREDIT_MAX)
+    request.credit.offers = min(
+        valid_count("max_offers", settings.get("max_offers", request.credit.offers)), _CREDIT_MAX
+    )
     request.credit.updates = min(
-        _count("max_updates", settings.get("max_updates", request.credit.updates)), _CREDIT_MAX
+        valid_count("max_updates", settings.get("max_updates", request.credit.updates)), _CREDIT_MAX
     )
     suppressed = settings.get("suppressed", list(request.suppressed_roles))
     roles = list(framework.roles) if suppressed is True else valid_roles("suppressed", suppressed or ())
@@ -208,7 +210,7 @@ def _check_own_roles(request: scheduler_pb2.SubscribeRequest, settings: Settings
                 raise ValueError(f"{name}: the framework does not have the role {role}")
 
 
-def _count(name: str, number: int, least: int = 1) -> int:
+def valid_count(name: str, number: int, least: int = 1) -> int:
     if not isinstance(number, int) or not least <= number < 2**64:
         raise ValueError(f"{name}: expected a whole number of at least {least}, not {number!r}")
     return number

@@ -32,11 +32,13 @@ class Call:
     session_id: str = ""
     epoch: int | None = None
     """The epoch in which it was last sent. None: it was never sent."""
+    precedes_kills: bool = False
+    """Whether it has demands that replace further tasks."""
 
     @property
     def is_barrier(self) -> bool:
         """Calls overtake each other, but a barrier waits for the earlier ones, and the later ones wait for it."""
-        return self.method in ("Revive", "Suppress", "UpdateFramework", "Teardown")
+        return self.precedes_kills or self.method in ("Revive", "Suppress", "UpdateFramework", "Teardown")
 
     @property
     def is_ordered(self) -> bool:

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 from google.protobuf.message import Message
 
 from proffer.errors import ProfferError
-from proffer.v1 import scheduler_pb2
+from proffer.v1 import scheduler_pb2, types_pb2
 
 MILLISECOND = 1000
 SECOND = 1000 * MILLISECOND
@@ -131,6 +131,16 @@ class Suppress:
 
 
 @dataclass(frozen=True)
+class SetDemands:
+    demands: Sequence[types_pb2.Demand]
+
+
+@dataclass(frozen=True)
+class ReleaseOnRequest:
+    pass
+
+
+@dataclass(frozen=True)
 class UpdateFramework:
     change: Callable[[scheduler_pb2.SubscribeRequest], None]
 
@@ -173,7 +183,19 @@ class Stop:
 
 
 UserCall = (
-    Accept | Decline | Revive | Suppress | UpdateFramework | Kill | Acknowledge | Reconcile | Ask | Teardown | Stop
+    Accept
+    | Decline
+    | Revive
+    | Suppress
+    | SetDemands
+    | ReleaseOnRequest
+    | UpdateFramework
+    | Kill
+    | Acknowledge
+    | Reconcile
+    | Ask
+    | Teardown
+    | Stop
 )
 Input = NetworkInput | Tick | Handled | HandlerFailed | UserCall
 

@@ -8,13 +8,14 @@ from proffer import errors
 from proffer.scheduler.core import messages
 from proffer.scheduler.core.accept import Launcher
 from proffer.scheduler.core.calls import Call, Calls
+from proffer.scheduler.core.demands import Demands
 from proffer.scheduler.core.link import Link
 from proffer.scheduler.core.messages import SECOND, Answered, Config, Effect, Identity, Input, SchedulerStopped, Step
 from proffer.scheduler.core.reconcile import Reconciler, read_answers
 from proffer.scheduler.core.tasks import Tasks
 from proffer.scheduler.core.updates import Updates
-from proffer.types import AgentNotice, Offer, TaskStatus
-from proffer.v1 import scheduler_pb2
+from proffer.types import AgentNotice, Offer, ReleaseRequest, TaskStatus
+from proffer.v1 import scheduler_pb2, types_pb2
 
 # How long a stopping scheduler waits for the answers to its last calls.
 _STOP_TIMEOUT = 5 * SECOND
@@ -41,6 +42,7 @@ class Session:
         self._updates = Updates(self._step, self._tasks, self._calls, config.explicit_acknowledgements)
         self._reconciler = Reconciler(self._step, self._tasks, self._calls, self._updates)
         self._launcher = Launcher(self._step, self._tasks, self._calls, self._reconciler, config.tasks_max)
+        self._demands = Demands(self._step, self._link, self._calls)
         self._started: int | None = None
         self._epoch = 0
         self._session_id = ""
@@ -88,6 +90,7 @@ class Session:
             deadlines.append(self._calls.held_until)
         elif self._link.is_open:
             deadlines += [self._reconciler.due(), self._updates.due(self._subscribe.credit.updates)]
+            deadlines.append(self._demands.due() if self._stop_deadline is None else None)
         return min((deadline for deadline in deadlines if deadline is not None), default=None)
 
     def _on_input(self, message: Input) -> None:
@@ -170,6 +173,8 @@ class Session:
             case "failure":
                 failure = event.failure
                 self._step.deliver("on_failure", failure.agent_id, failure.executor_id or None, failure.message)
+            case "release":
+                self._demands.on_release([ReleaseRequest.from_proto(request) for request in event.release.requests])
             case "agent_notices":
                 notices = [AgentNotice.from_proto(notice) for notice in event.agent_notices.notices]
                 self._step.deliver("on_agent_notices", notices, event.agent_notices.snapshot)
@@ -182,7 +187,9 @@ class Session:
         if self.identity != identity:
             self._step.effects.append(messages.StoreIdentity(self.identity))
         self._step.deliver("on_subscribed", subscribed.framework_id, subscribed.resumed)
-        if subscribed.resumed and subscribed.session_id == self._session_id:
+        is_resumed = subscribed.resumed and subscribed.session_id == self._session_id
+        self._demands.on_subscribed(types_pb2.CAPABILITY_DEMANDS in subscribed.capabilities, is_resumed)
+        if is_resumed:
             return
         if identity and not self._session_id:
             self._reconciler.ask_all(is_wanted=False)
@@ -236,6 +243,11 @@ class Session:
                     self._launcher.accept(acceptance)
             case messages.Decline(offer_ids, refuse_ms):
                 self._launcher.decline(offer_ids, refuse_ms)
+            case messages.SetDemands(demands):
+                if call := self._demands.replace(demands):
+                    self._enqueue(call)
+            case messages.ReleaseOnRequest():
+                self._demands.release_on_request()
             case messages.Kill(task_ids, policy):
                 if now := [task_id for task_id in task_ids if self._tasks.want_killed(task_id, policy)]:
                     self._calls.kill(now, policy)
@@ -270,9 +282,17 @@ class Session:
         if not self._link.is_open or (held_until is not None and held_until > self._step.now):
             return
         self._calls.held_until = None
-        credit = self._subscribe.credit.updates
-        while call := self._calls.take_next() or self._updates.take_call(credit) or self._reconciler.take_call():
-            self._calls.send(call, self._session_id, self._epoch)
+        while call := self._take_call():
+            if call.method != "SetDemands" or self._demands.are_supported:
+                self._calls.send(call, self._session_id, self._epoch)
+
+    def _take_call(self) -> Call | None:
+        return (
+            self._calls.take_next()
+            or (self._demands.take_call() if self._stop_deadline is None else None)
+            or self._updates.take_call(self._subscribe.credit.updates)
+            or self._reconciler.take_call()
+        )
 
     def _on_reply(self, call: Call, response: Any) -> None:
         try:
@@ -314,6 +334,8 @@ class Session:
         """Sends an unanswered call again, unless that could do harm."""
         if call.method in ("Explain", "SendMessage"):
             self._step.effects.append(Answered(call.tag, error))
+        elif call.method == "SetDemands" and not call.is_barrier:
+            self._demands.send_again()
         elif call.method == "Acknowledge":
             for acknowledgement in call.request.acknowledgements:
                 self._updates.acknowledge(acknowledgement.task_id, acknowledgement.sequence)
