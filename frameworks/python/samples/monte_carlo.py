@@ -1,7 +1,8 @@
 """Estimates pi on a gang, with one member on each of several agents.
 
 The members exchange their counts after every round, so none of them can work unless all run. The scheduler therefore
-holds offers until it has enough agents, and then launches all members or none.
+states a demand for the whole gang. The master collects the room and offers it together, and the scheduler launches all
+members or none.
 """
 
 import argparse
@@ -14,8 +15,6 @@ from proffer import RejectionKind, TaskState
 
 MEMBER = Path(__file__).with_name("monte_carlo_member.py").read_text()
 NEEDED = proffer.Resources(cpus=1, mem=64)
-# Other frameworks cannot use held offers, and a scheduler that lets offers expire gets only one at a time.
-HOLD_SECONDS = 10
 
 
 class Gang(proffer.Scheduler):
@@ -23,7 +22,7 @@ class Gang(proffer.Scheduler):
         self.cluster = cluster
         self.size = size
         self.settings = [str(tolerance), str(seed)]
-        self.held: dict[str, proffer.Offer] = {}
+        self.offers: list[proffer.Offer] = []
         self.members: list[str] = []
         self.finished: set[str] = set()
         self.attempt = 0
@@ -31,19 +30,18 @@ class Gang(proffer.Scheduler):
         self.error: str | None = None
 
     def on_offers(self, offers: list[proffer.Offer]) -> None:
-        self.held.update((offer.id, offer) for offer in offers)
-        self.call_later(HOLD_SECONDS, self.release, [offer.id for offer in offers])
-        if not self.members:
+        self.offers += offers
+
+    def after_events(self) -> None:
+        if self.offers and not self.members:
             agents = self.suitable_agents()
             if len(agents) < self.size:
                 print(f"waiting: {len(agents)} of {self.size} agents have room", file=sys.stderr)
-                return
-            self.launch_gang(agents[: self.size])
-        self.release(list(self.held))
-
-    def on_rescinded(self, offer_ids: list[str]) -> None:
-        for offer_id in offer_ids:
-            self.held.pop(offer_id, None)
+            else:
+                self.launch_gang(agents[: self.size])
+        self.decline(self.offers)
+        self.offers = []
+        self.set_demands(proffer.Demand("gang", NEEDED, self.size - len(self.members), per_agent=1, all_at_once=True))
 
     def on_rejected(self, task_id: str, rejection: proffer.Rejection) -> None:
         if rejection.kind in (RejectionKind.INVALID, RejectionKind.UNAUTHORIZED):
@@ -67,9 +65,9 @@ class Gang(proffer.Scheduler):
             self.end(error=f"{status.task_id} is {status.state}: {status.message}")
 
     def suitable_agents(self) -> list[list[proffer.Offer]]:
-        """The held offers of each agent that has room for a member and a port."""
+        """The offers of each agent that has room for a member and a port."""
         by_agent: dict[str, list[proffer.Offer]] = {}
-        for offer in self.held.values():
+        for offer in self.offers:
             by_agent.setdefault(offer.agent_id, []).append(offer)
         packings = [(offers, proffer.Packing(*offers)) for offers in by_agent.values()]
         return [offers for offers, packing in packings if packing.take(NEEDED) and packing.take_port()]
@@ -85,13 +83,9 @@ class Gang(proffer.Scheduler):
             command = ["python3", "-c", MEMBER, str(rank), str(self.size), host, str(port), *self.settings]
             task = proffer.Task(self.members[rank], command, resources=NEEDED, ports=[port] if rank == 0 else [])
             acceptances += proffer.pack(offers, [task])[0]
-            for offer in offers:
-                del self.held[offer.id]
+            self.offers = [offer for offer in self.offers if offer not in offers]
         self.accept(acceptances, all_or_nothing=True)
         self.suppress()
-
-    def release(self, offer_ids: list[str]) -> None:
-        self.decline([offer_id for offer_id in offer_ids if self.held.pop(offer_id, None)], refuse=1)
 
     def end(self, result: str | None = None, error: str | None = None) -> None:
         if self.result is None and self.error is None:
