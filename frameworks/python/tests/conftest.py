@@ -12,7 +12,17 @@ from processes import Workspace
 pytest_plugins = ["failures"]
 
 # These files start first, so that none of them runs alone at the end.
-LONGEST = ["samples", "package", "pool_failures", "scheduler", "leader", "pool_libraries", "pool", "pool_image"]
+LONGEST = [
+    "samples",
+    "package",
+    "pool_failures",
+    "pool_sharing",
+    "scheduler",
+    "leader",
+    "pool_libraries",
+    "pool",
+    "pool_image",
+]
 
 
 def pytest_collection_modifyitems(items):

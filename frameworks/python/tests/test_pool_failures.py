@@ -1,6 +1,5 @@
 """What happens to calls when workers, agents, masters and the client fail."""
 
-import contextlib
 import os
 import signal
 import subprocess
@@ -11,19 +10,9 @@ import pytest
 import proffer
 from clusters import SHORT_SESSION
 from pool_calls import has_ended, hold, record, runs, wait_for
+from pools import start_pool
 from processes import until
 from proffer.v1.operator_pb2 import AGENT_STATE_CONNECTED
-
-
-@contextlib.contextmanager
-def start_pool(cluster, workers=1, **settings):
-    with proffer.Pool(workers, mem=128, **cluster.arguments, **settings) as pool:
-        try:
-            yield pool
-        except BaseException:
-            # The calls of a failed test would wait forever.
-            pool.__exit__(KeyboardInterrupt, KeyboardInterrupt(), None)
-            raise
 
 
 def test_an_exception_arrives_with_its_remote_traceback_and_is_not_retried(open_cluster, evidence):

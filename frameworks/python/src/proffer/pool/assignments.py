@@ -118,9 +118,9 @@ class Assignments(Generic[J]):
     def pause(self, worker: int, is_paused: bool) -> None:
         self._workers[worker].is_paused = is_paused
 
-    def retire(self, worker: int) -> None:
-        """Gives a worker no further calls."""
-        self._workers[worker].is_retiring = True
+    def retire(self, worker: int, is_retiring: bool = True) -> None:
+        """Gives a worker no further calls, or takes that back."""
+        self._workers[worker].is_retiring = is_retiring
 
     def oldest_job(self, worker: int) -> J | None:
         """The job that a worker is running, as far as its messages tell."""

@@ -28,6 +28,7 @@ from proffer.pool.settings import Settings
 from proffer.pool.stats import PoolStats
 from proffer.pool.transport import Transport
 from proffer.pool.workers import Workers
+from proffer.types import DrainPolicy
 
 TICK = 0.1
 
@@ -70,6 +71,7 @@ class Dispatcher:
             roles=[settings.role] if settings.role else [],
             user=settings.user,
             failover_timeout=FAILOVER_TIMEOUT,
+            drain_policy=DrainPolicy.FINISH_JOBS,
             suppressed=settings.min_workers == 0,
         )
         try:

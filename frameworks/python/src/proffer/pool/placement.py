@@ -10,7 +10,7 @@ from proffer.pool.errors import PoolError, Unschedulable
 from proffer.pool.events import Events
 from proffer.pool.launch import worker_task
 from proffer.pool.settings import Settings
-from proffer.scheduler import Packing, Scheduler
+from proffer.scheduler import Demand, Packing, Scheduler
 from proffer.types import Explanation, Offer
 
 EXPLAIN_INTERVAL = 2.0
@@ -39,10 +39,24 @@ class Placement:
         self._launched = 0
         self._wants_offers = settings.min_workers > 0
         self._avoided: dict[str, tuple[int, float]] = {}
+        self._only_agents: Collection[str] = ()
+        """The used agents, if the pool can use no more."""
+        self._demanded: tuple[int, Collection[str], list[str]] = 0, (), []
         self._explain_at: float | None = None
         self._explained: list[str] = []
 
-    def want_offers(self, wanted: bool) -> None:
+    def want_workers(self, count: int) -> None:
+        """Asks the master for the room of so many more workers."""
+        self._want_offers(count > 0)
+        avoided = [agent for agent, (_, until) in self._avoided.items() if time.monotonic() < until]
+        demanded = max(count, 0), self._only_agents, avoided
+        if demanded != self._demanded:
+            self._demanded = demanded
+            self._scheduler.set_demands(
+                Demand("workers", self._resources, max(count, 0), agents=self._only_agents, excluded_agents=avoided)
+            )
+
+    def _want_offers(self, wanted: bool) -> None:
         if wanted and not self._wants_offers:
             self._scheduler.revive()
         elif self._wants_offers and not wanted:
@@ -55,7 +69,9 @@ class Placement:
         for offer in offers:
             by_agent.setdefault(offer.agent_id, []).append(offer)
         used = set(used_agents)
-        for agent in sorted(by_agent, key=lambda agent: (self._avoided.get(agent, (0, 0)), agent not in used)):
+        with_gpus = {offer.agent_id for offer in offers if offer.resources.gpus}
+        ranks = {agent: (self._avoided.get(agent, (0, 0)), agent in with_gpus, agent not in used) for agent in by_agent}
+        for agent in sorted(by_agent, key=lambda agent: ranks[agent]):
             own, tasks = by_agent[agent], []
             avoid_for = self._avoided.get(agent, (0, 0.0))[1] - time.monotonic()
             packing = Packing(*own)
@@ -70,6 +86,7 @@ class Placement:
                 self._scheduler.launch(own, tasks)
             else:
                 self._scheduler.decline(own, refuse=avoid_for if avoid_for > 0 else 5.0)
+        self._only_agents = used if len(used) >= AGENTS_MAX else ()
 
     def avoid(self, agent: str) -> None:
         """A worker could not start on this agent, so others get the next try."""

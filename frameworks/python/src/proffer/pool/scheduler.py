@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 
 from proffer.pool.events import Events
 from proffer.scheduler import Scheduler
-from proffer.types import Offer, Rejection, TaskStatus
+from proffer.types import AgentNotice, Offer, Rejection, ReleaseRequest, TaskStatus
 
 if TYPE_CHECKING:
     from proffer.pool.workers import Workers
@@ -18,6 +18,7 @@ class PoolScheduler(Scheduler):
         self.first_subscription: Future[str] = Future()
         self._pool_events = events
         self._pool_workers = workers
+        self.release_on_request()
 
     def on_subscribed(self, framework_id: str, resumed: bool) -> None:
         self._pool_events.post(self._pool_workers.on_subscribed, framework_id)
@@ -32,6 +33,12 @@ class PoolScheduler(Scheduler):
 
     def on_update(self, status: TaskStatus) -> None:
         self._pool_events.post(self._pool_workers.on_update, status)
+
+    def on_release(self, requests: list[ReleaseRequest]) -> None:
+        self._pool_events.post(self._pool_workers.on_release, requests)
+
+    def on_agent_notices(self, notices: list[AgentNotice], snapshot: bool) -> None:
+        self._pool_events.post(self._pool_workers.on_agent_notices, notices, snapshot)
 
     def on_rejected(self, task_id: str, rejection: Rejection) -> None:
         self._pool_events.post(self._pool_workers.on_rejected, task_id, rejection)

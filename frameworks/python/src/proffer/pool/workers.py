@@ -14,7 +14,7 @@ from proffer.pool.launch import task_id
 from proffer.pool.placement import Placement
 from proffer.pool.remote.boot import WRONG_VERSION
 from proffer.pool.scheduler import PoolScheduler
-from proffer.types import Offer, Rejection, RejectionKind, TaskState, TaskStatus
+from proffer.types import AgentNotice, Offer, Reason, Rejection, RejectionKind, ReleaseRequest, TaskState, TaskStatus
 
 if TYPE_CHECKING:
     from proffer.pool.dispatcher import Dispatcher
@@ -27,6 +27,7 @@ SILENCE_SECONDS_MAX = 60.0
 WARN_SECONDS = 5.0
 
 _FAILURES = (TaskState.FAILED, TaskState.FINISHED, TaskState.ERROR)
+_EVICTIONS = (Reason.AGENT_DRAINING, Reason.CONTAINER_PREEMPTED)
 
 
 @dataclass(eq=False)
@@ -57,6 +58,9 @@ class Workers:
         self._workers: dict[int, _Worker] = {}
         self._leaving: set[int] = set()
         """Workers that no longer count, but may still have calls."""
+        self._released_tasks: set[str] = set()
+        self._draining_agents: set[str] = set()
+        self._must_review_room = False
         self._failed_tries = 0
         self._start_error: PoolError | None = None
         self._has_given_up = False
@@ -67,9 +71,11 @@ class Workers:
         return max(len(self._workers) - len(self._leaving) - self.ready, 0)
 
     def scale(self) -> None:
+        if self._must_review_room:
+            self._give_room_back()
         if self._failed_tries >= START_TRIES and self._start_error and not self._workers:
             self._give_up(self._start_error)
-        self._placement.want_offers(self._missing() > 0)
+        self._placement.want_workers(self._missing())
 
     def tick(self, now: float) -> None:
         self._placement.check_waiting(not self._workers, now)
@@ -133,7 +139,16 @@ class Workers:
         for number, offer in self._placement.launch(offers, self._missing(), agents):
             self._workers[number] = _Worker(number, offer.agent_id, offer.hostname, self._failed_tries)
         # The launch hides the rest of the offers for a while. Suppressing and reviving ends that.
-        self._placement.want_offers(self._missing() > 0)
+        self._placement.want_workers(self._missing())
+
+    def on_release(self, requests: list[ReleaseRequest]) -> None:
+        self._released_tasks = {request.task_id for request in requests}
+        self._must_review_room = True
+
+    def on_agent_notices(self, notices: list[AgentNotice], snapshot: bool) -> None:
+        unchanged = set() if snapshot else self._draining_agents - {notice.agent_id for notice in notices}
+        self._draining_agents = unchanged | {notice.agent_id for notice in notices if notice.drain}
+        self._must_review_room = True
 
     def on_rejected(self, task: str, rejection: Rejection) -> None:
         if (worker := self._find(task)) is None:
@@ -160,6 +175,8 @@ class Workers:
                 self.check(worker.number)
             else:
                 self._remove(worker)
+        elif status.state is TaskState.KILLING:
+            self._retire(worker)
         elif status.state is TaskState.RUNNING:
             worker.unreachable = None
             if not worker.has_run:
@@ -176,6 +193,7 @@ class Workers:
             self._failed_tries, self._start_error = 0, None
             self._placement.clear_failures(worker.agent_id)
             self._assignments.add_worker(number)
+            self._must_review_room |= task_id(number) in self._released_tasks
 
     def on_initializer_failed(self, number: int, traceback: str) -> None:
         self._on_failure(self._workers[number], Crash(f"failed in the initializer:\n{traceback.partition(chr(10))[2]}"))
@@ -194,11 +212,30 @@ class Workers:
         if worker.is_ready:
             self._assignments.pause(number, True)
 
+    def _give_room_back(self) -> None:
+        """Lets released and drained workers stop after their calls. They count until then, as the cause may pass.
+
+        A released worker that is starting gets one batch first. Otherwise, two pools could pass room back and forth
+        without running a call.
+        """
+        self._must_review_room = False
+        for worker in list(self._workers.values()):
+            if worker.has_ended or worker.number in self._leaving:
+                continue
+            is_drained = worker.agent_id in self._draining_agents
+            if worker.is_ready:
+                self._assignments.retire(worker.number, is_drained or task_id(worker.number) in self._released_tasks)
+            if self._assignments.is_used_up(worker.number) if worker.is_ready else is_drained:
+                self.stop(worker.number)
+
     def _on_ended(self, worker: _Worker, status: TaskStatus) -> None:
-        has_calls = worker.is_ready and self._assignments.oldest_job(worker.number) is not None
+        job = self._assignments.oldest_job(worker.number) if worker.is_ready else None
         worker.has_ended = True
         self._retire(worker)
-        if not has_calls and (worker.is_ready or status.state not in _FAILURES):
+        if job is None and (worker.is_ready or status.state not in _FAILURES):
+            return self.stop(worker.number)
+        # An eviction costs no attempt, but a call without retries must never run twice.
+        if job is not None and job.retries and status.reason in _EVICTIONS:
             return self.stop(worker.number)
         if status.state not in (*_FAILURES, TaskState.KILLED):
             return self._lose(worker, Crash(describe(status)))
