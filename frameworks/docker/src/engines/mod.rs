@@ -142,6 +142,14 @@ impl Engines {
         Ok(path)
     }
 
+    /// The container with this key keeps its claim until the stream is dropped. None: the node executor is away, or of
+    /// an earlier release.
+    pub(crate) async fn announce_restart(&self, agent: &AgentId, key: &str) -> Option<Stream> {
+        let mut stream = self.stream(agent, &Target::Restart(key.to_owned())).ok()?;
+        stream.read_u8().await.ok()?;
+        Some(stream)
+    }
+
     /// Connects to a port that a container publishes. The stream fails unless the container runs and has the port.
     pub(crate) fn connect_port(&self, agent: &AgentId, container: &str, port: u16) -> Result<Stream, Error> {
         self.stream(agent, &Target::Port(container.to_owned(), port))

@@ -73,9 +73,18 @@ impl Node {
                     wanted.refuse();
                 }
             },
+            Target::Restart(key) => self.keep_claim(key, wanted.accept()?).await,
             Target::Reports => self.send_reports(wanted.accept()?).await?,
         }
         Ok(())
+    }
+
+    async fn keep_claim(&self, key: &str, mut stream: Stream) {
+        self.change(|state| state.begin_restart(key));
+        if stream.write_all(b"\n").await.is_ok() {
+            stream.cancelled().await;
+        }
+        self.change(|state| state.end_restart(key));
     }
 
     /// The engine is asked every time. Otherwise a port of a container that does not run would lead to whichever

@@ -64,6 +64,8 @@ pub(crate) enum Target {
     Port(String, u16),
     /// The path of the `docker.sock` for the container with this key.
     Socket(String),
+    /// While this stream is open, the container with this key keeps its claim when it exits. One byte confirms that.
+    Restart(String),
 }
 
 impl Target {
@@ -74,6 +76,7 @@ impl Target {
             ["", "reports"] => Some(Self::Reports),
             ["", "port", container, port] => Some(Self::Port(text(container)?, port.parse().ok()?)),
             ["", "socket", key] => Some(Self::Socket(text(key)?)),
+            ["", "restart", key] => Some(Self::Restart(text(key)?)),
             _ => None,
         }
     }
@@ -86,6 +89,7 @@ impl fmt::Display for Target {
             Self::Reports => f.write_str("/reports"),
             Self::Port(container, port) => write!(f, "/port/{}/{port}", hex::encode(container)),
             Self::Socket(key) => write!(f, "/socket/{}", hex::encode(key)),
+            Self::Restart(key) => write!(f, "/restart/{}", hex::encode(key)),
         }
     }
 }
@@ -103,7 +107,8 @@ mod tests {
     #[test]
     fn a_target_survives_its_path_whatever_it_names() {
         let odd = "a/../ü %?".to_owned();
-        for target in [Target::Engine, Target::Reports, Target::Port(odd.clone(), 80), Target::Socket(odd)] {
+        let named = [Target::Port(odd.clone(), 80), Target::Socket(odd.clone()), Target::Restart(odd)];
+        for target in [Target::Engine, Target::Reports].into_iter().chain(named) {
             let path = target.to_string();
             assert_eq!(Target::parse(&path), Some(target));
             assert_eq!(Target::parse(&format!("{path}/more")), None);

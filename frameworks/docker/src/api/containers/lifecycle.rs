@@ -22,6 +22,7 @@ pub(crate) async fn start(mut call: Call, _: Request) -> Result<Response, Failur
     // The other parameters restore a checkpoint from a directory of the machine.
     call.query.retain(|(name, _)| ["detachKeys", "t", "signal"].contains(&name.as_str()));
     let started = match claim_and_publish(&call, &container).await {
+        Ok(()) if call.action == "restart" => restart(&call, &container).await,
         Ok(()) => post(&call, &container, None).await,
         Err(failure) => {
             if container.auto_remove {
@@ -36,6 +37,11 @@ pub(crate) async fn start(mut call: Call, _: Request) -> Result<Response, Failur
         let _ = call.term.ask(Command::StartFailed(container.key.clone())).await;
     }
     started.map(respond)
+}
+
+async fn restart(call: &Call, container: &Container) -> Result<Reply, Failure> {
+    let _keeps_claim = call.term.engines.announce_restart(&container.agent, &container.key.0).await;
+    post(call, container, None).await
 }
 
 async fn claim_and_publish(call: &Call, container: &Container) -> Result<(), Failure> {

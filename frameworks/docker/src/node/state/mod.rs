@@ -15,6 +15,8 @@ pub(super) struct State {
     /// By the container's key. It has two while the front replaces one.
     claims: BTreeMap<String, Vec<Claim>>,
     keys: BTreeMap<TaskId, String>,
+    /// The container's key for each `docker restart` that is under way.
+    restarts: Vec<String>,
     /// What the front has to be told.
     pub reports: Vec<NodeReport>,
     /// What the agent has to be told.
@@ -173,9 +175,25 @@ impl State {
         }
     }
 
+    pub(super) fn begin_restart(&mut self, key: &str) {
+        self.restarts.push(key.to_owned());
+    }
+
+    /// If the restart has failed, the next check of restarting containers ends the claim.
+    pub(super) fn end_restart(&mut self, key: &str) {
+        if let Some(index) = self.restarts.iter().position(|other| other == key) {
+            self.restarts.swap_remove(index);
+        }
+    }
+
     /// A container that has another one's key is ignored: those of a build have the labels of their image.
-    pub(super) fn observe(&mut self, Observed { container, exit_code }: Observed) {
-        let (key, state) = (key_of(&container).to_owned(), container.state);
+    pub(super) fn observe(&mut self, Observed { mut container, exit_code }: Observed) {
+        let key = key_of(&container).to_owned();
+        // Engines only show this state for restart policies.
+        if container.state == ContainerState::Exited && self.restarts.contains(&key) {
+            container.state = ContainerState::Restarting;
+        }
+        let state = container.state;
         if self.containers.get(&key).is_some_and(|known| known.id != container.id || *known == container) {
             return;
         }

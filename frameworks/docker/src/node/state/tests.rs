@@ -92,3 +92,21 @@ fn a_claim_ends_without_a_stop_while_the_engine_is_down() {
     assert!(state.kill(&task("a1"), KillPolicy { drain: None, grace: None }).is_none());
     assert_eq!(state.told(), ["a1 Running", "a1 Killed"]);
 }
+
+#[test]
+fn a_claim_outlasts_an_exit_while_a_restart_is_under_way() {
+    let mut state = State::default();
+    state.observe(seen("a", Running, None));
+    state.claim("a1");
+    state.begin_restart("a");
+    state.begin_restart("a");
+    for _ in 0..2 {
+        state.observe(seen("a", Exited, Some(137)));
+        assert_eq!(state.container("a").unwrap().state, Restarting);
+        state.end_restart("a");
+        state.observe(seen("a", Running, None));
+    }
+    assert_eq!(state.told(), ["a1 Running"]);
+    state.observe(seen("a", Exited, Some(0)));
+    assert_eq!(state.told(), ["a1 Finished"]);
+}
