@@ -84,6 +84,7 @@ impl Shell for DockerShell {
             Action::Acknowledge(status) => context.acknowledge(&status),
             Action::Suppress => context.suppress(),
             Action::Revive => context.revive(),
+            Action::SetDemands(demands) => context.set_demands(demands),
             Action::Reconcile(queries) => context.reconcile(queries),
             Action::StopContainer(agent, id) => self.tell_engine(agent, Method::POST, format!("/containers/{id}/stop")),
             Action::RemoveContainer(agent, id) => {

@@ -1,7 +1,9 @@
 //! What the front does.
 
 use crate::{Container, Network, RequestId, Volume};
-use proto_types::{AgentId, Labels, OfferId, TaskId, TaskStatus, reconcile::Query, scheduling::Acceptance, time::Wall};
+use proto_types::{
+    AgentId, Labels, OfferId, TaskId, TaskStatus, demand::Demand, reconcile::Query, scheduling::Acceptance, time::Wall,
+};
 use std::{sync::Arc, time::Duration};
 
 #[derive(Debug, Clone, PartialEq)]
@@ -13,6 +15,7 @@ pub enum Action {
     Acknowledge(Box<TaskStatus>),
     Suppress,
     Revive,
+    SetDemands(Vec<Demand>),
     /// Ask what became of these tasks, or of all tasks if the list is empty.
     Reconcile(Vec<Query>),
     /// Stop the container with this id at the agent's engine. The core repeats this until it sees the result.
@@ -101,6 +104,8 @@ impl durable_core::Action for Action {
             | Self::RemoveContainer(..)
             | Self::Record(_)
             | Self::Reply(..) => true,
+            // A demand must not be withdrawn before the launch that uses its room.
+            Self::SetDemands(_) => true,
             // A new leader reconciles every claim, so an update need not be stored.
             Self::Acknowledge(_) => false,
             Self::Decline(..) | Self::Suppress | Self::Revive | Self::Reconcile(_) => false,

@@ -7,6 +7,9 @@ use serde_json::Value;
 
 const MIB: u64 = 1 << 20;
 
+/// The least MiB of a claim. An agent limits the node executor to the memory of its tasks, and it needs this much.
+const MEM_MIN: u64 = 64;
+
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Amounts {
     pub millicpus: u64,
@@ -55,6 +58,19 @@ impl Amounts {
     pub fn resources(self) -> Resources {
         let scalars = self.scalars().into_iter().filter(|(_, amount)| *amount > Scalar::ZERO);
         scalars.map(|(name, amount)| Resource::scalar(name, amount)).collect()
+    }
+
+    pub(crate) fn with_min_mem(self) -> Self {
+        Self { mem: self.mem.max(MEM_MIN), ..self }
+    }
+
+    /// How much more this is than the other amounts.
+    pub(crate) const fn beyond(self, other: Self) -> Self {
+        Self {
+            millicpus: self.millicpus.saturating_sub(other.millicpus),
+            mem: self.mem.saturating_sub(other.mem),
+            gpus: self.gpus.saturating_sub(other.gpus),
+        }
     }
 
     pub(crate) fn scalars(self) -> [(ResourceName, Scalar); 3] {

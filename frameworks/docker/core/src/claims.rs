@@ -1,6 +1,6 @@
 //! Follows the tasks that claim resources for containers, and ends those that belong to none.
 //!
-//! A container's first claim has its key as id. Later ones add a dot and random digits.
+//! A claim that is launched at a container's creation has its key as id. Later ones add a dot and random digits.
 
 use crate::{Action, Claim, ClaimState, Container, Key, Pool, Refusal, containers::SETTLE, store::Object};
 use proto_types::{
@@ -33,7 +33,7 @@ impl Claims {
     }
 }
 
-fn key_of(task: &TaskId) -> Key {
+pub(crate) fn key_of(task: &TaskId) -> Key {
     Key(task.as_str().split('.').next().unwrap_or_default().to_owned())
 }
 
@@ -67,7 +67,8 @@ impl Pool {
                 }
             }
             (Some(ClaimState::Launched), TaskState::Starting | TaskState::Running) => {
-                self.containers.progress.entry(key.clone()).or_default().failures = (0, String::new());
+                let progress = self.containers.progress.entry(key.clone()).or_default();
+                (progress.failures, progress.replaces) = ((0, String::new()), None);
                 self.set_claim_state(&key, ClaimState::Held);
             }
             (Some(ClaimState::Launched | ClaimState::Held), TaskState::Killing) => {

@@ -9,7 +9,7 @@ pub const AGENT_ID: &str = "proffer.agent-id";
 pub const OWNER: &str = proto_types::task::OWNER_LABEL;
 /// The container's [`crate::Key`].
 pub const KEY: &str = "proffer.container";
-/// The id of the container's first claim, which equals its key. The ids of later claims begin with it.
+/// The container's key. The ids of its claims begin with it.
 pub const TASK: &str = "proffer.task";
 /// What the container claims and uses, with a signature. Images can have any labels, so only this one is trusted.
 pub const RECORD: &str = "proffer.record";

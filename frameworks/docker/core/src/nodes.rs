@@ -17,6 +17,9 @@ use std::{
 /// How long an executor gets to open its tunnel, before it is assumed not to run.
 const CONNECT_WITHIN: Duration = Duration::from_secs(5);
 
+/// The pause between two attempts to replace an executor of an earlier release.
+const UPGRADE_PAUSE: Duration = Duration::from_secs(60);
+
 /// How long a request waits for the first engine.
 const FIRST_ENGINE_WITHIN: Duration = Duration::from_secs(20);
 
@@ -32,6 +35,8 @@ pub(crate) struct Executors {
     absent: BTreeMap<AgentId, Absence>,
     /// The requests that wait for engines, and since when.
     requests: VecDeque<(RequestId, Monotonic)>,
+    /// When an executor was last launched beside one of an earlier release.
+    upgraded_at: BTreeMap<AgentId, Monotonic>,
 }
 
 #[derive(Debug, Default)]
@@ -200,6 +205,15 @@ impl Pool {
         (absence.has_revived, absence.task) = (false, Some((task, now)));
     }
 
+    pub(crate) fn may_upgrade_executor(&self, agent: &AgentId) -> bool {
+        self.view.nodes.contains_key(agent)
+            && self.executors.upgraded_at.get(agent).is_none_or(|at| self.now.monotonic >= *at + UPGRADE_PAUSE)
+    }
+
+    pub(crate) fn on_executor_upgraded(&mut self, agent: AgentId) {
+        self.executors.upgraded_at.insert(agent, self.now.monotonic);
+    }
+
     pub(crate) fn connect_engines(&mut self, request: RequestId) {
         self.executors.requests.push_back((request, self.now.monotonic));
         self.answer_engine_requests();
@@ -285,6 +299,7 @@ impl Pool {
         if !self.view.volumes.values().any(|volume| volume.agent.as_ref() == Some(agent)) {
             self.view.nodes.remove(agent);
             self.executors.absent.remove(agent);
+            self.executors.upgraded_at.remove(agent);
             self.offers.forget_agent(agent);
             self.unsaved.later(Object::Node(agent.clone()));
         }

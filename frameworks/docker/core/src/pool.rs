@@ -6,7 +6,7 @@ use crate::{
     commands::Postponed,
     containers::Containers,
     nodes::Executors,
-    placement::{Offers, Queue},
+    placement::{Demands, Offers, Queue},
     secret::{Ids, Secret},
     store::Unsaved,
 };
@@ -30,6 +30,7 @@ pub struct Pool {
     pub(crate) executors: Executors,
     pub(crate) queue: Queue,
     pub(crate) offers: Offers,
+    pub(crate) demands: Demands,
     pub(crate) postponed: Vec<Postponed>,
     pub(crate) unsaved: Unsaved,
     pub(crate) outbox: Outbox<Action>,
@@ -55,6 +56,7 @@ impl Machine for Pool {
 
     fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect<Action>>) {
         self.now = now;
+        let is_tick = matches!(input, Input::Tick);
         match input {
             Input::Command { request, command } => self.on_command(request, command),
             Input::Scheduler(event) => self.on_scheduler_event(event),
@@ -68,6 +70,9 @@ impl Machine for Pool {
         self.use_offers();
         self.review_containers();
         self.revive_or_suppress();
+        if is_tick {
+            self.declare_demands();
+        }
         self.view.waiting = self.queue.len();
         self.save();
         self.outbox.flush(effects);
@@ -93,6 +98,7 @@ impl Pool {
             executors: Executors::default(),
             queue: Queue::default(),
             offers: Offers::default(),
+            demands: Demands::default(),
             postponed: Vec::new(),
             unsaved: Unsaved::default(),
             outbox: Outbox::default(),
@@ -105,6 +111,7 @@ impl Pool {
         match event {
             SchedulerEvent::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
             SchedulerEvent::Disconnected { .. } => self.view.subscribed = false,
+            SchedulerEvent::OfferDetails(details) => self.offers.on_details(details),
             SchedulerEvent::Offers(offers) => offers.iter().for_each(|offer| self.on_offer(offer)),
             SchedulerEvent::Rescinded(offers) => self.on_rescinded(&offers),
             SchedulerEvent::Update(status) => self.on_update(status),
@@ -115,7 +122,6 @@ impl Pool {
             SchedulerEvent::Message { .. }
             | SchedulerEvent::AgentNotices(_)
             | SchedulerEvent::Refused { .. }
-            | SchedulerEvent::OfferDetails(_)
             | SchedulerEvent::Release(_)
             | SchedulerEvent::DemandsUnsupported => {}
         }

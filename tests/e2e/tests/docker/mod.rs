@@ -7,6 +7,7 @@ mod containers;
 mod faults;
 mod images;
 mod overlay;
+mod sharing;
 mod steps;
 mod system;
 mod testcontainers;

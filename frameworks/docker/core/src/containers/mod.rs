@@ -10,7 +10,7 @@ use crate::{
     placement::{Neighbours, Order, Ports},
     store::Object,
 };
-use proto_types::{AgentId, time::Monotonic};
+use proto_types::{AgentId, TaskId, time::Monotonic};
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::Arc,
@@ -41,6 +41,8 @@ pub(crate) struct Containers {
     pub(crate) to_review: BTreeSet<Key>,
     pub(crate) neighbours: Neighbours,
     pub(crate) ports: Ports,
+    /// The containers with a restart policy that run without a claim.
+    pub(crate) keeping_place: BTreeSet<Key>,
     timers: BTreeSet<(Monotonic, Key)>,
     by_agent: BTreeMap<AgentId, BTreeSet<Key>>,
     removed: BTreeSet<Key>,
@@ -62,6 +64,8 @@ pub(crate) struct Progress {
     pub(crate) hold_until: Monotonic,
     /// Its place in the queue, while it waits for room.
     pub(crate) queued: Option<Order>,
+    /// The claim of another container, whose room it gets for its first claim.
+    pub(crate) replaces: Option<TaskId>,
     /// The number of claims in a row that failed, and the last reason.
     pub(crate) failures: (u32, String),
     /// No claim is launched before this time.
@@ -76,8 +80,8 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) fn placed(now: Monotonic, created_for: Duration) -> Self {
-        Self { missing_at: Some(now + CREATE_WITHIN), hold_until: now + created_for, ..Self::default() }
+    pub(crate) fn placed(now: Monotonic, created_for: Duration, replaces: Option<TaskId>) -> Self {
+        Self { missing_at: Some(now + CREATE_WITHIN), hold_until: now + created_for, replaces, ..Self::default() }
     }
 }
 
@@ -98,7 +102,9 @@ impl Containers {
 }
 
 impl Pool {
-    pub(crate) fn insert(&mut self, container: Container, progress: Progress) -> Arc<Container> {
+    pub(crate) fn insert(&mut self, mut container: Container, progress: Progress) -> Arc<Container> {
+        // Records of earlier releases can have less.
+        container.amounts = container.amounts.with_min_mem();
         let (key, container) = (container.key.clone(), Arc::new(container));
         self.add_node(&container.agent).containers += 1;
         self.containers.by_agent.entry(container.agent.clone()).or_default().insert(key.clone());
@@ -183,6 +189,11 @@ impl Pool {
                 let node = self.add_node(&container.agent);
                 node.claims = if is_added { node.claims + 1 } else { node.claims - 1 };
             }
+        }
+        if new.as_ref().is_some_and(|new| new.has_restart_policy && new.state.runs() && new.claim.is_none()) {
+            self.containers.keeping_place.insert(key.clone());
+        } else {
+            self.containers.keeping_place.remove(key);
         }
         match new.filter(|new| new.is_active() && !new.ports.is_empty()) {
             Some(new) if !self.view.published.contains_key(key) => drop(self.view.published.insert(key.clone(), new)),

@@ -89,7 +89,7 @@ impl Pool {
         let (now, progress) = (self.now.monotonic, self.containers.progress.get_mut(&key)?);
         (progress.is_reported, progress.missing_at) = (true, None);
         if reported.state.runs() {
-            if !known.state.runs() {
+            if !known.state.runs() || known.state == ContainerState::Restarting {
                 (progress.starting_until, progress.hold_until) = (now, now);
             }
         } else if reported.state != ContainerState::Created {

@@ -66,7 +66,9 @@ impl Pool {
             self.change(key, |container| container.is_starting = false);
         }
         let needs_adoption = self.review_unclaimed(container, is_current, deadlines);
-        let wants_claim = container.claim.is_none() && (has_starts || needs_adoption);
+        let progress = self.progress(key);
+        let is_replacing = progress.replaces.is_some() && !deadlines.has_passed(progress.hold_until);
+        let wants_claim = container.claim.is_none() && (has_starts || needs_adoption || is_replacing);
         if wants_claim && deadlines.has_passed(self.progress(key).claim_from) {
             if !self.adopt_orphan(container) && self.progress(key).queued.is_none() {
                 self.progress(key).queued = Some(self.enqueue_claim(container));

@@ -1,13 +1,13 @@
 //! Chooses the agent for a new container.
 
-use super::{offers::covers, pins::Pins, queue::NewContainer};
+use super::{Order, pins::Pins, queue::NewContainer, room::Room};
 use crate::{Node, Placement, Pool, Port, conditions::Condition};
 use framework_core::{Packing, placement::Candidate};
-use proto_types::AgentId;
+use proto_types::{AgentId, ResourceName, Scalar};
 use std::{collections::BTreeSet, time::Duration};
 
 /// The offers of several agents can arrive one by one. A container waits this long for a better agent that had room.
-const BETTER_OFFER_WITHIN: Duration = Duration::from_millis(150);
+pub(super) const BETTER_OFFER_WITHIN: Duration = Duration::from_millis(150);
 
 pub(super) enum Choice {
     Agent(AgentId, Vec<Port>),
@@ -28,6 +28,7 @@ struct Drawbacks {
     has_port_rival: bool,
     unmet_wishes: usize,
     is_far: bool,
+    wastes_gpus: bool,
     lacks_image: bool,
 }
 
@@ -48,9 +49,9 @@ impl Pool {
             .collect()
     }
 
-    pub(super) fn choose(&mut self, new: &NewContainer, pins: &Pins) -> Choice {
+    pub(super) fn choose(&mut self, order: Order, new: &NewContainer, pins: &Pins) -> Choice {
         loop {
-            let Some((agent, ports)) = self.best_agent(new, pins) else { return Choice::NoRoom };
+            let Some((agent, ports)) = self.best_agent(order, new, pins) else { return Choice::NoRoom };
             if self.offers.held.contains_key(&agent) {
                 return Choice::Agent(agent, ports);
             }
@@ -58,22 +59,27 @@ impl Pool {
                 return Choice::Later;
             }
             // Others use it now. Nobody waits for it again until it is offered.
-            self.offers.forget_agent(&agent);
+            self.offers.last_seen.entry(agent).and_modify(|seen| seen.is_expected = false);
         }
     }
 
     /// The best agent by the held offers, or by the last offer for agents that have none.
-    fn best_agent(&self, new: &NewContainer, pins: &Pins) -> Option<(AgentId, Vec<Port>)> {
+    fn best_agent(&self, order: Order, new: &NewContainer, pins: &Pins) -> Option<(AgentId, Vec<Port>)> {
         let placement = &new.placement;
         let mut fitting = Vec::new();
         for Allowed { node, unmet_wishes } in self.allowed_agents(placement, pins) {
-            let held = self.offers.held.get(&node.id).map(|offered| &offered.left);
-            let Some(left) = held.or_else(|| Some(&self.offers.last_seen.get(&node.id)?.0)) else { continue };
-            let Some(ports) = self.fit(node, placement, left) else { continue };
+            let held = self.offers.held.get(&node.id).map(|offered| &offered.room);
+            let expected =
+                || self.offers.last_seen.get(&node.id).filter(|seen| seen.is_expected).map(|seen| &seen.room);
+            let room = held.or_else(expected).filter(|room| self.fits(room, order, placement.amounts));
+            let Some(Room { left, .. }) = room else { continue };
+            let Some(ports) = self.fit_ports(node, placement, left) else { continue };
             let drawbacks = Drawbacks {
                 has_port_rival: ports.iter().any(|port| self.port_rivals(&node.id, port).next().is_some()),
                 unmet_wishes,
                 is_far: placement.near.as_ref() != Some(&node.id),
+                wastes_gpus: placement.amounts.gpus == 0
+                    && node.info.resources.scalar(&ResourceName::Gpus) > Scalar::ZERO,
                 lacks_image: !placement.image_on.contains(&node.id),
             };
             let candidate = Candidate::new(&node.info, &left.left().quantities()).with_tasks(node.claims);
@@ -84,11 +90,8 @@ impl Pool {
         self.config.strategy.choose(best, new.seed).map(|(agent, ports)| (agent.clone(), ports))
     }
 
-    /// The container's ports on this agent, if everything fits.
-    fn fit(&self, node: &Node, placement: &Placement, left: &Packing) -> Option<Vec<Port>> {
-        if !covers(left.left(), placement.amounts) {
-            return None;
-        }
+    /// The container's ports on this agent, if they are free.
+    fn fit_ports(&self, node: &Node, placement: &Placement, left: &Packing) -> Option<Vec<Port>> {
         let ports = self.choose_ports(&node.id, &placement.ports, left.left()).ok()?;
         self.take_ports((&node.id, &node.info), &ports, &mut left.clone()).ok()?;
         Some(ports)

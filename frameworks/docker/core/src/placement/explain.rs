@@ -1,13 +1,9 @@
 //! Says with numbers why a container has found no room.
 
-use super::{offers::covers, ports::PortShortage, queue::NewContainer};
+use super::{offers::covers, ports::PortShortage, queue::NewContainer, room::Room};
 use crate::{Amounts, ClaimState, Container, Node, Pool, Refusal, amounts::describe};
 use framework_core::Packing;
-use proto_types::Scalar;
-use std::time::Duration;
-
-/// While something waits, every agent with free resources is offered once a second. Older offers say nothing.
-const OFFER_VALID_FOR: Duration = Duration::from_secs(3);
+use proto_types::{Scalar, wording::count};
 
 const NO_MASTER: &str = "the front is not connected to a master";
 
@@ -69,31 +65,48 @@ impl Pool {
         amounts: Amounts,
         take_ports: impl Fn(&Node, &mut Packing) -> Result<(), PortShortage>,
     ) -> String {
-        let recent = |node: &Node| {
-            let (left, at) = self.offers.last_seen.get(&node.id)?;
-            (self.now.monotonic.since(*at) <= OFFER_VALID_FOR).then(|| left.clone())
-        };
-        let mut free: Vec<(&Node, Packing)> =
-            nodes.iter().map(|node| (*node, recent(node).unwrap_or_default())).collect();
-        for (name, needed) in amounts.scalars() {
-            let most = free.iter().map(|(_, left)| left.left().scalar(&name)).max().unwrap_or(Scalar::ZERO);
-            if most < needed {
-                let needed = describe(&name, needed);
-                return match nodes {
-                    [node] => format!("it needs {needed}, and {} has {most} free", node.hostname),
-                    _ => format!("it needs {needed}, the most that one agent has free is {most}"),
-                };
-            }
+        let recent = nodes.iter().filter_map(|node| Some((*node, self.offers.recent(&node.id, self.now.monotonic)?)));
+        let offered: Vec<(&Node, &Room)> = recent.collect();
+        if offered.len() == nodes.len() {
+            return shortage_in_offers(&offered, amounts, take_ports);
         }
-        free.retain(|(_, left)| covers(left.left(), amounts));
-        match free.iter_mut().find_map(|(node, left)| Some((&node.hostname, take_ports(node, left).err()?))) {
-            Some((name, PortShortage::InUse(number))) => format!("another task on {name} has port {number}"),
-            Some((name, PortShortage::NoneFree)) => format!("{name} has too few free ports"),
-            None => {
-                let needed = amounts.scalars().into_iter().filter(|(_, amount)| *amount > Scalar::ZERO);
-                let needed: Vec<_> = needed.map(|(name, amount)| describe(&name, amount)).collect();
-                format!("it needs {}, and no agent has offered all of that together", needed.join(" and "))
-            }
+        // These may be full, but also drained, reserved, or beyond the role's limit.
+        let missing = match (nodes, offered.len()) {
+            ([node], _) => node.hostname.clone(),
+            (_, 0) => "any possible agent".to_owned(),
+            (_, known) => count((nodes.len() - known) as u64, "other agent"),
+        };
+        let known = if offered.is_empty() { needs(amounts) } else { shortage_in_offers(&offered, amounts, take_ports) };
+        let framework = self.view.framework.as_ref().map_or("", |id| id.as_str());
+        format!("{known}; the master has not offered {missing} (see `proffer why {framework}`)")
+    }
+}
+
+fn shortage_in_offers(
+    offered: &[(&Node, &Room)],
+    amounts: Amounts,
+    take_ports: impl Fn(&Node, &mut Packing) -> Result<(), PortShortage>,
+) -> String {
+    for (name, needed) in amounts.scalars() {
+        let most = offered.iter().map(|(_, room)| room.left.left().scalar(&name)).max().unwrap_or(Scalar::ZERO);
+        if most < needed {
+            let needed = describe(&name, needed);
+            return match offered {
+                [(node, _)] => format!("it needs {needed}, and {} has {most} free", node.hostname),
+                _ => format!("it needs {needed}, the most that one agent has free is {most}"),
+            };
         }
     }
+    let obstacle = |(node, room): &(&Node, &Room)| match (&node.hostname, take_ports(node, &mut room.left.clone())) {
+        (name, Err(PortShortage::InUse(number))) => Some(format!("another task on {name} has port {number}")),
+        (name, Err(PortShortage::NoneFree)) => Some(format!("{name} has too few free ports")),
+        (name, Ok(())) => (!room.kept.is_empty()).then(|| format!("the room on {name} is kept for another container")),
+    };
+    (offered.iter().filter(|(_, room)| covers(room.left.left(), amounts)).find_map(obstacle))
+        .unwrap_or_else(|| format!("{}, and no agent has offered all of that together", needs(amounts)))
+}
+
+fn needs(amounts: Amounts) -> String {
+    let needed = amounts.scalars().into_iter().filter(|(_, amount)| *amount > Scalar::ZERO);
+    format!("it needs {}", needed.map(|(name, amount)| describe(&name, amount)).collect::<Vec<_>>().join(" and "))
 }

@@ -1,4 +1,4 @@
-//! Puts the tasks for waiting containers and missing executors on the held offers.
+//! Puts the claims of waiting containers on the held offers.
 
 use super::{
     Order,
@@ -7,7 +7,7 @@ use super::{
     queue::{NewContainer, Waiter},
 };
 use crate::{
-    Amounts, Answer, Claim, ClaimState, Container, ContainerState, Key, Placed, Pool, Port,
+    Answer, Claim, ClaimState, Container, ContainerState, Key, Placed, Pool, Port,
     containers::{Progress, SETTLE, signed_labels},
     store::Object,
 };
@@ -17,15 +17,10 @@ use std::{sync::Arc, time::Duration};
 /// What `docker stop` gives a container by default.
 const GRACE: Duration = Duration::from_secs(10);
 
-/// What a node executor gets besides its claims, because its agent limits its memory to their sum. It takes no cpus, so
-/// that a task can still get all cpus of the agent.
-pub(super) const EXECUTOR: Amounts = Amounts { millicpus: 0, mem: 64, gpus: 0 };
+/// The longest time for which the master keeps the room of an ended claim.
+const KEEP_PLACE: Duration = Duration::from_secs(300);
 
-/// Every task needs some resource. The task that starts an executor takes the first of these that is offered.
-const EXECUTOR_TASK: [Amounts; 2] =
-    [Amounts { millicpus: 100, mem: 0, gpus: 0 }, Amounts { millicpus: 0, mem: 1, gpus: 0 }];
-
-fn task(id: String, name: &str, resources: Resources) -> TaskInfo {
+pub(super) fn task(id: String, name: &str, resources: Resources) -> TaskInfo {
     TaskInfo {
         id: TaskId::new(id).expect("keys and random digits are valid in ids"),
         name: name.to_owned(),
@@ -43,28 +38,14 @@ fn task(id: String, name: &str, resources: Resources) -> TaskInfo {
 }
 
 impl Pool {
-    pub(super) fn start_executors(&mut self) {
-        let absent = self.offers.held.iter().filter(|(agent, offered)| self.needs_executor(agent, &offered.info));
-        for agent in absent.map(|(agent, _)| agent.clone()).collect::<Vec<_>>() {
-            let Some(offered) = self.offers.held.get_mut(&agent) else { continue };
-            let mut left = offered.left.clone();
-            let resources = (left.take(&EXECUTOR.resources()))
-                .and_then(|_| EXECUTOR_TASK.iter().find_map(|amounts| left.take(&amounts.resources())));
-            let Some(resources) = resources else { continue };
-            offered.left = left;
-            let task = task(format!("node-{}", self.ids.digits(16)), "docker-node", resources);
-            let (id, info) = (task.id.clone(), Arc::clone(&offered.info));
-            offered.tasks.push(Arc::new(task));
-            self.on_executor_launched(&agent, &info, id);
-        }
-    }
-
     /// Serves the queue in its order. Says whether a container waits for the offer of a better agent.
     pub(super) fn place_waiters(&mut self) -> bool {
         let mut heads = self.queue.heads();
+        let kept = self.offers.held.values().flat_map(|offered| &offered.room.kept);
+        heads.extend(kept.filter_map(|kept| self.waiter_for(&kept.purpose)));
         while let Some(order) = heads.pop_first() {
             let Some((group, waiter)) = self.queue.get(order) else { continue };
-            if !self.offers.have_room(group.0.as_ref(), group.1) {
+            if !self.is_offered(group.0.as_ref(), order, group.1) {
                 continue;
             }
             heads.extend(self.queue.after(&group, order));
@@ -84,10 +65,12 @@ impl Pool {
         // Containers that were placed meanwhile may have pinned its networks and volumes.
         let answer = match self.pins(&new.placement) {
             Err(refusal) => Err(refusal),
-            Ok(pins) => match self.choose(new, &pins) {
+            Ok(pins) => match self.choose(order, new, &pins) {
                 Choice::Later => return true,
                 Choice::NoRoom => return false,
-                Choice::Agent(agent, ports) => Ok(Answer::Placed(Box::new(self.place(new, pins, &agent, ports)))),
+                Choice::Agent(agent, ports) => {
+                    Ok(Answer::Placed(Box::new(self.place(new, pins, (&agent, ports), None))))
+                }
             },
         };
         self.queue.remove(order);
@@ -95,7 +78,14 @@ impl Pool {
         false
     }
 
-    fn place(&mut self, new: &NewContainer, pins: Pins, agent: &AgentId, ports: Vec<Port>) -> Placed {
+    /// Records the container. It gets its claim now, unless it waits for the room of the task `replaces`.
+    pub(super) fn place(
+        &mut self,
+        new: &NewContainer,
+        pins: Pins,
+        (agent, ports): (&AgentId, Vec<Port>),
+        replaces: Option<TaskId>,
+    ) -> Placed {
         let (placement, now) = (&new.placement, self.now.monotonic);
         let picked = placement.ports.iter().zip(&ports).rfind(|(request, _)| request.host_ports.is_none());
         if let Some((_, port)) = picked {
@@ -124,8 +114,10 @@ impl Pool {
             claim: None,
             is_starting: false,
         };
-        container.claim = self.launch_claim(&container, container.key.0.clone());
-        let container = self.insert(container, Progress::placed(now, self.config.created_for));
+        if replaces.is_none() {
+            container.claim = self.launch_claim(&container, container.key.0.clone());
+        }
+        let container = self.insert(container, Progress::placed(now, self.config.created_for, replaces));
         self.unsaved.now(Object::Container(container.key.clone()));
         Placed { labels: signed_labels(self, &container), container, networks, volumes, beside: pins.beside }
     }
@@ -133,19 +125,23 @@ impl Pool {
     fn claim_again(&mut self, order: Order, key: &Key) {
         let Ok(container) = self.container(key) else { return };
         let id = format!("{key}.{}", self.ids.digits(8));
-        let Some(claim) = self.launch_claim(&container, id) else { return };
+        let Some(mut claim) = self.launch_claim(&container, id) else { return };
         self.queue.remove(order);
         let progress = self.containers.progress.entry(key.clone()).or_default();
-        (progress.queued, progress.hold_until) = (None, self.now.monotonic + SETTLE);
-        // A container that holds one of its ports now does not run, so there is nothing to wait for.
-        self.change(key, |container| container.claim = Some(Claim { lacks_ports: false, ..claim }));
+        progress.queued = None;
+        if container.is_active() {
+            progress.hold_until = self.now.monotonic + SETTLE;
+            // A container that holds one of its ports now does not run, so there is nothing to wait for.
+            claim.lacks_ports = false;
+        }
+        self.change(key, |container| container.claim = Some(claim));
         self.unsaved.now(Object::Container(key.clone()));
     }
 
     /// Adds a claim to the held offer of the container's agent, if it fits.
     fn launch_claim(&mut self, container: &Container, id: String) -> Option<Claim> {
         let offered = self.offers.held.get(&container.agent)?;
-        let mut left = offered.left.clone();
+        let mut left = offered.room.left.clone();
         let mut resources = left.take(&container.amounts.resources())?;
         let (ports, lacks_ports) = match self.take_ports((&container.agent, &offered.info), &container.ports, &mut left)
         {
@@ -159,10 +155,12 @@ impl Pool {
         // The master reads the owner as the name of a user, not as a principal.
         let owner = container.owner.strip_prefix("user:").unwrap_or(&container.owner);
         task.options.owner = Some(owner.to_owned());
+        // Other containers are like jobs, whose room should be free as soon as they end.
+        task.options.keep_place = (container.has_restart_policy || lacks_ports).then_some(KEEP_PLACE);
         task.data = container.key.0.clone().into_bytes();
         let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports };
         let offered = self.offers.held.get_mut(&container.agent)?;
-        offered.left = left;
+        offered.room.left = left;
         offered.tasks.push(Arc::new(task));
         self.view.refused = None;
         Some(claim)

@@ -3,11 +3,11 @@
 //! Offers are not kept between containers. A pool in use declines them for a long time instead of suppressing them, so
 //! it still sees new agents.
 
-use super::launch::EXECUTOR;
+use super::room::Room;
 use crate::{Action, Amounts, Pool};
-use framework_core::Packing;
 use proto_types::{
     AgentId, AgentInfo, Filters, Offer, OfferId, Resources, TaskInfo,
+    demand::OfferDetails,
     scheduling::Acceptance,
     task::{ExecutorInfo, Launch},
     time::Monotonic,
@@ -19,11 +19,15 @@ const REFUSE_FOR: Duration = Duration::from_secs(3600);
 /// How often declined offers are asked for again while something waits. Images and neighbours change meanwhile.
 const REVIVE_EVERY: Duration = Duration::from_secs(1);
 
+/// While something waits, every agent with free resources is offered once a second. Older offers say nothing.
+const OFFER_VALID_FOR: Duration = Duration::from_secs(3);
+
 #[derive(Debug, Default)]
 pub(crate) struct Offers {
     pub(super) held: BTreeMap<AgentId, Offered>,
-    /// What was left of each agent's last offer, and when that came.
-    pub(super) last_seen: BTreeMap<AgentId, (Packing, Monotonic)>,
+    pub(super) last_seen: BTreeMap<AgentId, Seen>,
+    /// The details of the offers that arrive next.
+    details: BTreeMap<OfferId, OfferDetails>,
     /// Whether the held offers must be compared with the queue.
     needs_round: bool,
     /// Whether declined offers could be of use now.
@@ -39,11 +43,25 @@ pub(crate) struct Offers {
 pub(super) struct Offered {
     ids: Vec<OfferId>,
     pub(super) info: Arc<AgentInfo>,
-    pub(super) left: Packing,
+    pub(super) room: Room,
+    pub(super) has_only_old_executor: bool,
     pub(super) tasks: Vec<Arc<TaskInfo>>,
 }
 
+/// What was left of an agent's last offer.
+#[derive(Debug)]
+pub(super) struct Seen {
+    pub(super) room: Room,
+    at: Monotonic,
+    /// Whether a container may wait for the agent's next offer.
+    pub(super) is_expected: bool,
+}
+
 impl Offers {
+    pub(crate) fn on_details(&mut self, details: Vec<OfferDetails>) {
+        self.details = details.into_iter().map(|details| (details.offer.clone(), details)).collect();
+    }
+
     pub(crate) const fn ask_again(&mut self) {
         (self.needs_round, self.needs_revive) = (true, true);
     }
@@ -64,12 +82,8 @@ impl Offers {
         self.last_seen.remove(agent);
     }
 
-    /// Whether a held offer has these amounts, of the given agent or of any.
-    pub(super) fn have_room(&self, agent: Option<&AgentId>, amounts: Amounts) -> bool {
-        match agent {
-            Some(agent) => self.held.get(agent).is_some_and(|offered| covers(offered.left.left(), amounts)),
-            None => self.held.values().any(|offered| covers(offered.left.left(), amounts)),
-        }
+    pub(super) fn recent(&self, agent: &AgentId, now: Monotonic) -> Option<&Room> {
+        self.last_seen.get(agent).filter(|seen| now.since(seen.at) <= OFFER_VALID_FOR).map(|seen| &seen.room)
     }
 }
 
@@ -87,16 +101,23 @@ impl Pool {
         let offered = self.offers.held.entry(offer.agent.clone()).or_insert_with(|| Offered {
             ids: Vec::new(),
             info: Arc::clone(&offer.agent_info),
-            left: Packing::default(),
+            room: Room::default(),
+            has_only_old_executor: false,
             tasks: Vec::new(),
         });
         offered.ids.push(offer.id.clone());
-        offered.left.add(offer);
+        offered.room.left.add(offer);
+        if let Some(OfferDetails { executors, kept, .. }) = self.offers.details.remove(&offer.id) {
+            offered.has_only_old_executor = !executors.is_empty() && !executors.contains(&self.config.executor_id);
+            offered.room.kept.extend(kept);
+        }
         self.offers.needs_round = true;
     }
 
     /// The other offers of the same agents go back too, because their resources were added up.
     pub(crate) fn on_rescinded(&mut self, rescinded: &[OfferId]) {
+        // The master sets a filter when it takes back an offer that others wait for.
+        self.offers.has_filters = true;
         let affected =
             self.offers.held.extract_if(.., |_, offered| offered.ids.iter().any(|id| rescinded.contains(id)));
         let others: Vec<_> =
@@ -112,10 +133,12 @@ impl Pool {
         }
         self.start_executors();
         let awaits_offer = self.place_waiters();
+        self.upgrade_executors();
         let mut declined = Vec::new();
         for (agent, offered) in std::mem::take(&mut self.offers.held) {
             if self.view.nodes.contains_key(&agent) {
-                self.offers.last_seen.insert(agent.clone(), (offered.left.clone(), self.now.monotonic));
+                let seen = Seen { room: offered.room.clone(), at: self.now.monotonic, is_expected: true };
+                self.offers.last_seen.insert(agent.clone(), seen);
             }
             if !offered.tasks.is_empty() {
                 self.accept(offered, if awaits_offer { Duration::ZERO } else { REFUSE_FOR });
@@ -136,7 +159,8 @@ impl Pool {
             id: self.config.executor_id.clone(),
             name: "Docker node".to_owned(),
             command: self.config.executor_command.clone(),
-            resources: EXECUTOR.resources(),
+            // It runs on every agent. If it held anything, no task could get a whole agent.
+            resources: Resources::default(),
             data: Vec::new(),
         };
         let launches = vec![Launch { executor: Some(executor), tasks: offered.tasks, group: false }];

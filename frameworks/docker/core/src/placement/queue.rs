@@ -19,6 +19,9 @@ const COMMAND_BYTES_MAX: usize = 256;
 
 const PORTS_MAX: usize = 2048;
 
+/// The most replacements that one tick tries to place.
+const REPLACEMENTS_MAX: usize = 64;
+
 /// Even a request that should not wait needs time for an offer and a launch.
 const WAIT_MIN: Duration = Duration::from_secs(2);
 
@@ -46,6 +49,8 @@ pub(super) struct NewContainer {
     pub(super) since: Monotonic,
     /// For the strategy `random`.
     pub(super) seed: u64,
+    /// The container that Compose removes for this one.
+    pub(super) replaces: Option<Key>,
     deadline: Monotonic,
 }
 
@@ -54,6 +59,7 @@ pub(crate) struct Queue {
     waiters: BTreeMap<Order, (Group, Waiter)>,
     groups: BTreeMap<Group, BTreeSet<Order>>,
     names: BTreeSet<String>,
+    replacements: BTreeMap<Order, Arc<NewContainer>>,
     arrivals: u64,
 }
 
@@ -84,6 +90,9 @@ impl Queue {
             Waiter::Existing(_) => Order::Existing(self.arrivals),
             Waiter::New(new) => {
                 self.names.insert(new.name.clone());
+                if new.replaces.is_some() {
+                    self.replacements.insert(Order::New(self.arrivals), Arc::clone(new));
+                }
                 Order::New(self.arrivals)
             }
         };
@@ -96,6 +105,7 @@ impl Queue {
         let Some((group, waiter)) = self.waiters.remove(&order) else { return };
         if let Waiter::New(new) = waiter {
             self.names.remove(&new.name);
+            self.replacements.remove(&order);
         }
         if self.groups.get_mut(&group).is_some_and(|orders| orders.remove(&order) && orders.is_empty()) {
             self.groups.remove(&group);
@@ -104,6 +114,19 @@ impl Queue {
 
     pub(super) fn get(&self, order: Order) -> Option<(Group, Waiter)> {
         self.waiters.get(&order).cloned()
+    }
+
+    pub(super) fn contains(&self, order: Order) -> bool {
+        self.waiters.contains_key(&order)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = (Order, &Waiter)> {
+        self.waiters.iter().map(|(order, (_, waiter))| (*order, waiter))
+    }
+
+    /// The first of the new containers that replace others.
+    pub(super) fn replacements(&self) -> Vec<(Order, Arc<NewContainer>)> {
+        self.replacements.iter().take(REPLACEMENTS_MAX).map(|(order, new)| (*order, Arc::clone(new))).collect()
     }
 
     /// The first of each group.
@@ -124,6 +147,7 @@ impl Pool {
     pub(crate) fn enqueue_placement(&mut self, request: RequestId, mut placement: Placement) -> Result<(), Refusal> {
         placement.command.truncate(placement.command.floor_char_boundary(COMMAND_BYTES_MAX));
         check_size(&placement)?;
+        placement.amounts = placement.amounts.with_min_mem();
         let name = match placement.name.as_deref().filter(|name| !name.is_empty()) {
             Some(name) => names::container_name(name)?.to_owned(),
             None => self.free_name(),
@@ -135,7 +159,9 @@ impl Pool {
         }
         let group = (pins.agent.map(|(agent, _)| agent), placement.amounts);
         let (since, deadline, seed) = (self.now.monotonic, self.wait_deadline(), self.ids.number());
-        self.queue.add(group, Waiter::New(Arc::new(NewContainer { request, name, placement, since, seed, deadline })));
+        let replaces = self.find_replaced(&name, &placement);
+        let new = NewContainer { request, name, placement, since, seed, replaces, deadline };
+        self.queue.add(group, Waiter::New(Arc::new(new)));
         self.offers.ask_again();
         Ok(())
     }
@@ -154,8 +180,9 @@ impl Pool {
         self.queue.add((Some(container.agent.clone()), container.amounts), Waiter::Existing(container.key.clone()))
     }
 
-    /// Refuses the new containers that have waited too long.
+    /// Places replacements, and refuses the new containers that have waited too long.
     pub(crate) fn check_queue(&mut self) {
+        self.place_replacements();
         while let Some((order, new)) = self.queue.first_new().filter(|(_, new)| new.deadline <= self.now.monotonic) {
             let new = Arc::clone(new);
             let refusal = match self.why_unplaced(&new) {

@@ -8,5 +8,6 @@ mod nodes;
 mod placement;
 mod ports;
 mod scale;
+mod sharing;
 mod store;
 mod world;

@@ -22,8 +22,7 @@ fn executors_start_with_the_first_request_and_on_new_agents() {
     world.agents.push(Agent::new(3, AGENT, WITH_ENGINE));
     world.settle();
     assert_eq!((executors(&world), world.view().engines().count()), (vec![true, false, true], 2));
-    // The agent limits an executor's memory, so it needs some of its own.
-    assert_eq!(world.agents[0].info.resources.minus(&world.agents[0].free).to_string(), "mem:64");
+    assert_eq!(world.agents[0].free, world.agents[0].info.resources, "a job can still get the whole agent");
 
     // An engine that has started after its agent is found when the others are full.
     let agents = ["a", "b", "c"].map(|name| world.run(container(name, 4000)).agent.to_string());

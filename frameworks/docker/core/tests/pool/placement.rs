@@ -47,7 +47,7 @@ fn strategies_hold_without_a_pause_although_offers_arrive_one_by_one() {
 fn an_agent_that_is_not_offered_delays_one_container() {
     let mut world = World::new();
     world.run(container("first", 100));
-    world.occupy(1, "cpus:4;mem:4032;ports:[31000-31009]");
+    world.occupy(1, "cpus:4;mem:4096;ports:[31000-31009]");
     assert_eq!(agents_of(&mut world, [container("second", 100)]), "A1");
     let begun = world.now;
     assert_eq!(agents_of(&mut world, small(2)), "A1A1");
@@ -145,7 +145,7 @@ fn networks_volumes_and_neighbours_pin() {
     let connect = Command::ConnectNetwork { id: network, key: db.key.clone() };
     assert_eq!(refusal(world.ask(connect)), "409 network shop is on node1, container db is on node2");
     let large = Placement { amounts: Amounts { mem: 4000, ..db.amounts }, ..with_volume("large", "data") };
-    let wanted = "503 no room for container large: volume data is on node2; it needs 4000 MiB of memory, and node2 has 3840 free";
+    let wanted = "503 no room for container large: volume data is on node2; it needs 4000 MiB of memory, and node2 has 3904 free";
     assert_eq!(refusal(world.create(large)), wanted);
 
     world.ask(volume("nfs", true)).unwrap();

@@ -8,6 +8,7 @@ use docker_front_core::{
 use durable_core::{Effect, Machine};
 use proto_types::{
     ExecutorId, FrameworkId, Now, Offer, OfferId, Rejection, RejectionKind, Resources, Role, SchedulerEvent, TaskState,
+    demand::{Demand, KeptRoom, OfferDetails},
     reconcile::Query,
     scheduling::Acceptance,
     time::{Monotonic, Wall},
@@ -37,6 +38,10 @@ pub(crate) struct World {
     pub(crate) offers: BTreeMap<usize, (OfferId, Resources)>,
     filters: BTreeMap<usize, Resources>,
     pub(crate) is_suppressed: bool,
+    pub(crate) demands: Option<Vec<Demand>>,
+    /// What offers say about kept room and executors.
+    pub(crate) kept: Vec<KeptRoom>,
+    pub(crate) executors: Vec<ExecutorId>,
     pub(crate) commits: usize,
     pub(crate) writes: usize,
     pub(crate) actions: usize,
@@ -86,6 +91,9 @@ impl World {
             offers: BTreeMap::new(),
             filters: BTreeMap::new(),
             is_suppressed: true,
+            demands: None,
+            kept: Vec::new(),
+            executors: Vec::new(),
             commits: 0,
             writes: 0,
             actions: 0,
@@ -155,6 +163,7 @@ impl World {
             Action::Kill(task) => {
                 self.agents.iter_mut().filter(|agent| agent.is_connected).for_each(|agent| agent.kill(&task))
             }
+            Action::SetDemands(demands) => self.demands = Some(demands),
             Action::Suppress => self.is_suppressed = true,
             Action::Revive => (self.is_suppressed, self.filters) = (false, BTreeMap::new()),
             Action::Reconcile(queries) => self.reconcile(&queries),
@@ -209,6 +218,9 @@ impl World {
         self.numbers += 1;
         let id = OfferId::new(self.numbers.to_string()).unwrap();
         self.offers.insert(index, (id.clone(), agent.free.clone()));
+        let mut details = OfferDetails::new(id.clone());
+        (details.kept, details.executors) = (self.kept.clone(), self.executors.clone());
+        self.events.extend((!details.is_empty()).then(|| SchedulerEvent::OfferDetails(vec![details])));
         self.events.push_back(SchedulerEvent::Offers(vec![Offer {
             id,
             framework: FrameworkId::new("F1").unwrap(),
