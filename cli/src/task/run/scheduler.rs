@@ -7,7 +7,7 @@ use super::{
 use crate::{inspect::why, task::logs::reader::Sink};
 use anyhow::Result;
 use proffer_framework::{
-    Context, Explanation, FrameworkId, Handle, KillPolicy, Offer, Reason, Rejection, RejectionKind, Resources,
+    Context, Demand, Explanation, FrameworkId, Handle, KillPolicy, Offer, Reason, Rejection, RejectionKind, Resources,
     Scheduler, Subject, TaskId, TaskInfo, TaskState, TaskStatus, operator::Operator,
 };
 use std::{
@@ -175,6 +175,7 @@ impl RunScheduler {
     /// Kills what runs and starts nothing more.
     fn kill_all(&mut self, context: &mut Context<'_>) {
         self.waiting.clear();
+        self.state_demand(context);
         let running: Vec<TaskId> = self.running().cloned().collect();
         if !running.is_empty() {
             context.kill_all(running, KillPolicy::default());
@@ -212,6 +213,10 @@ impl RunScheduler {
             // Before the first subscription there is nothing to remove, and no master that could confirm it.
             if self.framework.is_some() { context.teardown() } else { context.stop() }
         }
+    }
+
+    fn state_demand(&self, context: &mut Context<'_>) {
+        context.set_demands(self.waiting.front().map(|task| Demand::new("run", &task.resources, self.waiting.len())));
     }
 
     fn ask_why(&mut self) {
@@ -294,6 +299,10 @@ impl Scheduler for RunScheduler {
         let code = if rejection.kind == RejectionKind::Invalid { i32::from(proffer_client::exit::USAGE) } else { 1 };
         self.end(&task, code);
         self.end_if_done(context);
+    }
+
+    fn after_events(&mut self, context: &mut Context<'_>) {
+        self.state_demand(context);
     }
 
     fn disconnected(&mut self, _context: &mut Context<'_>, message: &str) {

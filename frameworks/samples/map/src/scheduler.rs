@@ -7,8 +7,8 @@ use crate::{
     outputs::{FetchError, Message, Outputs, Waker},
 };
 use proffer_framework::{
-    Context, ErrorChain, FrameworkId, MasterAddress, Offer, Packing, Rejection, RejectionKind, Resources, Scheduler,
-    Subject, TaskId, TaskInfo, TaskOutput, TaskState, TaskStatus,
+    Context, Demand, ErrorChain, FrameworkId, MasterAddress, Offer, Packing, Reason, Rejection, RejectionKind,
+    Resources, Scheduler, Subject, TaskId, TaskInfo, TaskOutput, TaskState, TaskStatus,
 };
 use std::{
     collections::{BTreeMap, HashMap},
@@ -173,6 +173,10 @@ impl<'a> MapScheduler<'a> {
         self.suppressed = self.queue.is_empty();
     }
 
+    fn state_demand(&self, context: &mut Context<'_>) {
+        context.set_demands([Demand::new("map", &self.needs, self.queue.len())]);
+    }
+
     /// Retries an attempt that the cluster lost.
     fn lost(&mut self, mut attempt: Attempt, message: &str) {
         attempt.losses += 1;
@@ -273,6 +277,10 @@ impl Scheduler for MapScheduler<'_> {
         }
     }
 
+    fn after_events(&mut self, context: &mut Context<'_>) {
+        self.state_demand(context);
+    }
+
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
         // Free resources come first. Only inputs that find no room become successors.
         let launches: Vec<_> = offers.iter().map(|offer| self.fill(offer)).collect();
@@ -305,6 +313,9 @@ impl Scheduler for MapScheduler<'_> {
         self.leave_chain(&status.task, &attempt, !is_unstarted);
         match status.state {
             _ if is_unstarted => self.queue.push(Attempt { unstarted: attempt.unstarted + 1, ..attempt }),
+            TaskState::Killed if status.reason == Some(Reason::ContainerPreempted) => {
+                self.lost(attempt, &describe(&status))
+            }
             TaskState::Finished | TaskState::Failed | TaskState::Killed => {
                 self.collect_output(Ended { attempt, status });
             }
@@ -355,6 +366,7 @@ impl Scheduler for MapScheduler<'_> {
                 Message::Stalled(explanation) => self.observer.stalled(&explanation),
             }
         }
+        self.state_demand(context);
         self.settle(context);
     }
 }

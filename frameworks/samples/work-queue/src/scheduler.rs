@@ -4,13 +4,17 @@
 use crate::queue::{DONE, FAILED, Queue, RUNNING, WAITING};
 use anyhow::Result;
 use proffer_framework::{
-    Context, FrameworkId, Offer, Packing, Query, Rejection, RejectionKind, Resources, Scheduler, TaskId, TaskInfo,
-    TaskState, TaskStatus, task,
+    Context, Demand, FrameworkId, Offer, Packing, Query, Rejection, RejectionKind, Resources, Scheduler, TaskId,
+    TaskInfo, TaskState, TaskStatus, task,
 };
 use std::{ffi::OsStr, fs, time::Duration};
 
 /// How often the scheduler looks for new jobs.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+fn job_size() -> Resources {
+    "cpus:1;mem:128".parse().expect("the text is valid")
+}
 
 pub(crate) struct WorkQueue {
     queue: Queue,
@@ -57,7 +61,10 @@ impl WorkQueue {
         }
     }
 
-    fn want_offers(&mut self, context: &mut Context<'_>, wanted: bool) {
+    fn want_offers(&mut self, context: &mut Context<'_>, backlog: usize) {
+        // On a full cluster, the master keeps room for these jobs.
+        context.set_demands([Demand::new("backlog", &job_size(), backlog)]);
+        let wanted = backlog > 0;
         match (std::mem::replace(&mut self.wants_offers, wanted), wanted) {
             (false, true) => context.revive(),
             (true, false) => context.suppress(),
@@ -78,17 +85,17 @@ impl Scheduler for WorkQueue {
     }
 
     fn timer(&mut self, context: &mut Context<'_>, _token: u64) {
-        let has_backlog = !self.queue.list(WAITING).is_empty();
-        if self.until_empty && !has_backlog && self.queue.list(RUNNING).is_empty() {
+        let backlog = self.queue.list(WAITING).len();
+        if self.until_empty && backlog == 0 && self.queue.list(RUNNING).is_empty() {
             return context.teardown();
         }
-        self.want_offers(context, has_backlog);
+        self.want_offers(context, backlog);
         context.after(POLL_INTERVAL, 0);
     }
 
     fn offers(&mut self, context: &mut Context<'_>, offers: Vec<Offer>) {
-        let needed: Resources = "cpus:1;mem:128".parse().expect("the text is valid");
-        let mut backlog = self.queue.list(WAITING).into_iter().peekable();
+        let needed = job_size();
+        let mut backlog = self.queue.list(WAITING).into_iter();
         for offer in &offers {
             let mut packing = Packing::new(offer);
             let mut tasks = Vec::new();
@@ -107,7 +114,7 @@ impl Scheduler for WorkQueue {
                 context.launch(offer, tasks);
             }
         }
-        self.want_offers(context, backlog.peek().is_some());
+        self.want_offers(context, backlog.len());
     }
 
     fn update(&mut self, _context: &mut Context<'_>, status: TaskStatus) {
