@@ -23,6 +23,7 @@ const NOW: Now = Now { monotonic: Monotonic(Duration::from_secs(1)), wall: Wall(
 /// Agents and schedulers are known by their index, which is also the number of their link or connection.
 pub(super) struct Cluster {
     master: Master,
+    now: Now,
     principal: Principal,
     effects: Vec<Effect>,
     pub(super) agents: Vec<AgentId>,
@@ -42,6 +43,7 @@ pub(super) struct Seen {
     pub(super) roles_updated: usize,
     pub(super) drained: usize,
     pub(super) forgotten: usize,
+    pub(super) explanation: String,
     /// Unacknowledged updates of the task that changed last.
     pub(super) unacknowledged: usize,
 }
@@ -63,6 +65,7 @@ impl Cluster {
     fn around(master: Master) -> Self {
         Self {
             master,
+            now: NOW,
             principal: Principal::anonymous(),
             effects: Vec::new(),
             agents: Vec::new(),
@@ -74,7 +77,7 @@ impl Cluster {
     }
 
     pub(super) fn give(&mut self, input: Input) {
-        self.master.handle(NOW, input, &mut self.effects);
+        self.master.handle(self.now, input, &mut self.effects);
         let seen = &mut self.seen;
         for effect in &self.effects {
             match &effect.body {
@@ -96,6 +99,7 @@ impl Cluster {
                 Body::Reply(_, Ok(Reply::Verdicts(verdicts))) => {
                     seen.launched += verdicts.iter().filter(|verdict| verdict.result.is_ok()).count()
                 }
+                Body::Reply(_, Ok(Reply::Explanation(why))) => seen.explanation.clone_from(&why.summary),
                 Body::Append(_, change) => match change.fact {
                     Fact::RoleUpdated { .. } => seen.roles_updated += 1,
                     Fact::AgentDrained { .. } => seen.drained += 1,
@@ -107,6 +111,11 @@ impl Cluster {
             }
         }
         self.effects.clear();
+    }
+
+    pub(super) fn tick(&mut self) {
+        self.now.monotonic = self.now.monotonic + master_core::config::TICK;
+        self.give(Input::Tick);
     }
 
     pub(super) fn allocate(&mut self) {

@@ -1,6 +1,7 @@
 //! Operations of the master's core.
 
 mod cluster;
+mod demands;
 mod offers;
 mod roles;
 mod tasks;
@@ -22,5 +23,7 @@ pub(crate) fn operations() -> Vec<Operation> {
         Operation { name: "drain-an-agent", size_of: "tasks", usual: 500, run: tasks::drain },
         Operation { name: "accept-task-groups", size_of: "groups", usual: 100, run: tasks::accept_groups },
         Operation { name: "forget-gone-agents", size_of: "agents", usual: 300, run: tasks::forget_agents },
+        Operation { name: "demands-first-pass", size_of: "agents", usual: 1000, run: demands::first_pass },
+        Operation { name: "demands-later-pass", size_of: "agents", usual: 1000, run: demands::later_pass },
     ]
 }
