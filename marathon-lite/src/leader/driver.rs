@@ -238,6 +238,7 @@ impl Shell for MarathonShell {
             Body::Suppress => context.suppress(),
             Body::Revive => context.revive(),
             Body::SetRoles(roles) => context.set_roles(roles),
+            Body::SetDemands(demands) => context.set_demands(demands),
             Body::Reconcile(queries) => context.reconcile(queries),
             Body::ListFreeResources { asked, roles } => {
                 free_resources::list(&self.masters, self.term.inbox(), asked, roles)

@@ -18,6 +18,7 @@
 
 mod agent;
 mod agent_index;
+mod demand;
 mod pattern;
 mod placed;
 mod rules;

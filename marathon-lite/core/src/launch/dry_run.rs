@@ -1,7 +1,7 @@
 //! Launches in a dry run: a separate launch queue uses simulated offers, on copies of the instances and reservations.
 
 use super::{
-    LaunchQueue, MatchInput, NewInstance, QueueItem, Secrets, Settings, UNUSED_OFFERS_MAX,
+    KeptForApps, LaunchQueue, MatchInput, NewInstance, QueueItem, Secrets, Settings, UNUSED_OFFERS_MAX,
     explain::{self, shortage::describe_amounts},
     matching::needs::{Accepted, amounts_of},
     offers::take,
@@ -133,7 +133,7 @@ impl Simulation<'_> {
             reservations: &self.reservations,
             secrets: self.secrets,
         };
-        let uses = queue.use_offers(self.scenario.offers(&framework, role), &input, next_id);
+        let uses = queue.use_offers(self.scenario.offers(&framework, role), &KeptForApps::new(), &input, next_id);
         let mut has_changed = false;
         for one in uses {
             if let Some(claim) = one.claim {

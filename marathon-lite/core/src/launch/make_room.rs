@@ -11,7 +11,7 @@ use super::{
         ports,
     },
     offers::{known_agents::KnownAgents, offered_resources::is_usable},
-    queue::{demand::QueryState, instance_counts::InstanceCounts},
+    queue::{instance_counts::InstanceCounts, match_state::QueryState},
     tasks,
 };
 use crate::{
@@ -70,12 +70,12 @@ impl LaunchQueue {
 
     /// Whether the master's accounts have no room for another instance. None: the master has to be asked.
     pub fn is_full(&mut self, id: &PathId, now: Timestamp) -> Option<bool> {
-        let Some(demand) = self.demands.get_mut(id) else { return Some(false) };
-        match demand.query {
+        let Some(state) = self.states.get_mut(id) else { return Some(false) };
+        match state.query {
             QueryState::Answered { at, is_full } if now.since(at) < ANSWER_VALID_FOR => Some(is_full),
             QueryState::Unanswered { since } => (now.since(since) >= WAIT_MAX).then_some(true),
             QueryState::Answered { .. } | QueryState::NotAsked => {
-                demand.query = QueryState::Unanswered { since: now };
+                state.query = QueryState::Unanswered { since: now };
                 None
             }
         }
@@ -84,7 +84,7 @@ impl LaunchQueue {
     /// Whether an app or pod waits for the answer to a question that was sent at this time.
     #[must_use]
     pub fn awaits_answer(&self, id: &PathId, asked: Timestamp) -> bool {
-        let query = self.demands.get(id).map(|demand| demand.query);
+        let query = self.states.get(id).map(|state| state.query);
         matches!(query, Some(QueryState::Unanswered { since }) if since <= asked)
     }
 
@@ -97,17 +97,17 @@ impl LaunchQueue {
     /// Notes the master's answer. An agent that is missing may only be restarting, so it is waited for.
     pub fn note_room(&mut self, id: &PathId, has_room: bool, misses_agent: bool, now: Timestamp) {
         let waits = misses_agent && self.search_time(id, now) < WAIT_MAX;
-        if let Some(demand) = self.demands.get_mut(id) {
-            demand.query = QueryState::Answered { at: now, is_full: !has_room && !waits };
+        if let Some(state) = self.states.get_mut(id) {
+            state.query = QueryState::Answered { at: now, is_full: !has_room && !waits };
         }
     }
 
     /// How long all agents with room could have been offered to this app, and none was good enough.
     fn search_time(&self, id: &PathId, now: Timestamp) -> Duration {
-        let Some(demand) = self.demands.get(id) else { return Duration::ZERO };
+        let Some(state) = self.states.get(id) else { return Duration::ZERO };
         // Until then it refuses what it could have.
-        let accepts_worse_at = demand.accepts_worse_at(self.settings.preference_timeout).unwrap_or_default();
-        now.since(demand.searching_since.max(accepts_worse_at).max(self.offered_since))
+        let accepts_worse_at = state.accepts_worse_at(self.settings.preference_timeout).unwrap_or_default();
+        now.since(state.searching_since.max(accepts_worse_at).max(self.offered_since))
     }
 
     /// The fewest old instances that have to end before a new one finds room. Empty if there may be room without that, if
@@ -123,21 +123,21 @@ impl LaunchQueue {
             return Vec::new();
         }
         let is_long = self.search_time(id, now) >= LIKELY_AFTER;
-        let (Some(item), Some(demand)) = (self.items.get(id), self.demands.get_mut(id)) else { return Vec::new() };
+        let (Some(item), Some(state)) = (self.items.get(id), self.states.get_mut(id)) else { return Vec::new() };
         // Where all agents are full, no offer has shown this yet.
         if tasks::blocked(&item.spec, secrets).is_some() {
             return Vec::new();
         }
-        let mut search = Search::new(item, &demand.needs, now, old);
+        let mut search = Search::new(item, &state.needs, now, old);
         if !is_long && !search.is_sure(&self.agents) {
             return Vec::new();
         }
         let fewest = search.fewest();
-        if fewest.is_empty() && demand.asked_again.is_none_or(|asked| now.since(asked) >= VALID_FOR) {
+        if fewest.is_empty() && state.asked_again.is_none_or(|asked| now.since(asked) >= VALID_FOR) {
             // With what was free earlier it may do.
             search.valid_from = Timestamp::default();
             if !search.fewest().is_empty() {
-                demand.asked_again = Some(now);
+                state.asked_again = Some(now);
                 self.news = true;
             }
         }

@@ -4,6 +4,7 @@
 //!   want(spec, count) ──► LaunchQueue ──► use_offers(offers) ──► OfferUse: instances with their tasks, or a refusal
 //!   failed, reset_delay ──►    │
 //!                              ├──► items(): what waits, and why
+//!                              ├──► demands(): the room that the master should keep
 //!                              └──► interest(): whether offers are wanted at all
 //! ```
 //!
@@ -11,6 +12,7 @@
 //! what is launched satisfies every constraint that is no preference, together with all that runs and all that is
 //! launched with it.
 
+mod demands;
 mod dry_run;
 mod explain;
 mod make_room;
@@ -25,6 +27,7 @@ pub use explain::explain;
 pub use explain::shortage::Shortage;
 pub use make_room::OldInstances;
 pub use matching::MatchInput;
+pub use offers::kept::KeptForApps;
 pub use offers::offer_use::{NewInstance, OfferUse};
 pub use queue::backoff::Delay;
 pub use queue::item::{QueueItem, RejectCount, RejectReason, UNUSED_OFFERS_MAX, UnusedOffer};

@@ -12,8 +12,8 @@ use crate::{
 use access::Forbidden;
 use durable_core::Action;
 use proto_types::{
-    AgentId, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId, TaskStatus, reconcile::Query,
-    scheduling::Acceptance,
+    AgentId, KillPolicy, OfferId, ReservationId, ReservationInfo, Role, TaskId, TaskStatus, demand::Demand,
+    reconcile::Query, scheduling::Acceptance,
 };
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -36,6 +36,8 @@ pub enum Body {
     Revive,
     /// Offers are wanted for these roles from now on, and for no others.
     SetRoles(Vec<Role>),
+    /// Tell the master what the launch queue waits for. The list replaces the one before.
+    SetDemands(Vec<Demand>),
     /// Ask what became of tasks; of none: of all.
     Reconcile(Vec<Query>),
     /// Ask the master for the free resources of all agents. It answers with [`super::Input::FreeResources`], or not at all.
@@ -108,6 +110,8 @@ impl Action for Body {
             | Self::Acknowledge(_)
             // Asked before its launch left, an instance would be said not to exist.
             | Self::Reconcile(_)
+            // A lower count must not overtake the launch that uses the kept room.
+            | Self::SetDemands(_)
             | Self::Reply(..)
             | Self::Publish(_)
             | Self::Record(_) => true,

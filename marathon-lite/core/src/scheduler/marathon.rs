@@ -8,7 +8,7 @@ use super::{
     },
     ids::Ids,
     instances::agent_drain::Drains,
-    master::free_resources::FreeResourcesQuery,
+    master::{demands::Demands, free_resources::FreeResourcesQuery},
 };
 use crate::{
     app::{PathId, Timestamp},
@@ -44,6 +44,7 @@ pub struct Marathon {
     pub(super) queue: LaunchQueue,
     pub(super) reservations: Reservations,
     pub(super) drains: Drains,
+    pub(super) demands: Demands,
     pub(super) scaling: super::scaling::Scaling,
     pub(super) free_query: FreeResourcesQuery,
     pub(super) restore_grace: Option<RestoreGrace>,
@@ -53,7 +54,7 @@ pub struct Marathon {
     /// Apps and pods that are to be looked at.
     pub(super) dirty: BTreeSet<PathId>,
     /// Those of them that wait for the next tick.
-    dirty_large: BTreeSet<PathId>,
+    pub(super) dirty_large: BTreeSet<PathId>,
     /// Deployments that are to be looked at.
     pub(super) dirty_deployments: BTreeSet<DeploymentId>,
     /// The stored instances whose state this leader has not confirmed yet.
@@ -102,6 +103,9 @@ impl Machine for Marathon {
         }
         self.work(is_tick);
         self.send_interest();
+        if is_tick {
+            self.send_demands();
+        }
         self.ask_for_free_resources();
         self.keep_delays();
         self.view.instances = self.instances.by_app().clone();
@@ -120,6 +124,8 @@ impl Marathon {
         match event {
             SchedulerEvent::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
             SchedulerEvent::Disconnected { .. } => self.on_disconnected(),
+            SchedulerEvent::DemandsUnsupported => self.queue.has_demands = false,
+            SchedulerEvent::OfferDetails(details) => self.demands.details = details,
             SchedulerEvent::Offers(offers) => self.on_offers(offers),
             // Offers are used or refused at once, so none is held; one that is gone is refused by the master.
             SchedulerEvent::Rescinded(_) => {}
@@ -130,9 +136,7 @@ impl Marathon {
             SchedulerEvent::Message { .. }
             | SchedulerEvent::Failure { .. }
             | SchedulerEvent::Refused { .. }
-            | SchedulerEvent::OfferDetails(_)
-            | SchedulerEvent::Release(_)
-            | SchedulerEvent::DemandsUnsupported => {}
+            | SchedulerEvent::Release(_) => {}
         }
     }
 
@@ -153,6 +157,7 @@ impl Marathon {
             queue,
             reservations,
             drains: Drains::default(),
+            demands: Demands::default(),
             scaling: super::scaling::Scaling::default(),
             free_query: FreeResourcesQuery::default(),
             restore_grace: None,

@@ -6,6 +6,7 @@ use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
     ReservationInfo, Resource, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
     agent::Drain,
+    demand::Demand,
     drain::{AgentNotice, AgentNotices},
     reconcile::Query,
     resources::parse_attributes,
@@ -37,6 +38,9 @@ pub(crate) struct Task {
     is_drained: bool,
     /// Updates that were made.
     pub(crate) sequence: u64,
+    pub(crate) keep_place: Option<Duration>,
+    /// Whether a demand named it when its kill arrived.
+    pub(crate) was_replaced: bool,
 }
 
 #[derive(Debug)]
@@ -72,6 +76,9 @@ pub(crate) struct Cluster {
     filters: BTreeMap<(AgentId, Role), (Monotonic, Resources)>,
     unacknowledged: BTreeMap<(TaskId, u64), TaskStatus>,
     pub(crate) suppressed: bool,
+    pub(crate) demands: Option<Vec<Demand>>,
+    /// The agent whose offer another framework holds.
+    pub(crate) held: Option<&'static str>,
     /// Whether another framework takes everything as soon as it is free.
     pub(crate) takes_what_is_free: bool,
     /// Whether questions about free resources get no answer.
@@ -134,7 +141,7 @@ impl Cluster {
         let mut offers = Vec::new();
         let roles = if self.roles.is_empty() { vec![Role::any()] } else { self.roles.clone() };
         for (id, agent) in self.agents.iter().filter(|(_, agent)| agent.drain.is_none()) {
-            let outstanding = self.outstanding.values().any(|(agent, _)| agent == id);
+            let outstanding = self.outstanding.values().any(|(agent, _)| agent == id) || self.held == Some(id.as_str());
             let mut free = self.free(id);
             let is_filtered = |role: &&Role| {
                 let filter = self.filters.get(&(id.clone(), Role::clone(role)));
@@ -221,6 +228,8 @@ impl Cluster {
                 role: role.clone(),
                 is_drained: task.kill_policy.drain.is_some_and(|drain| !drain.is_zero()),
                 sequence: 0,
+                keep_place: task.options.keep_place,
+                was_replaced: false,
             };
             self.tasks.insert(task.id.clone(), task_of);
             let end = self.ends.iter().find(|(part, _)| command.contains(part)).map(|(_, state)| *state);
@@ -315,7 +324,8 @@ impl Cluster {
     }
 
     pub(crate) fn kill(&mut self, task: &TaskId, policy: KillPolicy, wall: Wall) {
-        let Some(known) = self.tasks.get(task) else { return };
+        let Some(known) = self.tasks.get_mut(task) else { return };
+        known.was_replaced = self.demands.iter().flatten().any(|demand| demand.replaces.contains(task));
         if known.state.is_terminal() || self.kills_are_lost || !self.agents[&known.agent].reachable {
             return;
         }

@@ -23,4 +23,5 @@ mod restores;
 mod roles;
 mod scaling;
 mod secrets;
+mod sharing;
 mod world;

@@ -233,6 +233,7 @@ impl World {
             Body::Suppress => self.cluster.suppressed = true,
             Body::Revive => self.cluster.revive(),
             Body::SetRoles(roles) => self.cluster.roles = roles,
+            Body::SetDemands(demands) => self.cluster.demands = Some(demands),
             Body::Reconcile(queries) => self.cluster.reconcile(&queries, wall),
             Body::ListFreeResources { asked, .. } => {
                 if !self.cluster.hides_free_resources {

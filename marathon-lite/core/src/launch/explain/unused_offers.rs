@@ -11,8 +11,8 @@ use crate::{
             offered_resources::{Measure, OfferedResources},
         },
         queue::{
-            demand::Demand,
             item::{UNUSED_OFFERS_MAX, UnusedOffer},
+            match_state::MatchState,
         },
     },
 };
@@ -25,7 +25,7 @@ pub(crate) fn record(
     item: &mut QueueItem,
     count: u32,
     blocked: Option<String>,
-    demand: &Demand,
+    state: &MatchState,
     placing: &Placing,
     batch: &mut Batch,
     now: Timestamp,
@@ -43,11 +43,11 @@ pub(crate) fn record(
         item.last_unused_offers.remove(&candidate.offer().agent);
     }
     // The rest of a used offer counts as another offer, as in Marathon, where the master offers it again.
-    let filtered = batch.filter_candidates(&demand.needs, &placing.tally);
+    let filtered = batch.filter_candidates(&state.needs, &placing.tally);
     let mut unused = FixedBitSet::new();
     for candidates in filtered.failed.iter().chain([&filtered.passed]) {
         // Only the first shortage is counted, and it is the same for all of these candidates.
-        let first = candidates.minimum().map(|index| shortages(demand, placing, &batch.candidates()[index]));
+        let first = candidates.minimum().map(|index| shortages(state, placing, &batch.candidates()[index]));
         let Some(shortages) = first.filter(|shortages| !shortages.is_empty()) else { continue };
         let offers = batch.column(Measure::Offers).sum(candidates);
         item.processed += offers;
@@ -58,15 +58,15 @@ pub(crate) fn record(
     }
     for candidate in unused.ones().take(UNUSED_OFFERS_MAX).map(|index| &batch.candidates()[index]) {
         let unused =
-            UnusedOffer { offer: candidate.rest(), shortages: shortages(demand, placing, candidate), timestamp: now };
+            UnusedOffer { offer: candidate.rest(), shortages: shortages(state, placing, candidate), timestamp: now };
         item.last_unused_offers.insert(candidate.offer().agent.clone(), Arc::new(unused));
     }
     drop_oldest(item);
 }
 
 /// Everything that keeps one more instance off a candidate, in the order of the funnel.
-pub(crate) fn shortages(demand: &Demand, placing: &Placing, candidate: &OfferedResources) -> Vec<Shortage> {
-    let mut shortages = candidate.shortages(&demand.needs);
+pub(crate) fn shortages(state: &MatchState, placing: &Placing, candidate: &OfferedResources) -> Vec<Shortage> {
+    let mut shortages = candidate.shortages(&state.needs);
     let verdict = placing.tally.rules.evaluate(&AgentView::from(&*candidate.offer().agent_info), &placing.tally.placed);
     if let Some(broken) = verdict.broken {
         shortages.push(Shortage::Constraint { index: broken.index, found: broken.found });

@@ -2,8 +2,10 @@
 //!
 //! The apps come in the order in which they began to wait. Each instance takes the best candidate where it fits: first
 //! by its constraints' preferences and the spread that they ask for, then by its placement strategy. Without
-//! one, it takes the agent with the fewest of its instances, and among those avoids the last whole agent.
+//! one, it takes the agent with the fewest of its instances, and among those avoids the last whole agent. Agents with GPUs
+//! come last for apps that need none. Only its own app sees room that the master has kept.
 
+mod held_offers;
 pub(crate) mod needs;
 pub(crate) mod ports;
 pub(crate) mod ranking;
@@ -14,11 +16,12 @@ use super::{
     explain::unused_offers::record,
     offers::{
         batch::Batch,
+        kept::{KeptForApps, OwnRoom},
         known_agents::KnownAgents,
         offer_use::{LEAST_REFUSAL, refusal},
         offered_resources::OfferedResources,
     },
-    queue::{demand::Demand, instance_counts::InstanceCounts},
+    queue::{instance_counts::InstanceCounts, match_state::MatchState},
     tasks::{self, LaunchContext, LaunchError, Secrets},
 };
 use crate::{
@@ -27,13 +30,18 @@ use crate::{
     instances::Instance,
     reservations::Reservations,
 };
+use held_offers::HeldOffers;
 use imbl::OrdMap;
-use proto_types::{AgentId, AgentInfo, Offer, Resources, TaskId};
+use proto_types::{AgentId, AgentInfo, Offer, TaskId};
 use ranking::Ranking;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
+    time::Duration,
 };
+
+/// Kept room can become free for other apps without notice, so its offer is only refused for this long.
+const KEPT_REFUSAL: Duration = Duration::from_secs(1);
 
 /// What else matters for launches.
 #[derive(Clone, Copy)]
@@ -59,6 +67,7 @@ impl LaunchQueue {
     pub fn use_offers(
         &mut self,
         offers: Vec<Offer>,
+        kept: &KeptForApps,
         input: &MatchInput<'_>,
         next_id: &mut dyn FnMut(&PathId) -> TaskId,
     ) -> Vec<OfferUse> {
@@ -67,7 +76,7 @@ impl LaunchQueue {
         self.agents.forget_old(now);
         let mut candidates = OfferedResources::gather(offers, input.reservations, &self.settings, now);
         let fixed_ports: BTreeSet<u16> =
-            self.demands.values().flat_map(|demand| &demand.needs.fixed_ports).copied().collect();
+            self.states.values().flat_map(|state| &state.needs.fixed_ports).copied().collect();
         for candidate in &mut candidates {
             let agent = &candidate.offers[0].agent;
             self.agents.offered(agent, &candidate.offers[0].agent_info, now);
@@ -77,32 +86,60 @@ impl LaunchQueue {
             }
         }
         let mut batch = Batch::new(candidates, fixed_ports);
+        let mut rooms = self.hide_kept_room(kept, &mut batch);
+        let may_hide_room = self.items.len() > 1 || rooms.keys().any(|id| !self.items.contains_key(id));
         let mut waiting: Vec<(Timestamp, PathId)> =
             self.items.iter().map(|(id, item)| (item.since, id.clone())).collect();
         waiting.sort_unstable();
         for (_, id) in waiting {
+            let mut room = rooms.remove(&id).unwrap_or_default();
+            room.reveal(&mut batch);
             if self.items.get(&id).is_some_and(|item| item.spec.is_resident()) {
-                self.place_resident(&id, &mut batch, input, next_id);
+                self.place_resident(&id, &mut batch, &mut room, input, next_id);
             } else {
-                self.place(&id, &mut batch, input, next_id);
+                self.place(&id, &mut batch, &mut room, input, next_id);
+            }
+            if self.items.contains_key(&id) {
+                room.hide(&mut batch);
             }
         }
-        let refuse = refusal(&self.settings, now, !self.items.is_empty(), self.wakes());
+        let refuse = refusal(&self.settings, now, !self.items.is_empty(), self.wakes(now));
         // A reservation is made only of offers with which nothing else is done.
         let makes_reservations = self.items.values().any(|item| item.spec.is_resident());
         // Of a candidate that took as much as can be launched at once, the rest is of use for more.
         let refuse_rest = |candidate: &OfferedResources| {
-            if makes_reservations || !candidate.has_room_for(1) { LEAST_REFUSAL } else { refuse }
+            if !candidate.launched.is_empty() && (makes_reservations || !candidate.has_room_for(1)) {
+                LEAST_REFUSAL
+            } else if may_hide_room && candidate.has_kept_room {
+                refuse.min(KEPT_REFUSAL)
+            } else {
+                refuse
+            }
         };
         let candidates = batch.into_candidates();
         self.refused |= !candidates.is_empty();
         let used = |candidate: OfferedResources| OfferUse {
             offers: candidate.offers.iter().map(|offer| offer.id.clone()).collect(),
-            refuse: if candidate.launched.is_empty() { refuse } else { refuse_rest(&candidate) },
+            refuse: refuse_rest(&candidate),
             launched: candidate.launched,
             claim: candidate.claim,
         };
         candidates.into_iter().map(used).collect()
+    }
+
+    /// Hides all kept room, and returns it by app. The apps also learn which of their ended tasks have places.
+    fn hide_kept_room(&mut self, kept: &KeptForApps, batch: &mut Batch) -> BTreeMap<PathId, OwnRoom> {
+        let mut rooms: BTreeMap<PathId, OwnRoom> = BTreeMap::new();
+        for (index, candidate) in batch.candidates().iter().enumerate() {
+            for (id, room) in candidate.offers.iter().filter_map(|offer| kept.get(&offer.id)).flatten() {
+                rooms.entry(id.clone()).or_default().add(index, &room.resources);
+                if let Some(task) = room.purpose.task() {
+                    self.replaces(id, task, &candidate.offer().agent);
+                }
+            }
+        }
+        rooms.values().for_each(|room| room.hide(batch));
+        rooms
     }
 
     /// Puts as many instances of one app on the candidates as it wants and can.
@@ -110,49 +147,59 @@ impl LaunchQueue {
         &mut self,
         id: &PathId,
         batch: &mut Batch,
+        room: &mut OwnRoom,
         input: &MatchInput<'_>,
         next_id: &mut dyn FnMut(&PathId) -> TaskId,
     ) {
-        let (Some(item), Some(demand)) = (self.items.get(id), self.demands.get_mut(id)) else { return };
+        let (Some(item), Some(state)) = (self.items.get(id), self.states.get_mut(id)) else { return };
         if item.delayed_until.is_some() || batch.candidates().is_empty() {
             return;
         }
         let mut item = Arc::clone(item);
         let mut blocked = tasks::blocked(&item.spec, input.secrets);
-        let tally = self.tallies.remove(id).filter(|tally| tally.is_of(&item.spec));
-        let mut tally = tally.unwrap_or_else(|| InstanceCounts::new(&item.spec));
-        tally.update(input.instances.get(id).unwrap_or(&OrdMap::new()));
-        let mut placing = Placing::new(tally);
+        let mut placing = Placing::new(InstanceCounts::updated(self.tallies.remove(id), &item.spec, input));
+        let mut held = HeldOffers::new(&mut self.agent_list, input.now);
+        let may_await_offer = self.has_demands && state.may_await_offer(input.now);
+        state.awaits_offer = false;
         let mut others = None;
         let context = LaunchContext { now: input.now, settings: &self.settings, secrets: input.secrets };
         let mut count = item.count;
-        let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally, || seed(&item, input.now));
+        let mut ranking = Ranking::new(batch, &state.needs, &placing.tally, || seed(&item, input.now));
         while count > 0
             && blocked.is_none()
-            && let Some(rank) = ranking.best(batch, &demand.needs, &placing.tally)
+            && let Some(rank) = ranking.best(batch, &state.needs, &placing.tally)
         {
-            let find = || elsewhere(&item, demand, &placing.tally.rules, &self.agents, batch);
+            let kept = ranking.prefer_kept(rank, room, batch, &state.needs, &placing.tally);
+            let find = || elsewhere(&item, state, &placing.tally.rules, &self.agents, batch);
             if rank.penalty == Penalty::default()
                 || placing.is_best(rank.penalty, others.get_or_insert_with(find).as_slice())
             {
-                demand.reset_wait();
-            } else if !demand.accepts_worse(self.settings.preference_timeout, input.now) {
+                state.reset_wait();
+            } else if kept.is_none() && !state.accepts_worse(self.settings.preference_timeout, input.now) {
                 placing.waits = true;
                 break;
             }
+            if kept.is_none() && may_await_offer && held.may_beat(rank, batch, &state.needs, &placing.tally) {
+                (placing.waits, state.awaits_offer) = (true, true);
+                break;
+            }
+            let index = kept.unwrap_or(rank.candidate);
             let launch = |candidate: &mut OfferedResources| {
-                tasks::launch(&item.spec, &demand.needs, candidate, None, next_id(id), &context)
+                tasks::launch(&item.spec, &state.needs, candidate, None, next_id(id), &context)
             };
-            match placing.launch(batch, rank.candidate, launch) {
-                Ok(()) => count -= 1,
+            match placing.launch(batch, index, launch) {
+                Ok(()) => {
+                    room.subtract(index, &state.needs.size());
+                    count -= 1;
+                }
                 Err(error) => blocked = Some(error.to_string()),
             }
         }
         if !placing.used.is_empty() {
-            demand.searches(input.now);
+            state.searches(input.now);
         }
         if count > 0 {
-            record(Arc::make_mut(&mut item), count, blocked, demand, &placing, batch, input.now);
+            record(Arc::make_mut(&mut item), count, blocked, state, &placing, batch, input.now);
             self.items.insert(id.clone(), item);
         }
         self.tallies.insert(id.clone(), placing.tally);
@@ -201,19 +248,18 @@ fn seed(item: &QueueItem, now: Timestamp) -> u64 {
 /// large enough, and were not found to lack anything when they were offered last.
 fn elsewhere<'a>(
     item: &QueueItem,
-    demand: &Demand,
+    state: &MatchState,
     rules: &Rules,
     agents: &'a KnownAgents,
     batch: &mut Batch,
 ) -> Vec<&'a AgentInfo> {
-    let large_enough = |all: &Resources| demand.needs.amounts.iter().all(|(name, needed)| all.scalar(name) >= *needed);
     let lacking = |id: &AgentId| {
         let unused = item.last_unused_offers.get(id);
         unused.is_some_and(|unused| !unused.shortages.contains(&Shortage::BetterElsewhere))
     };
     let mut kinds: BTreeMap<Vec<Option<String>>, &AgentInfo> = BTreeMap::new();
     for (id, agent) in batch.absent(agents).iter().filter_map(|id| Some((id, agents.get(id)?))) {
-        if large_enough(&agent.resources) && !lacking(id) {
+        if state.needs.fits_in(&agent.resources) && !lacking(id) {
             kinds.entry(rules.signature(&AgentView::from(agent))).or_insert(agent);
         }
     }

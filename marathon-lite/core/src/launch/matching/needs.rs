@@ -6,7 +6,7 @@ use crate::{
     run_spec::RunSpec,
 };
 use framework_core::placement::Strategy;
-use proto_types::{ResourceName, Scalar};
+use proto_types::{ResourceName, Resources, Scalar, resources::Quantities};
 use std::collections::BTreeSet;
 
 /// What one instance needs.
@@ -47,8 +47,26 @@ pub(crate) struct Accepted {
 impl Needs {
     /// Whether the instance is meant for this agent at all. The offers of other agents lack nothing, so no reason names them.
     pub(crate) fn is_for(&self, agent: &proto_types::AgentId, tally: &InstanceCounts) -> bool {
-        let has_one = self.one_per_agent && tally.on_agents.get(agent).is_some_and(|(own, _)| *own > 0);
+        let has_one = self.one_per_agent && tally.own_on(agent) > 0;
         !has_one && self.only_on.as_ref().is_none_or(|only| only == agent)
+    }
+
+    pub(crate) fn size(&self) -> Quantities {
+        self.amounts.iter().cloned().collect()
+    }
+
+    /// Whether these resources have the amounts of an instance.
+    pub(crate) fn fits_in(&self, resources: &Resources) -> bool {
+        self.amounts.iter().all(|(name, needed)| resources.scalar(name) >= *needed)
+    }
+
+    pub(crate) fn has_fixed_ports_in(&self, resources: &Resources) -> bool {
+        self.fixed_ports.iter().all(|port| ports::is_free(&resources.ports(), *port))
+    }
+
+    /// Whether an instance would take room on an agent whose GPUs it does not use.
+    pub(crate) fn wastes_gpus_of(&self, agent: &proto_types::AgentInfo) -> bool {
+        self.needs_no_gpus && agent.resources.scalar(&ResourceName::Gpus) > Scalar::ZERO
     }
 
     pub(crate) fn new(spec: &RunSpec, settings: &Settings) -> Self {

@@ -11,7 +11,7 @@ use super::needs::Needs;
 use crate::{
     constraints::{AgentView, Penalty},
     launch::{
-        offers::{batch::Batch, offered_resources::Measure},
+        offers::{batch::Batch, kept::OwnRoom, offered_resources::Measure},
         queue::instance_counts::InstanceCounts,
     },
 };
@@ -24,14 +24,14 @@ use std::{cmp::Reverse, collections::BinaryHeap};
 pub(crate) struct Rank {
     pub(crate) penalty: Penalty,
     stranger: bool,
+    /// Whether the agent has GPUs that the app does not use.
+    pub(crate) wastes_gpus: bool,
     /// Instances of this version on the agent.
-    own: u32,
+    pub(crate) own: u32,
     /// Whether the instance would leave no whole agent for large tasks.
     breaks_last_whole: bool,
     /// Instances of older versions on the agent.
     older: u32,
-    /// Whether graphics processors lie idle there meanwhile.
-    wastes_gpus: bool,
     score: Score,
     pub(crate) candidate: usize,
 }
@@ -102,6 +102,12 @@ impl Rank {
         })
     }
 
+    /// Whether this is at least as good for the app's constraints, for GPUs and for its spread.
+    fn is_as_good_as(&self, other: &Self) -> bool {
+        let key = |rank: &Self| (rank.penalty, rank.stranger, rank.wastes_gpus, rank.own);
+        key(self) <= key(other)
+    }
+
     /// The rank without the part that all candidates of a class share.
     fn in_class(self) -> Self {
         Self { penalty: Penalty::default(), stranger: false, ..self }
@@ -132,6 +138,20 @@ impl Ranking {
             }
         };
         Self { choice, previous: None, unranked: Unranked(unranked), classes: Vec::new(), bounds: BinaryHeap::new() }
+    }
+
+    /// The candidate for the next instance if the app has usable kept room. That room wins unless `best` is better.
+    pub(crate) fn prefer_kept(
+        &mut self,
+        best: Rank,
+        room: &mut OwnRoom,
+        batch: &Batch,
+        needs: &Needs,
+        tally: &InstanceCounts,
+    ) -> Option<usize> {
+        let kept = room.first_usable(|index| Rank::of(batch, index, needs, tally, &self.choice))?;
+        self.previous = Some(if kept.is_as_good_as(&best) { kept.candidate } else { best.candidate });
+        self.previous
     }
 
     /// The best candidate for the next instance, or none if it fits nowhere.

@@ -8,8 +8,8 @@ use crate::{
     launch::{
         LaunchQueue,
         explain::unused_offers::record,
-        offers::{batch::Batch, offered_resources::OfferedResources},
-        queue::{demand::Demand, instance_counts::InstanceCounts},
+        offers::{batch::Batch, kept::OwnRoom, offered_resources::OfferedResources},
+        queue::{instance_counts::InstanceCounts, match_state::MatchState},
         tasks::{self, LaunchContext},
     },
     reservations::{Claim, Reservation, port_ranges},
@@ -23,7 +23,7 @@ use std::{collections::BTreeSet, sync::Arc};
 struct Resident<'a> {
     spec: &'a RunSpec,
     role: &'a Role,
-    demand: &'a Demand,
+    state: &'a MatchState,
 }
 
 impl LaunchQueue {
@@ -32,10 +32,11 @@ impl LaunchQueue {
         &mut self,
         id: &PathId,
         batch: &mut Batch,
+        room: &mut OwnRoom,
         input: &MatchInput<'_>,
         next_id: &mut dyn FnMut(&PathId) -> TaskId,
     ) {
-        let (Some(item), Some(demand)) = (self.items.get(id), self.demands.get_mut(id)) else { return };
+        let (Some(item), Some(state)) = (self.items.get(id), self.states.get_mut(id)) else { return };
         let Ok(role) = Role::new(&self.settings.role) else { return };
         if item.delayed_until.is_some() || batch.candidates().is_empty() {
             return;
@@ -48,7 +49,7 @@ impl LaunchQueue {
         tally.update(instances);
         let mut placing = Placing::new(tally);
         let context = LaunchContext { now: input.now, settings: &self.settings, secrets: input.secrets };
-        let resident = Resident { spec: &item.spec, role: &role, demand };
+        let resident = Resident { spec: &item.spec, role: &role, state };
         let (mut missing, mut others) = (item.count, Vec::new());
         for reservation in vacant(input, id, instances) {
             let index = batch
@@ -59,7 +60,7 @@ impl LaunchQueue {
                 continue;
             };
             let launch = |candidate: &mut OfferedResources| {
-                tasks::launch(&item.spec, &demand.needs, candidate, Some(reservation), next_id(id), &context)
+                tasks::launch(&item.spec, &state.needs, candidate, Some(reservation), next_id(id), &context)
             };
             match placing.launch(batch, index, launch) {
                 Ok(()) => missing -= 1,
@@ -69,21 +70,22 @@ impl LaunchQueue {
         // Those that are not offered are waited for, and as many as are needed changed if the app needs more or less now.
         let unreserved = if blocked.is_some() { 0 } else { (missing as usize).saturating_sub(others.len()) };
         resident.change(&others, missing, batch, &mut placing);
-        let mut ranking = Ranking::new(batch, &demand.needs, &placing.tally, || seed(&item, input.now));
+        let mut ranking = Ranking::new(batch, &state.needs, &placing.tally, || seed(&item, input.now));
         for _ in 0..unreserved {
-            let Some(rank) = ranking.best(batch, &demand.needs, &placing.tally) else { break };
+            let Some(rank) = ranking.best(batch, &state.needs, &placing.tally) else { break };
+            let index = ranking.prefer_kept(rank, room, batch, &state.needs, &placing.tally).unwrap_or(rank.candidate);
             let Some(reservation) =
-                batch.change(rank.candidate, |candidate| resident.reserve_new(next_id(id), candidate, input))
+                batch.change(index, |candidate| resident.reserve_new(next_id(id), candidate, input))
             else {
                 break;
             };
             placing.tally.launched(&reservation.placeholder);
         }
         if !placing.used.is_empty() {
-            demand.searches(input.now);
+            state.searches(input.now);
         }
         if missing > 0 {
-            record(Arc::make_mut(&mut item), missing, blocked, demand, &placing, batch, input.now);
+            record(Arc::make_mut(&mut item), missing, blocked, state, &placing, batch, input.now);
             self.items.insert(id.clone(), item);
         } else {
             self.remove(id);
@@ -99,11 +101,11 @@ impl Resident<'_> {
     /// Whether an instance can use a reservation as it is offered here.
     fn can_use(&self, reservation: &Reservation, candidate: &OfferedResources) -> bool {
         candidate.claim.is_none()
-            && candidate.has_room_for(self.demand.needs.tasks)
+            && candidate.has_room_for(self.state.needs.tasks)
             && candidate
                 .reservation(&reservation.id)
                 .is_some_and(|offered| *offered == self.claim(reservation).info.makes())
-            && candidate.reservation_ports(reservation, &self.demand.needs).is_some()
+            && candidate.reservation_ports(reservation, &self.state.needs).is_some()
     }
 
     /// Changes `count` vacant reservations to the app's present needs.
@@ -132,7 +134,7 @@ impl Resident<'_> {
         if is_partial && self.spec.is_pod() {
             Some(reservation.clone())
         } else {
-            candidate.with_ports(reservation, &self.demand.needs)
+            candidate.with_ports(reservation, &self.state.needs)
         }
     }
 
@@ -140,13 +142,17 @@ impl Resident<'_> {
     fn reserve_new(&self, id: TaskId, candidate: &mut OfferedResources, input: &MatchInput<'_>) -> Option<Reservation> {
         let reservation = Reservation::new(tasks::instance(self.spec, candidate, id, input.now))?;
         candidate
-            .with_ports(&reservation, &self.demand.needs)
+            .with_ports(&reservation, &self.state.needs)
             .filter(|reservation| candidate.reserve(self.claim(reservation)))
     }
 }
 
 /// The reservations of an app that no instance uses.
-fn vacant<'a>(input: &MatchInput<'a>, id: &PathId, instances: &OrdMap<TaskId, Arc<Instance>>) -> Vec<&'a Reservation> {
+pub(crate) fn vacant<'a>(
+    input: &MatchInput<'a>,
+    id: &PathId,
+    instances: &OrdMap<TaskId, Arc<Instance>>,
+) -> Vec<&'a Reservation> {
     let taken: BTreeSet<&ReservationId> =
         instances.values().filter_map(|instance| instance.reservation.as_ref()).collect();
     input

@@ -16,6 +16,7 @@ use crate::{
 use fixedbitset::FixedBitSet;
 use proto_types::{AgentId, ReservationId};
 use std::{
+    cell::OnceCell,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
@@ -27,6 +28,7 @@ pub(crate) struct Batch {
     /// How many candidates are whole agents.
     whole: usize,
     absent: Option<Vec<AgentId>>,
+    present: OnceCell<BTreeSet<AgentId>>,
     reservations: BTreeMap<ReservationId, usize>,
     roles: BTreeMap<String, FixedBitSet>,
     places: AgentIndex,
@@ -61,6 +63,7 @@ impl Batch {
             whole: candidates.iter().filter(|candidate| candidate.is_whole()).count(),
             candidates,
             absent: None,
+            present: OnceCell::new(),
             reservations,
             roles,
             places,
@@ -90,6 +93,12 @@ impl Batch {
                 self.candidates.iter().map(|candidate| &candidate.offer().agent).collect();
             known.iter().map(|(id, _)| id).filter(|id| !present.contains(id)).cloned().collect()
         })
+    }
+
+    pub(crate) fn has_agent(&self, agent: &AgentId) -> bool {
+        self.present
+            .get_or_init(|| self.candidates.iter().map(|one| one.offer().agent.clone()).collect())
+            .contains(agent)
     }
 
     /// The candidate in which a reservation was offered.

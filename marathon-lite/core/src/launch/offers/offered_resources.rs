@@ -15,7 +15,7 @@ use crate::{
 use framework_core::placement::{self, Candidate};
 use proto_types::{
     AgentId, Offer, ReservationId, Resource, ResourceName, Resources, Role, Scalar,
-    resources::{Ranges, Value},
+    resources::{Quantities, Ranges, Value},
     scheduling::{ACCEPT_BYTES_MAX, ACCEPT_TASKS_MAX},
     weight::Weigh,
 };
@@ -28,6 +28,10 @@ pub(crate) struct OfferedResources {
     pub(crate) offers: Vec<Arc<Offer>>,
     /// What no instance took yet.
     left: Resources,
+    /// The room that is kept for other apps than the one being placed.
+    hidden: Resources,
+    /// Whether any room was hidden.
+    pub(crate) has_kept_room: bool,
     /// What of it is the reservation of an instance with data.
     reservations: BTreeMap<ReservationId, Resources>,
     /// The sums of the rest: of what is everybody's, and of what is reserved for the framework's role.
@@ -109,6 +113,8 @@ impl OfferedResources {
     fn new(offer: Arc<Offer>, settings: &Settings, now: Timestamp) -> Self {
         Self {
             left: offer.resources.clone(),
+            hidden: Resources::default(),
+            has_kept_room: false,
             reservations: BTreeMap::new(),
             shared: Amounts::default(),
             reserved: Amounts::default(),
@@ -138,10 +144,23 @@ impl OfferedResources {
 
     /// The first of its offers with what no instance has taken of all of them.
     pub(crate) fn rest(&self) -> Arc<Offer> {
-        if self.launched.is_empty() && self.offers.len() == 1 {
+        if self.launched.is_empty() && self.offers.len() == 1 && self.hidden.is_empty() {
             return Arc::clone(self.offer());
         }
         Arc::new(Offer { resources: self.left.clone(), ..Offer::clone(self.offer()) })
+    }
+
+    /// Makes kept room unavailable.
+    pub(super) fn hide(&mut self, amounts: &Quantities) {
+        self.hidden.add(&take::take_up_to(&mut self.left, amounts));
+        self.has_kept_room = true;
+        self.sum_up();
+    }
+
+    /// Makes hidden room available again.
+    pub(super) fn reveal(&mut self, amounts: &Quantities) {
+        self.left.add(&take::take_up_to(&mut self.hidden, amounts));
+        self.sum_up();
     }
 
     fn separate_reservations(&mut self, reservations: &Reservations) {

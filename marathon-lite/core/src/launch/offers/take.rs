@@ -4,7 +4,7 @@ use super::offered_resources::is_usable;
 use crate::{app::AppResources, launch::matching::needs::Accepted, reservations::port_ranges};
 use proto_types::{
     Resource, ResourceName, Resources, Scalar,
-    resources::{Ranges, Value},
+    resources::{Quantities, Ranges, Value},
 };
 
 /// Takes a container's part out of a reservation. The first container also gets all volumes, which its whole group may
@@ -40,6 +40,16 @@ pub(crate) fn take(
     take_ports(left, port_ranges(ports), accepted, &mut taken)?;
     left.subtract(&taken).ok()?;
     Some(taken)
+}
+
+/// Takes as much of these amounts out of `left` as it has, reserved resources first.
+pub(crate) fn take_up_to(left: &mut Resources, amounts: &Quantities) -> Resources {
+    let mut taken = Resources::default();
+    for (name, amount) in amounts.iter() {
+        take_scalar(left, name, *amount, Accepted { shared: true, reserved: true }, &mut taken);
+    }
+    left.saturating_subtract(&taken);
+    taken
 }
 
 fn take_scalar(

@@ -5,6 +5,7 @@ use crate::{
     app::{Constraint, Timestamp},
     constraints::{AgentView, Placed, Rules},
     instances::Instance,
+    launch::MatchInput,
     run_spec::RunSpec,
 };
 use imbl::{OrdMap, ordmap::DiffItem};
@@ -37,9 +38,21 @@ impl InstanceCounts {
         }
     }
 
+    /// The current counts. Earlier ones are reused if they are of the same configuration.
+    pub(crate) fn updated(earlier: Option<Self>, spec: &RunSpec, input: &MatchInput<'_>) -> Self {
+        let mut tally = earlier.filter(|tally| tally.is_of(spec)).unwrap_or_else(|| Self::new(spec));
+        tally.update(input.instances.get(spec.id()).unwrap_or(&OrdMap::new()));
+        tally
+    }
+
     /// Whether this counts as `spec` wants it.
-    pub(crate) fn is_of(&self, spec: &RunSpec) -> bool {
+    fn is_of(&self, spec: &RunSpec) -> bool {
         self.config_version == spec.config_version() && self.constraints == spec.constraints()
+    }
+
+    /// How many instances of this version are to stay on an agent.
+    pub(crate) fn own_on(&self, agent: &AgentId) -> u32 {
+        self.on_agents.get(agent).map_or(0, |(own, _)| *own)
     }
 
     /// Counts what there is now. What did not change since the last time is not looked at.

@@ -1,13 +1,13 @@
 //! The launch queue: the instances that apps still need, their delays, and whether offers are wanted.
 
 pub(crate) mod backoff;
-pub(crate) mod demand;
 pub(crate) mod instance_counts;
 pub(crate) mod item;
+pub(crate) mod match_state;
 
 use super::{
     Delay, QueueItem, Settings,
-    offers::{known_agents::KnownAgents, seen_ports::SeenPorts},
+    offers::{agent_list::AgentList, known_agents::KnownAgents, seen_ports::SeenPorts},
 };
 use crate::{
     app::{Backoff, PathId, Timestamp},
@@ -16,9 +16,9 @@ use crate::{
     run_spec::RunSpec,
 };
 use backoff::Backoffs;
-use demand::Demand;
 use imbl::OrdMap;
 use instance_counts::InstanceCounts;
+use match_state::MatchState;
 use proto_types::AgentId;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -46,13 +46,16 @@ pub struct LaunchQueue {
     /// As shown; an item is shared with those who look at it and copied when it changes.
     pub(super) items: OrdMap<PathId, Arc<QueueItem>>,
     /// One for each item.
-    pub(super) demands: BTreeMap<PathId, Demand>,
+    pub(super) states: BTreeMap<PathId, MatchState>,
     /// Their instances, counted; also of those that want nothing now.
     pub(super) tallies: BTreeMap<PathId, InstanceCounts>,
     backoffs: Backoffs,
     /// The ends of delays of items.
     delays: BTreeSet<(Timestamp, PathId)>,
     pub(super) agents: KnownAgents,
+    pub(super) agent_list: AgentList,
+    /// Whether the master keeps room for demands.
+    pub(crate) has_demands: bool,
     pub(super) ports: SeenPorts,
     /// What the master was told last; none: it has to be told.
     sent: Option<Interest>,
@@ -74,11 +77,13 @@ impl LaunchQueue {
         Self {
             settings,
             items: OrdMap::new(),
-            demands: BTreeMap::new(),
+            states: BTreeMap::new(),
             tallies: BTreeMap::new(),
             backoffs: Backoffs::new(delays),
             delays: BTreeSet::new(),
             agents: KnownAgents::default(),
+            agent_list: AgentList::default(),
+            has_demands: false,
             ports: SeenPorts::default(),
             sent: None,
             news: false,
@@ -123,7 +128,10 @@ impl LaunchQueue {
             let item = Arc::make_mut(item);
             self.news |= item.count < count;
             (item.spec, item.count) = (spec.clone(), count);
-            self.demands.insert(id.clone(), Demand::new(spec, &self.settings, now));
+            let mut state = MatchState::new(spec, &self.settings, now);
+            state.demand = self.states.remove(id).map(|before| before.demand).unwrap_or_default();
+            state.demand.invalidate();
+            self.states.insert(id.clone(), state);
         } else {
             self.remove(id);
             self.insert(spec, count, since, now);
@@ -133,8 +141,9 @@ impl LaunchQueue {
 
     /// Limits the wanted instances of an app or pod to one agent, or lifts that limit.
     pub(crate) fn pin(&mut self, id: &PathId, agent: Option<&AgentId>) {
-        if let Some(demand) = self.demands.get_mut(id).filter(|demand| demand.needs.only_on.as_ref() != agent) {
-            demand.needs.only_on = agent.cloned();
+        if let Some(state) = self.states.get_mut(id).filter(|state| state.needs.only_on.as_ref() != agent) {
+            state.needs.only_on = agent.cloned();
+            state.demand.invalidate();
             self.news = true;
         }
     }
@@ -180,8 +189,8 @@ impl LaunchQueue {
 
     /// An instance is gone: where its app could not be before, it may be now.
     pub fn instance_gone(&mut self, id: &PathId, now: Timestamp) {
-        if let Some(demand) = self.demands.get_mut(id) {
-            demand.searches(now);
+        if let Some(state) = self.states.get_mut(id) {
+            state.searches(now);
         }
         self.news |=
             self.items.get(id).is_some_and(|item| !item.spec.constraints().is_empty() || item.spec.is_every_agent());
@@ -210,7 +219,7 @@ impl LaunchQueue {
 
     /// A new subscription: the master knows nothing of what it was told.
     pub fn subscribed(&mut self) {
-        (self.sent, self.refused) = (None, false);
+        (self.sent, self.refused, self.has_demands) = (None, false, true);
     }
 
     /// Offers can come again, and those of all agents from this time on.
@@ -260,30 +269,32 @@ impl LaunchQueue {
                 Arc::make_mut(item).delayed_until = None;
                 self.news = true;
             }
-            if let Some(demand) = self.demands.get_mut(&key.1) {
-                demand.searches(now);
+            if let Some(state) = self.states.get_mut(&key.1) {
+                state.searches(now);
             }
         }
     }
 
     /// When somebody who cannot use an offer now can: after a delay, or when it has waited for a better one for long.
-    pub(super) fn wakes(&self) -> impl Iterator<Item = Timestamp> {
+    pub(super) fn wakes(&self, now: Timestamp) -> impl Iterator<Item = Timestamp> {
         let settling =
-            self.demands.values().filter_map(|demand| demand.accepts_worse_at(self.settings.preference_timeout));
-        self.next_wake().into_iter().chain(settling)
+            self.states.values().filter_map(|state| state.accepts_worse_at(self.settings.preference_timeout));
+        // A declined agent is the best one again as soon as the awaited one has got an instance.
+        let awaits_offer = self.states.values().any(|state| state.awaits_offer && state.may_await_offer(now));
+        self.next_wake().into_iter().chain(settling).chain(awaits_offer.then_some(now))
     }
 
     fn insert(&mut self, spec: &RunSpec, count: u32, since: Timestamp, now: Timestamp) {
         let id = spec.id();
         self.items.insert(id.clone(), Arc::new(QueueItem::new(spec.clone(), count, since)));
-        self.demands.insert(id.clone(), Demand::new(spec, &self.settings, now));
+        self.states.insert(id.clone(), MatchState::new(spec, &self.settings, now));
         self.news = true;
         self.delay(id, now);
     }
 
     pub(super) fn remove(&mut self, id: &PathId) {
         if let Some(item) = self.items.remove(id) {
-            self.demands.remove(id);
+            self.states.remove(id);
             if let Some(until) = item.delayed_until {
                 self.delays.remove(&(until, id.clone()));
             }

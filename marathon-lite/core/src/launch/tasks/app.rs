@@ -3,7 +3,7 @@
 use super::{
     LaunchContext, LaunchError,
     command::{self, Run},
-    container, health, port, secrets, task_labels,
+    container, health, keep_place, port, secrets, task_labels,
 };
 use crate::{
     app::{AppDefinition, TaskLocation},
@@ -51,6 +51,7 @@ pub(super) fn task(
     let options = TaskOptions {
         app_id: Some(app.id.to_string()),
         limits: app.limits(),
+        keep_place: keep_place(&app.backoff, instance).filter(|_| app.run_once.is_none()),
         private_ipc: ipc.filter(|_| container.is_none()),
         ..TaskOptions::default()
     };

@@ -17,22 +17,25 @@ use super::{
     offers::{offered_resources::OfferedResources, take},
 };
 use crate::{
-    app::{AppResources, Timestamp},
+    app::{AppResources, Backoff, Timestamp},
     instances::Instance,
     reservations::Reservation,
     run_spec::RunSpec,
 };
 use proto_types::{
-    Labels, Resources, TaskId,
+    Labels, Resources, TaskId, TaskOptions,
     limits::LIMITS,
     task::{OWNER_LABEL, PATH_LABEL},
 };
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 pub(crate) use error::LaunchError;
 pub(crate) use sample::sample_tasks;
 pub use secrets::Unavailable;
 pub(super) use secrets::blocked;
+
+/// A place outlasts the longest backoff by this time, which covers a failover.
+const PLACE_MARGIN: Duration = Duration::from_secs(60);
 
 /// What secrets hold, by the source that the app names.
 pub type Secrets<'a> = &'a dyn Fn(&str) -> Result<Arc<[u8]>, Unavailable>;
@@ -92,6 +95,11 @@ fn with_tasks(
             Ok(NewInstance { instance, tasks, group: true })
         }
     }
+}
+
+/// How long the master may keep the room of an ended task for its replacement. A reservation does that by itself.
+fn keep_place(backoff: &Backoff, instance: &Instance) -> Option<Duration> {
+    instance.reservation.is_none().then(|| backoff.max.saturating_add(PLACE_MARGIN).min(TaskOptions::KEEP_PLACE_MAX))
 }
 
 /// The labels of a task. A definition cannot use old forms to set its limits, or to decide who may read its files.

@@ -3,7 +3,7 @@
 use super::{
     LaunchContext, LaunchError,
     command::{self, Run},
-    container, health, port, secrets,
+    container, health, keep_place, port, secrets,
     sharing::{self, Shared},
     task_labels,
 };
@@ -58,6 +58,7 @@ pub(super) fn tasks(
         let pull_secret = container.image.as_ref().and_then(|image| image.pull_secret.as_ref());
         let credentials = pull_secret.map(|secret| secrets::held(secret, &pod.secrets, context.secrets));
         let mut task = task(pod, container, id, ports, resources, environment);
+        task.options.keep_place = keep_place(&pod.backoff, instance);
         task.command.directories = directories(pod, container, instance)?;
         task.command.uris.extend(secrets::files_of_pod(pod, container, context.secrets)?);
         if let Some(Container::Docker(docker)) = &mut task.container {

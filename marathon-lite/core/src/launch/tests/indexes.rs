@@ -13,7 +13,7 @@ use crate::{
             ranking::{Rank, Ranking},
         },
         offers::{batch::Batch, offered_resources::OfferedResources},
-        queue::{demand::Demand, instance_counts::InstanceCounts, item::RejectSummary},
+        queue::{instance_counts::InstanceCounts, item::RejectSummary, match_state::MatchState},
         tasks::{self, LaunchContext},
     },
     run_spec::RunSpec,
@@ -29,8 +29,8 @@ fn place_and_compare(world: &World, batch: &mut Batch, spec: &RunSpec, count: u3
         settings: world.queue.settings(),
         secrets: &|_| Err(crate::launch::Unavailable::NotFound),
     };
-    let demand = Demand::new(spec, context.settings, world.now);
-    let (needs, mut placing) = (&demand.needs, Placing::new(InstanceCounts::new(spec)));
+    let state = MatchState::new(spec, context.settings, world.now);
+    let (needs, mut placing) = (&state.needs, Placing::new(InstanceCounts::new(spec)));
     let mut ranking = Ranking::new(batch, needs, &placing.tally, || count.into());
     for number in 0..count {
         let found = ranking.best(batch, needs, &placing.tally);
@@ -47,13 +47,13 @@ fn place_and_compare(world: &World, batch: &mut Batch, spec: &RunSpec, count: u3
     let mut expected = RejectSummary::default();
     placing.used.iter().for_each(|candidate| expected.used(batch.candidates()[*candidate].offers.len() as u64));
     for candidate in batch.candidates().iter().filter(|candidate| candidate.is_for(needs)) {
-        let shortages = shortages(&demand, &placing, candidate);
+        let shortages = shortages(&state, &placing, candidate);
         if !shortages.is_empty() {
             expected.unused(candidate.offers.len() as u64, &shortages);
         }
     }
     let mut item = QueueItem::new(spec.clone(), 1, world.now);
-    record(&mut item, 1, None, &demand, &placing, batch, world.now);
+    record(&mut item, 1, None, &state, &placing, batch, world.now);
     assert_eq!(item.all_offers, expected);
 }
 

@@ -108,7 +108,7 @@ impl World {
             *tasks += 1;
             TaskId::new(format!("{}.{tasks}", id.safe_path())).unwrap()
         };
-        let uses = self.queue.use_offers(offers, &input, &mut next_id);
+        let uses = self.queue.use_offers(offers, &BTreeMap::new(), &input, &mut next_id);
         for launched in uses.iter().flat_map(|one| &one.launched) {
             let instance = Instance { condition: Condition::Task(TaskState::Running), ..launched.instance.clone() };
             self.add(instance);

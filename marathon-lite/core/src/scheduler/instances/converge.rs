@@ -108,12 +108,19 @@ impl Marathon {
             (Kill::Any(count), Some(spec)) => self.surplus(spec, *count as usize),
             (Kill::Any(_), None) => Vec::new(),
         };
+        match spec {
+            Some(spec) => {
+                self.want(spec, decision.launch);
+                self.demand_room_of(spec, &kill);
+            }
+            None => self.queue.clear_demand(id),
+        }
+        if matches!(decision.room, Room::Made(_)) {
+            // The cluster is full, so the master must know before the kills who gets the room.
+            self.send_demands();
+        }
         for instance in &kill {
             self.stop(instance);
-        }
-        match spec {
-            Some(spec) => self.want(spec, decision.launch),
-            None => self.queue.clear_demand(id),
         }
     }
 

@@ -1,6 +1,7 @@
 //! Asks the master whether there is really no room, before a serving instance is stopped for lack of it.
 //!
-//! Missing offers prove nothing, because another framework may hold them for a while.
+//! Missing offers prove nothing, because another framework may hold them for a while. The launch queue also gets its
+//! list of agents this way.
 
 use crate::{
     app::{PathId, Timestamp},
@@ -39,14 +40,21 @@ impl Marathon {
     }
 
     pub(crate) fn ask_for_free_resources(&mut self) {
-        if self.free_query.waiting.is_empty() || self.now.monotonic < self.free_query.next_at {
+        if self.now.monotonic < self.free_query.next_at {
+            return;
+        }
+        let wants_agents = self.subscribed && self.queue.take_agent_list_request();
+        if self.free_query.waiting.is_empty() && !wants_agents {
             return;
         }
         self.free_query.next_at = self.now.monotonic + ASK_EVERY;
         let asked = self.wall();
         self.free_query.waiting.retain(|id| self.queue.awaits_answer(id, asked));
         let items = self.free_query.waiting.iter().filter_map(|id| self.queue.items().get(id));
-        let roles: BTreeSet<_> = items.map(|item| self.config.launch.role_of(&item.spec)).collect();
+        let mut roles: BTreeSet<_> = items.map(|item| self.config.launch.role_of(&item.spec)).collect();
+        if wants_agents {
+            roles.extend(self.roles());
+        }
         if !roles.is_empty() {
             self.outbox.push(Body::ListFreeResources { asked, roles });
         }
@@ -55,6 +63,7 @@ impl Marathon {
     pub(crate) fn on_free_resources(&mut self, asked: Timestamp, scenario: Scenario) {
         self.on_agents(asked, &scenario);
         let now = self.wall();
+        self.queue.set_agent_list(&scenario.agents, now);
         let answered = self.free_query.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
         let specs: Vec<RunSpec> = answered.filter_map(|id| Some(self.queue.items().get(id)?.spec.clone())).collect();
         let misses_agent = self.queue.misses_agent(|agent| scenario.agents.contains_key(agent));

@@ -11,11 +11,12 @@ impl Marathon {
     pub(crate) fn on_offers(&mut self, offers: Vec<Offer>) {
         // A master of an earlier release sends no notice when a drain ends.
         offers.iter().for_each(|offer| self.end_agent_drain(&offer.agent));
+        let kept = self.take_kept_room();
         let Self { queue, instances, reservations, ids, config, view, .. } = self;
         let secrets = |source: &str| config.secrets.resolve(&view.secrets, source);
         let now = crate::app::Timestamp::from_millis(self.now.wall.0);
         let input = MatchInput { now, instances: instances.by_app(), reservations, secrets: &secrets };
-        let uses = queue.use_offers(offers, &input, &mut |app| ids.instance(app));
+        let uses = queue.use_offers(offers, &kept, &input, &mut |app| ids.instance(app));
         for one in uses {
             if let Some(claim) = one.claim {
                 self.claim(claim, one.offers);

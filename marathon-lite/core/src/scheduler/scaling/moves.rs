@@ -41,6 +41,8 @@ pub struct Moves {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Place {
     penalty: Penalty,
+    /// Whether the agent has GPUs that the app does not use.
+    wastes_gpus: bool,
     /// The app's other instances there.
     own: u32,
     /// The instances of all apps there, with this one, relative to the agent's CPUs.
@@ -137,6 +139,7 @@ impl Planner<'_> {
                 movable.insert(&one.agent, one);
             }
         }
+        let needs = spec.resources();
         // `here` is 1 on the agent that has the instance now.
         let place = |agent: &AgentId, vacancy: &FreeResources, placed: &Placed, here: u32| {
             let total = u64::from((self.totals.get(agent).copied().unwrap_or(0) + 1).saturating_sub(here));
@@ -144,7 +147,8 @@ impl Planner<'_> {
             let verdict = rules.evaluate(&AgentView::from(&*vacancy.info), placed);
             let own = own.get(agent).copied().unwrap_or(0) - here;
             let crowding = if evens_agents { total * 1_000_000_000 / cpus } else { 0 };
-            (Place { penalty: verdict.penalty, own, crowding }, verdict.broken.is_none())
+            let wastes_gpus = needs.gpus == 0 && vacancy.info.resources.scalar(&ResourceName::Gpus).milli() > 0;
+            (Place { penalty: verdict.penalty, wastes_gpus, own, crowding }, verdict.broken.is_none())
         };
         let ranked = movable.into_values().filter_map(|one| {
             let vacancy = agents.get(&one.agent)?;
@@ -155,7 +159,6 @@ impl Planner<'_> {
         });
         let (worst, instance) = ranked.max_by_key(|(place, _)| *place)?;
         placed.remove(&rules, &AgentView::from(instance), true);
-        let needs = spec.resources();
         let better = agents.iter().filter_map(|(agent, vacancy)| {
             let free = |name| vacancy.free.scalar(&name);
             if *agent == instance.agent || free(ResourceName::Cpus) < needs.cpus || free(ResourceName::Mem) < needs.mem

@@ -145,3 +145,10 @@ fn the_path_has_to_exist_and_be_the_callers() {
     assert!(matches!(rebalance(&mut world, "/", 60), Err(Refused::Forbidden(_))));
     assert_eq!(rebalance(&mut world, "/web", 60), Ok(Answer::Done));
 }
+
+#[test]
+fn no_instance_moves_to_an_agent_whose_gpus_it_does_not_use() {
+    let mut world = four();
+    world.cluster.add_agent("gpu", &format!("{SIZE};gpus:1"));
+    assert_eq!(destinations(&world), ["b", "b"]);
+}

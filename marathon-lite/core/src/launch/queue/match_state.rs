@@ -2,14 +2,17 @@
 
 use crate::{
     app::Timestamp,
-    launch::{Settings, matching::needs::Needs},
+    launch::{Settings, demands::DemandState, matching::needs::Needs},
     run_spec::RunSpec,
 };
 use std::time::Duration;
 
+/// For this long after it is queued, an app waits for a better agent that is on offer to another framework.
+const HELD_OFFER_WAIT: Duration = Duration::from_secs(2);
+
 /// What is worked out once for an app that wants instances, and how long it has waited for a better agent.
 #[derive(Debug, Clone)]
-pub(crate) struct Demand {
+pub(crate) struct MatchState {
     pub(crate) needs: Needs,
     /// Since when a place for the next instance is looked for: since the last launch, or since one ended that was there.
     pub(crate) searching_since: Timestamp,
@@ -17,6 +20,10 @@ pub(crate) struct Demand {
     pub(crate) asked_again: Option<Timestamp>,
     pub(crate) query: QueryState,
     wait: PreferenceWait,
+    queued_at: Timestamp,
+    /// Whether it declined the last batch for an agent that is on offer to another framework.
+    pub(crate) awaits_offer: bool,
+    pub(crate) demand: DemandState,
 }
 
 /// What the master was asked about free resources during this search.
@@ -38,7 +45,7 @@ enum PreferenceWait {
     Over,
 }
 
-impl Demand {
+impl MatchState {
     pub(crate) fn new(spec: &RunSpec, settings: &Settings, now: Timestamp) -> Self {
         let needs = Needs::new(spec, settings);
         Self {
@@ -47,12 +54,26 @@ impl Demand {
             asked_again: None,
             query: QueryState::NotAsked,
             wait: PreferenceWait::NotWaiting,
+            queued_at: now,
+            awaits_offer: false,
+            demand: DemandState::default(),
         }
     }
 
     /// The search for a place begins anew.
     pub(crate) fn searches(&mut self, now: Timestamp) {
         (self.searching_since, self.asked_again, self.query) = (now, None, QueryState::NotAsked);
+        self.demand.invalidate();
+    }
+
+    pub(crate) fn may_await_offer(&self, now: Timestamp) -> bool {
+        (self.queued_at..self.queued_at.after(HELD_OFFER_WAIT)).contains(&now)
+    }
+
+    /// Whether it declines usable offers, because it expects a better one.
+    pub(crate) fn awaits_better(&self, preference_timeout: Duration, now: Timestamp) -> bool {
+        (self.awaits_offer && self.may_await_offer(now))
+            || self.accepts_worse_at(preference_timeout).is_some_and(|at| now < at)
     }
 
     /// The best there is can be had.

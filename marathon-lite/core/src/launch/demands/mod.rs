@@ -1,0 +1,125 @@
+//! Describes the launch queue as demands, so that the master keeps room for it.
+
+mod scope;
+
+use super::{LaunchQueue, MatchInput, matching::reservations::vacant};
+use crate::app::{PathId, Timestamp};
+use imbl::OrdMap;
+use proto_types::{
+    AgentId, Resources, Role, TaskId,
+    demand::{DEMAND_ID_BYTES_MAX, DEMANDS_MAX, Demand},
+};
+use scope::Scope;
+use std::collections::VecDeque;
+
+/// A demand names this many replaced tasks at most. The master also matches places by their size.
+const REPLACED_MAX: usize = 128;
+/// The master refuses a list of more than 256 KiB.
+const BYTES_MAX: usize = 250 << 10;
+/// One call renews no more scopes after it has looked at this many agents.
+const STEPS_MAX: usize = 50_000;
+
+/// What a queued app remembers for its demand.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct DemandState {
+    /// The ended and stopping tasks whose room it wants, the oldest first.
+    replaced: VecDeque<(TaskId, AgentId)>,
+    /// None: it is not known yet.
+    scope: Option<Scope>,
+    /// When the scope was computed. None: it is outdated.
+    renewed: Option<Timestamp>,
+}
+
+impl DemandState {
+    /// The app may be able to use other agents now.
+    pub(crate) const fn invalidate(&mut self) {
+        self.renewed = None;
+    }
+}
+
+impl LaunchQueue {
+    /// The queued instances of an app or pod want the room of this task.
+    pub(crate) fn replaces(&mut self, id: &PathId, task: &TaskId, agent: &AgentId) {
+        let Some(demand) = self.states.get_mut(id).map(|state| &mut state.demand) else { return };
+        if demand.replaced.iter().all(|(known, _)| known != task) {
+            if demand.replaced.len() == REPLACED_MAX {
+                demand.replaced.pop_front();
+            }
+            demand.replaced.push_back((task.clone(), agent.clone()));
+            demand.invalidate();
+        }
+    }
+
+    /// The demands in these roles, as many as the master accepts.
+    pub(crate) fn demands(&mut self, roles: &[Role], input: &MatchInput<'_>) -> Vec<Demand> {
+        let (mut demands, mut steps, mut bytes) = (Vec::new(), 0, 0);
+        for id in self.most_urgent() {
+            if steps < STEPS_MAX {
+                steps += self.renew_scope(&id, input);
+            }
+            let Some(demand) = self.demand(&id, input).filter(|demand| is_valid(demand, roles)) else { continue };
+            let total = bytes + size_bound(&demand);
+            if total <= BYTES_MAX {
+                bytes = total;
+                demands.push(demand);
+            }
+        }
+        demands
+    }
+
+    /// Apps that could lose a place come first, then those that have waited longest. Those that fit nowhere come last.
+    fn most_urgent(&self) -> Vec<PathId> {
+        let keys = self.items.iter().zip(self.states.values()).map(|((id, item), state)| {
+            let fits_nowhere = state.demand.scope.as_ref().is_some_and(|scope| scope.is_empty);
+            (state.demand.replaced.is_empty(), fits_nowhere, item.since, id)
+        });
+        let mut keys: Vec<_> = keys.collect();
+        if keys.len() > DEMANDS_MAX {
+            keys.select_nth_unstable(DEMANDS_MAX);
+            keys.truncate(DEMANDS_MAX);
+        }
+        keys.sort_unstable();
+        keys.into_iter().map(|(.., id)| id.clone()).collect()
+    }
+
+    fn demand(&self, id: &PathId, input: &MatchInput<'_>) -> Option<Demand> {
+        let (item, state) = self.items.get(id).zip(self.states.get(id))?;
+        let scope = state.demand.scope.clone().unwrap_or_else(Scope::only_places);
+        // An instance with a reservation has its room already.
+        let reserved = match state.needs.reservation {
+            true => vacant(input, id, input.instances.get(id).unwrap_or(&OrdMap::new())).len(),
+            false => 0,
+        };
+        let mut demand =
+            Demand::new(id.as_str(), &Resources::default(), (item.count as usize).saturating_sub(reserved));
+        demand.role = Some(self.settings.role_of(&item.spec));
+        demand.resources = state.needs.size();
+        demand.constraints.extend(Some(scope.conditions).filter(|group| !group.is_empty()));
+        (demand.agents, demand.excluded_agents, demand.per_agent) = (scope.agents, scope.excluded, scope.per_agent);
+        demand.replaces = state.demand.replaced.iter().map(|(task, _)| task.clone()).collect();
+        demand.service = item.spec.run_once().is_none();
+        demand.delayed = scope.wants_only_places
+            || !item.delay(input.now).is_zero()
+            || state.awaits_better(self.settings.preference_timeout, input.now);
+        (!scope.is_empty).then_some(demand)
+    }
+}
+
+/// One invalid demand would make the master refuse the whole list.
+fn is_valid(demand: &Demand, roles: &[Role]) -> bool {
+    demand.count > 0
+        && demand.id.len() <= DEMAND_ID_BYTES_MAX
+        && !demand.resources.is_empty()
+        && demand.per_agent != Some(0)
+        && demand.role.as_ref().is_some_and(|role| roles.contains(role))
+}
+
+/// An upper bound of a demand's bytes on the wire.
+fn size_bound(demand: &Demand) -> usize {
+    const NUMBERS: usize = 160;
+    const PER_TEXT: usize = 8;
+    let agents = demand.agents.iter().chain(&demand.excluded_agents).map(AgentId::as_str);
+    let names = agents.chain(demand.replaces.iter().map(TaskId::as_str)).chain(demand.role.iter().map(Role::as_str));
+    let conditions = demand.constraints.iter().flatten().map(|condition| condition.to_string().len());
+    NUMBERS + demand.id.len() + names.map(str::len).chain(conditions).map(|bytes| bytes + PER_TEXT).sum::<usize>()
+}
