@@ -10,11 +10,16 @@ use super::{
 };
 use crate::clock;
 use marathon_lite_core::{app::PathId, instances::Restarts, run_spec::RunSpec, scheduler::Explanation};
+use proto_types::scheduling::Subject;
 use serde_json::{Map, Value, json};
+use std::time::Duration;
+
+/// An explanation goes without the master's line after this time.
+const MASTER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Answers `GET /v2/explain/{id}`, and `GET /v2/explain`: which apps and pods had to be started again, and how far apps are
 /// that run to their end.
-pub(crate) fn answer(term: &Term, call: &Call) -> Answered {
+pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     if call.method != "GET" {
         return Err(Failure::method("GET, HEAD"));
     }
@@ -39,7 +44,19 @@ pub(crate) fn answer(term: &Term, call: &Call) -> Answered {
     let id = call.readable(term, path_id(&call.parts()[2..])?)?;
     let missing = || Failure::not_found(format!("App '{id}' does not exist"));
     let is_loop = RunSpec::find(&view.root, &id).is_some_and(|spec| view.is_restarting(&spec, now));
-    ok(&render(&id, &view.explain(&id, now).ok_or_else(missing)?, is_loop))
+    let mut explanation = view.explain(&id, now).ok_or_else(missing)?;
+    if view.queue.contains_key(&id) {
+        explanation.reasons.extend(demand_line(term, &id).await);
+    }
+    ok(&render(&id, &explanation, is_loop))
+}
+
+/// The master's line about an app's demand: what is kept for it, and who holds the rest.
+async fn demand_line(term: &Term, id: &PathId) -> Option<String> {
+    let answer = tokio::time::timeout(MASTER_TIMEOUT, term.framework().explain(Subject::Framework)).await.ok()?.ok()?;
+    let start = format!("{id} needs ");
+    let line = answer.reasons.into_iter().find(|line| line.code == "demand" && line.message.starts_with(&start))?;
+    Some(line.message)
 }
 
 fn render(id: &PathId, explanation: &Explanation, is_loop: bool) -> Value {
