@@ -8,6 +8,7 @@ mod image;
 mod map;
 mod service;
 mod services;
+mod sharing;
 mod summary;
 
 pub(crate) use service::serve;
@@ -103,7 +104,11 @@ async fn work(cluster: &mut Cluster, files: &[File], image: &Image) -> Result<Su
     for part in health_check::run(&master).await? {
         summary.add(part);
     }
-    for part in services::run(&layout.marathon, layout.http).await? {
+    let service = services::Service::at(&layout.marathon)?;
+    for part in services::run(&service, layout.http).await? {
+        summary.add(part);
+    }
+    for part in Box::pin(sharing::run(layout, &service)).await? {
         summary.add(part);
     }
     Ok(summary)

@@ -41,21 +41,13 @@ struct Instance {
     healthy: bool,
 }
 
-struct Service {
+pub(super) struct Service {
     marathon: Marathon,
     client: Client,
 }
 
 /// Runs the parts. `http` is where HAProxy listens, if there is one.
-pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> {
-    let marathon = Marathon::at(marathon)?;
-    let client = Client::builder()
-        .tls_certs_only([])
-        .no_proxy()
-        .timeout(ANSWER_TIMEOUT)
-        .build()
-        .context("cannot create an HTTP client")?;
-    let service = Service { marathon, client };
+pub(super) async fn run(service: &Service, http: Option<u16>) -> Result<Vec<Part>> {
     say(&format!("a web server as a service, with {FEW} instances"));
     let deployed =
         service.part("service-deploy", FEW, "one", Request::new(Method::POST, "apps").json(definition()?)).await?;
@@ -71,7 +63,7 @@ pub(super) async fn run(marathon: &str, http: Option<u16>) -> Result<Vec<Part>> 
     say(&format!("scaling to {MANY} instances"));
     let scale = service.change(json!({"instances": MANY}));
     let scaled = service.part("service-scale", MANY, "one", scale).await?;
-    let healed = service.replace_unhealthy().await?;
+    let healed = service.replace_unhealthy("service-heal").await?;
     say("deploying a new version without downtime");
     let before = service.marathon.get(format!("apps/{APP}")).await?["app"]["version"].take();
     let upgrade = service.change(json!({"env": {"VERSION": "two"}}));
@@ -110,6 +102,17 @@ fn definition() -> Result<Value> {
 }
 
 impl Service {
+    pub(super) fn at(marathon: &str) -> Result<Self> {
+        let marathon = Marathon::at(marathon)?;
+        let client = Client::builder()
+            .tls_certs_only([])
+            .no_proxy()
+            .timeout(ANSWER_TIMEOUT)
+            .build()
+            .context("cannot create an HTTP client")?;
+        Ok(Self { marathon, client })
+    }
+
     fn change(&self, body: Value) -> Request {
         Request::new(Method::PUT, format!("apps/{APP}")).json(body)
     }
@@ -124,11 +127,11 @@ impl Service {
     }
 
     /// Makes an instance sick and waits until another one is in its place.
-    async fn replace_unhealthy(&self) -> Result<Part> {
+    pub(super) async fn replace_unhealthy(&self, name: &'static str) -> Result<Part> {
         let instances = self.instances().await?;
         let sick = instances.first().context("the service has no instance")?;
         say(&format!("making {} unhealthy", sick.id));
-        let mut part = Part::begin("service-heal", 1);
+        let mut part = Part::begin(name, 1);
         self.client.post(format!("{}/break", sick.url)).send().await?.error_for_status()?;
         let begun = Instant::now();
         loop {
