@@ -1,17 +1,23 @@
 //! The cluster's agents as the master lists them. Offers only show those that have something free.
 
+use crate::{driver::Message, term::Term};
+use batch_core::Input;
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_proto::v1::{AgentRecord, AgentState};
-use proto_types::AgentInfo;
+use proto_types::{AgentId, AgentInfo};
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use tokio::{
     sync::Mutex,
-    time::{Instant, timeout},
+    time::{Instant, sleep, timeout},
 };
 
 /// The greatest age of the list in which agents that are away are looked for, and the longest wait for it.
 const UNREACHABLE_LIST_AGE: Duration = Duration::from_secs(2);
 const UNREACHABLE_LIST_TIMEOUT: Duration = Duration::from_millis(300);
+
+/// How often the core gets the list while its demands depend on it, and how soon a failed call is repeated.
+const SUPPLY_EVERY: Duration = Duration::from_secs(10);
+const RETRY_AFTER: Duration = Duration::from_secs(1);
 
 /// Asks the master, and remembers the last answer.
 pub(crate) struct Agents(Mutex<Source>);
@@ -60,4 +66,24 @@ impl Agents {
 pub(crate) fn present(records: Vec<AgentRecord>) -> impl Iterator<Item = Agent> {
     let records = records.into_iter().filter(|record| record.state() != AgentState::Gone);
     records.filter_map(|mut record| Some(Agent { info: record.info.take()?.try_into().ok()?, record }))
+}
+
+/// Gives the core the list of agents until the term ends.
+pub(crate) fn supply(term: &Arc<Term>) {
+    tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(keep_supplying(Arc::clone(term)))));
+}
+
+async fn keep_supplying(term: Arc<Term>) {
+    let (mut views, mut operator) = (term.views(), term.operator.clone());
+    while views.wait_for(|view| view.subscribed && view.needs_agents).await.is_ok() {
+        let Ok(Ok(records)) = timeout(SUPPLY_EVERY, Box::pin(operator.agents())).await else {
+            sleep(RETRY_AFTER).await;
+            continue;
+        };
+        let agents = present(records)
+            .filter_map(|agent| Some((AgentId::new(&agent.record.id).ok()?, Arc::new(agent.info))))
+            .collect();
+        term.inbox().put(Message::Input(Input::Agents(agents))).await;
+        sleep(SUPPLY_EVERY).await;
+    }
 }

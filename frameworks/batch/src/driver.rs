@@ -79,6 +79,7 @@ impl Shell for BatchShell {
             Body::Kill(tasks, policy) => context.kill_all(tasks, policy),
             Body::Control(agent, control) => context.control_task(agent, control),
             Body::Acknowledge(status) => context.acknowledge(&status),
+            Body::SetDemands(demands) => context.set_demands(demands),
             Body::Suppress => context.suppress(),
             Body::Revive => context.revive(),
             Body::Reconcile(queries) => context.reconcile(queries),

@@ -50,6 +50,7 @@ impl LeaderFactory for BatchLeaderFactory {
             accounting,
             agents: Agents::new(operator.clone()),
             operator,
+            name: options.instance.framework_name.clone(),
             role,
             secrets,
             derive_key,
@@ -57,6 +58,7 @@ impl LeaderFactory for BatchLeaderFactory {
         let shell = BatchShell::new(options.instance.framework_name.clone(), crate::mail::Mailer::start(&options.mail));
         crate::restore::check(&term);
         crate::secrets::supply(&term);
+        crate::agents::supply(&term);
         if let Some(accounting) = &self.accounting {
             accounting.write_during(&term);
         }

@@ -18,6 +18,8 @@ pub(crate) struct Term {
     pub(crate) common: framework_durable::Term<View, Message>,
     /// Asks the master about the cluster.
     pub(crate) operator: Operator,
+    /// The framework's name.
+    pub(crate) name: String,
     /// The role of all jobs.
     pub(crate) role: Role,
     pub(crate) agents: Agents,

@@ -2,27 +2,33 @@
 
 use crate::{
     Body, ElementId, Input, Job, JobId,
+    demands::{DemandName, Demands},
     dependencies::DependencyTracker,
     policy::{AgentPartitions, Policy},
-    scheduler::{end_times::EndTimes, fair_share::Shares, maintenance::Maintenance, nodes::Nodes, queue::Queue},
+    scheduler::{
+        aging::Aging, end_times::EndTimes, fair_share::Shares, kept_room::Competition, maintenance::Maintenance,
+        nodes::Nodes, queue::Queue,
+    },
     store::restore::{Check, Restore},
     tasks::{attempts::Attempt, successors::ChainProgress},
 };
 use durable_core::{Effect, Machine, Outbox};
 use imbl::{OrdMap, OrdSet};
-use proto_types::{AgentId, AgentInfo, FrameworkId, Now, Offer, SchedulerEvent, TaskId, time::Monotonic};
+use proto_types::{
+    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, SchedulerEvent, TaskId, demand::OfferDetails, time::Monotonic,
+};
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 /// How often it is looked whether jobs can be forgotten.
 const FORGET_EVERY: Duration = Duration::from_secs(60);
 
-/// How often offers that are held are looked at without any other reason.
+/// How often a round looks at the room that is set aside, without any other reason.
 const HELD_OFFERS_INTERVAL: Duration = Duration::from_secs(1);
 
 /// For so long after the start of a drain no offers are held, because services need them for their replacements.
 const HOLD_PAUSE: Duration = Duration::from_secs(10);
 
-/// So many commands between two ticks may be served from offers that are held.
+/// So many commands between two ticks may be served from room that is set aside.
 const COMMANDS_PER_TICK: u32 = 5;
 
 /// Turns the stored key of an attempt into the one that its tasks and its owner get.
@@ -51,7 +57,7 @@ pub struct Config {
     pub sends_mail: bool,
 }
 
-/// When offers that are held are looked at again. New ones are at once; reports on tasks come by the thousand, and wait
+/// When room that is set aside is looked at again. Offers are at once; reports on tasks come by the thousand, and wait
 /// for a tick.
 #[derive(Debug, Default)]
 struct OfferPacing {
@@ -71,6 +77,10 @@ pub struct View {
     /// By partition, the first job that only waits for room. Empty without a policy and without partitions.
     pub(crate) first_waiting: OrdMap<String, JobId>,
     pub(crate) counts: crate::scheduler::counts::Counts,
+    /// The demands of waiting jobs.
+    pub(crate) demands: Arc<Vec<DemandName>>,
+    /// Whether demands depend on [`Input::Agents`] now.
+    pub needs_agents: bool,
     pub framework: Option<FrameworkId>,
     pub subscribed: bool,
     /// Whether a restore keeps jobs from starting.
@@ -114,6 +124,11 @@ pub struct Batch {
     /// The chains of successors that this leader has launched, by their first tasks.
     pub(crate) chains: BTreeMap<TaskId, ChainProgress>,
     pub(crate) nodes: Nodes,
+    /// The details of the offers that come next.
+    offer_details: BTreeMap<OfferId, OfferDetails>,
+    pub(crate) demands: Demands,
+    pub(crate) competition: Competition,
+    pub(crate) aging: Aging,
     /// The agents that run something, and others that were offered lately.
     pub(crate) known: BTreeMap<AgentId, Arc<AgentInfo>>,
     /// Other agents to which a retry may grow, with the time when they were last known, in milliseconds since 1970.
@@ -134,6 +149,8 @@ pub struct Batch {
     /// Whether something may begin for which refused offers could do.
     pub(crate) has_changes: bool,
     pub(crate) refused: bool,
+    /// Whether the master is too old for demands, so that only held offers can collect room.
+    pub(crate) holds_offers: bool,
     /// No offers are held for a waiting job before this time.
     pub(crate) holds_from: Monotonic,
     pacing: OfferPacing,
@@ -191,6 +208,7 @@ impl OfferPacing {
             Input::Secrets { .. }
             | Input::Tick
             | Input::AgentPartitions(_)
+            | Input::Agents(_)
             | Input::RestoreCheck(_)
             | Input::Accounted(_) => false,
         }
@@ -205,16 +223,16 @@ impl Machine for Batch {
     const TICK: Input = Input::Tick;
 
     fn input_for(event: SchedulerEvent) -> Option<Input> {
-        let is_ignored = matches!(
-            event,
-            SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. } | SchedulerEvent::Refused { .. }
-        );
+        let is_ignored = matches!(event, SchedulerEvent::Message { .. } | SchedulerEvent::Failure { .. });
         (!is_ignored).then_some(Input::Scheduler(event))
     }
 
     fn handle(&mut self, now: Now, input: Input, effects: &mut Vec<Effect<Body>>) {
         self.now = now;
-        let is_due = self.pacing.is_due(now.monotonic, &input);
+        let is_tick = matches!(input, Input::Tick);
+        let is_due =
+            self.pacing.is_due(now.monotonic, &input) || (is_tick && !self.holds_offers && self.nodes.has_offers());
+        self.demands.is_changed |= !is_tick || is_due;
         match input {
             Input::Command { request, command } => {
                 let answer = self.command(command);
@@ -225,6 +243,7 @@ impl Machine for Batch {
             Input::Accounted(keys) => self.on_accounted(&keys),
             Input::AgentPartitions(partitions) => self.set_agent_partitions(partitions),
             Input::Secrets { job, values } => self.on_secrets(job, values),
+            Input::Agents(agents) => self.demands.set_agents(agents),
             Input::Tick => self.on_tick(),
         }
         self.propagate_changes();
@@ -232,7 +251,11 @@ impl Machine for Batch {
             self.begin_jobs();
             self.propagate_changes();
         }
+        if is_tick {
+            self.state_demands_on_tick();
+        }
         self.revive_or_suppress();
+        self.view.needs_agents = self.needs_agents();
         self.store_restore();
         self.outbox.flush(effects);
     }
@@ -246,7 +269,17 @@ impl Batch {
     fn on_scheduler_event(&mut self, event: SchedulerEvent) {
         match event {
             SchedulerEvent::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
-            SchedulerEvent::Disconnected { .. } => self.view.subscribed = false,
+            SchedulerEvent::Disconnected { .. } => {
+                // The next master may be of another release.
+                (self.view.subscribed, self.holds_offers) = (false, false);
+                self.demands.allow_periods(true);
+            }
+            SchedulerEvent::DemandsUnsupported => self.holds_offers = true,
+            // Periods need a permission, and the other demands must not fail with them.
+            SchedulerEvent::Refused { call: "SetDemands", .. } => self.demands.allow_periods(false),
+            SchedulerEvent::OfferDetails(all) => {
+                self.offer_details = all.into_iter().map(|details| (details.offer.clone(), details)).collect();
+            }
             SchedulerEvent::Offers(offers) => self.on_offers(&offers),
             SchedulerEvent::Rescinded(offers) => {
                 let others = self.nodes.rescind(&offers);
@@ -265,14 +298,15 @@ impl Batch {
                     self.holds_from = self.now.monotonic + HOLD_PAUSE;
                 }
                 // Refused offers may suit a waiting job now, or the reservation has to move.
-                self.has_changes |= self.view.maintenance.note(notices);
+                if self.view.maintenance.note(notices) {
+                    self.has_changes = true;
+                    self.demands.invalidate();
+                }
             }
             SchedulerEvent::Message { .. }
             | SchedulerEvent::Failure { .. }
             | SchedulerEvent::Refused { .. }
-            | SchedulerEvent::OfferDetails(_)
-            | SchedulerEvent::Release(_)
-            | SchedulerEvent::DemandsUnsupported => {}
+            | SchedulerEvent::Release(_) => {}
         }
     }
 
@@ -288,6 +322,10 @@ impl Batch {
             attempts: BTreeMap::new(),
             chains: BTreeMap::new(),
             nodes: Nodes::default(),
+            offer_details: BTreeMap::new(),
+            demands: Demands::new(now.monotonic),
+            competition: Competition::default(),
+            aging: Aging::default(),
             known: BTreeMap::new(),
             idle: BTreeMap::new(),
             hostnames: BTreeMap::new(),
@@ -302,6 +340,7 @@ impl Batch {
             asking: None,
             has_changes: false,
             refused: false,
+            holds_offers: false,
             holds_from: Monotonic::default(),
             pacing: OfferPacing::default(),
             reconciled: now.monotonic,
@@ -317,9 +356,12 @@ impl Batch {
             // Together with a new agent there may be room for what did not fit on the others.
             self.has_changes |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
             self.note_partitions(&offer.agent_info);
-            self.end_times.offered(&offer.agent);
+            self.compare_with_declined(offer);
             self.view.maintenance.offered(offer);
-            self.nodes.add(offer, self.now.monotonic);
+            let node = self.nodes.add(offer, self.now.monotonic);
+            if let Some(details) = self.offer_details.remove(&offer.id) {
+                node.add_details(details, self.now.wall.0);
+            }
         }
     }
 
@@ -338,6 +380,7 @@ impl Batch {
         self.find_unknown_tasks();
         self.kill_again();
         self.note_first_waiting();
+        self.age_jobs();
         self.preempt_on_tick();
         if self.now.monotonic >= self.forgot + FORGET_EVERY {
             self.forgot = self.now.monotonic;

@@ -2,7 +2,7 @@
 
 use crate::{Event, JobId, RequestId};
 use durable_core::Action;
-use proto_types::{KillPolicy, OfferId, TaskId, TaskStatus, reconcile::Query, scheduling::Acceptance};
+use proto_types::{KillPolicy, OfferId, TaskId, TaskStatus, demand::Demand, reconcile::Query, scheduling::Acceptance};
 use std::time::Duration;
 
 #[derive(Debug, Clone, PartialEq)]
@@ -18,6 +18,8 @@ pub enum Body {
     /// Send this to the built-in executor of an agent.
     Control(proto_types::AgentId, crate::TaskControl),
     Acknowledge(TaskStatus),
+    /// Tell the master what the framework waits for.
+    SetDemands(Vec<Demand>),
     Suppress,
     /// Offers are wanted, also of what was refused.
     Revive,
@@ -61,6 +63,7 @@ impl Action for Body {
             | Self::Kill(..)
             | Self::Control(..)
             | Self::Acknowledge(_)
+            | Self::SetDemands(_)
             | Self::Reconcile(_)
             | Self::Record(_)
             | Self::Mail(_)

@@ -6,7 +6,8 @@ use crate::{
     slurm::StepReport,
     spec::Array,
 };
-use proto_types::SchedulerEvent;
+use proto_types::{AgentId, AgentInfo, SchedulerEvent};
+use std::{collections::BTreeMap, sync::Arc};
 
 /// Names a request until it is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -26,6 +27,8 @@ pub enum Input {
     Accounted(Vec<crate::accounting::RecordKey>),
     /// The partitions that the cluster's agents define, by the master's list.
     AgentPartitions(AgentPartitions),
+    /// The master's list of agents. Offers don't show those that other frameworks fill.
+    Agents(BTreeMap<AgentId, Arc<AgentInfo>>),
     /// The values of a job's secrets and configuration files, or why they cannot be fetched.
     Secrets {
         job: JobId,

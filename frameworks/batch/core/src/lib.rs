@@ -37,6 +37,7 @@ pub mod accounting;
 mod auth;
 mod batch;
 mod commands;
+mod demands;
 mod dependencies;
 mod effect;
 mod input;

@@ -18,6 +18,10 @@ use utoipa::IntoParams;
 
 /// The master's code for needs that no agent can ever meet.
 const IMPOSSIBLE: &str = "impossible";
+/// Its codes for room that is free, for room that a guarantee keeps, and for a demand.
+const FITS: &str = "fits";
+const GUARANTEED: &str = "guaranteed";
+const DEMAND: &str = "demand";
 
 /// So many different needs of jobs in one list are looked into: each time the master looks at all agents.
 const EXPLAINED_MAX: usize = 8;
@@ -165,7 +169,7 @@ async fn explain_impossible(term: &Term, view: &View, jobs: &mut [JobSummary]) {
             Some(numbers) => numbers.clone(),
             None if answers.len() == EXPLAINED_MAX => continue,
             None => {
-                let answer = explain(term, view, job.id).await.filter(|answer| answer.is_impossible);
+                let answer = explain(term, view, job.id).await.filter(|answer| answer.code == IMPOSSIBLE);
                 let numbers = answer.map(|answer| answer.text);
                 answers.insert(needs, numbers.clone());
                 numbers
@@ -200,14 +204,34 @@ pub(crate) async fn show(
 
 /// Why a job waits, followed by the master's numbers if it waits for room.
 pub(super) async fn why_with_numbers(term: &Term, view: &View, id: JobId, why: &str) -> String {
-    explain(term, view, id).await.map_or_else(|| why.to_owned(), |numbers| format!("{why}: {}", numbers.text))
+    let Some(numbers) = explain(term, view, id).await else { return why.to_owned() };
+    let demand = if numbers.code == IMPOSSIBLE { None } else { explain_demand(term, view, id).await };
+    let text = match demand.filter(|line| numbers.code == GUARANTEED || names_other_holders(line, &term.name)) {
+        // Room for one task says nothing about a gang, or about a job with constraints.
+        Some(line) if numbers.code == FITS => line,
+        Some(line) => format!("{}; {line}", numbers.text),
+        None => numbers.text,
+    };
+    format!("{why}: {text}")
+}
+
+/// What the master says about the job's demand, after its size.
+async fn explain_demand(term: &Term, view: &View, id: JobId) -> Option<String> {
+    let start = format!("{} needs ", view.demand_of(view.jobs.get(&id)?)?);
+    let reasons = term.framework().explain(Subject::Framework).await.ok()?.reasons;
+    let line = reasons.iter().find(|line| line.code == DEMAND && line.message.starts_with(&start))?;
+    Some(line.message.split_once("; ")?.1.to_owned())
+}
+
+/// Whether the master's line for a demand names a framework besides this one.
+fn names_other_holders(line: &str, own: &str) -> bool {
+    line.matches(" (role ").count() > usize::from(line.contains(&format!("tasks of {own} (role ")))
 }
 
 /// The master's explanation, with numbers of agents.
 struct MasterExplanation {
     text: String,
-    /// Whether no agent is large enough.
-    is_impossible: bool,
+    code: String,
 }
 
 /// What the master says of agents, if a job waits for room on one.
@@ -222,15 +246,15 @@ async fn explain(term: &Term, view: &View, id: JobId) -> Option<MasterExplanatio
     if reason.as_ref().is_none_or(|reason| reason.code != IMPOSSIBLE)
         && let Some(warning) = submit_reply(term, job).await.warning
     {
-        return Some(MasterExplanation { text: warning.rsplit(": ").next()?.to_owned(), is_impossible: true });
+        return Some(MasterExplanation { text: warning.rsplit(": ").next()?.to_owned(), code: IMPOSSIBLE.to_owned() });
     }
     let reason = reason?;
     if reason.code != IMPOSSIBLE {
-        return Some(MasterExplanation { text: reason.message, is_impossible: false });
+        return Some(MasterExplanation { text: reason.message, code: reason.code.into_owned() });
     }
     // The master's verdict is about one task; this is about the job.
     let numbers = reason.message.split("; it will never").next().unwrap_or_default();
-    Some(MasterExplanation { text: format!("{numbers}, so it will never start"), is_impossible: true })
+    Some(MasterExplanation { text: format!("{numbers}, so it will never start"), code: IMPOSSIBLE.to_owned() })
 }
 
 pub(super) fn read_spec(body: Result<Bytes, BytesRejection>) -> Result<Spec, Failure> {

@@ -10,12 +10,12 @@ mod update;
 pub use update::{NodeChange, NodeUpdate, WantedState};
 
 use crate::{
-    Batch, Body, RankId, View,
+    Batch, RankId, View,
     listing::{Node, NodeReason, NodeState},
     store::{self, Key},
     tasks::attempts::{RankState, TaskEnd},
 };
-use proto_types::Offer;
+use proto_types::{AgentId, Offer};
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeSet, time::Duration};
 
@@ -29,6 +29,9 @@ pub(crate) struct Outage {
     agent: String,
     /// Whether its jobs are ended. Otherwise they may finish.
     is_down: bool,
+    /// Whether a prolog or an epilog has failed there.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    has_failed: bool,
     reason: NodeReason,
     #[serde(skip)]
     has_jobs: bool,
@@ -39,6 +42,15 @@ impl View {
     #[must_use]
     pub fn is_in_service(&self, host: &str) -> bool {
         !self.outages.contains_key(host)
+    }
+
+    /// The hosts that no framework should use. An operator's `DRAIN` only concerns jobs.
+    pub(crate) fn broken_hosts(&self) -> impl Iterator<Item = &String> {
+        self.outages.iter().filter(|(_, outage)| outage.is_down || outage.has_failed).map(|(host, _)| host)
+    }
+
+    pub(crate) fn agents_out_of_service(&self) -> impl Iterator<Item = AgentId> {
+        self.outages.values().filter_map(|outage| AgentId::new(&outage.agent).ok())
     }
 
     /// Adds what this framework knows to the master's description of an agent.
@@ -62,8 +74,7 @@ impl Batch {
     pub(crate) fn decline_out_of_service(&mut self, offer: &Offer) -> bool {
         let is_out = !self.view.is_in_service(&offer.agent_info.hostname);
         if is_out {
-            self.outbox.push(Body::Decline(vec![offer.id.clone()], REFUSE));
-            self.refused = true;
+            self.decline(vec![offer.id.clone()], REFUSE);
         }
         is_out
     }
@@ -71,6 +82,7 @@ impl Batch {
     fn put_outage(&mut self, host: &str, outage: Outage) {
         self.outbox.put(&Key::Node(host.to_owned()), store::json(&outage));
         self.view.outages.insert(host.to_owned(), outage);
+        self.demands.invalidate();
     }
 
     /// Gives back the offers of the agents that are out of service.
@@ -79,8 +91,7 @@ impl Batch {
             if self.view.is_in_service(&node.info.hostname) {
                 self.nodes.keep(node);
             } else {
-                self.outbox.push(Body::Decline(node.offers, REFUSE));
-                self.refused = true;
+                self.decline(node.offers, REFUSE);
             }
         }
         // The first waiting job may have had its reservation there.

@@ -26,7 +26,7 @@ impl Batch {
             return;
         };
         let reason = NodeReason { text: one_line(why, 500), user: "root".to_owned(), since_ms: self.now.wall.0 };
-        self.put_outage(&host, Outage { agent, is_down: false, reason, has_jobs: true });
+        self.put_outage(&host, Outage { agent, is_down: false, has_failed: true, reason, has_jobs: true });
         self.withdraw_agents();
     }
 

@@ -84,7 +84,11 @@ impl Batch {
         for (host, agent) in named {
             let was_down = self.view.outages.get(host).is_some_and(|outage| outage.is_down);
             let is_down = state.map_or(was_down, |state| state == WantedState::Down);
-            self.put_outage(host, Outage { agent: agent.to_owned(), is_down, reason: reason.clone(), has_jobs: false });
+            let has_failed = state.is_none() && self.view.outages.get(host).is_some_and(|outage| outage.has_failed);
+            self.put_outage(
+                host,
+                Outage { agent: agent.to_owned(), is_down, has_failed, reason: reason.clone(), has_jobs: false },
+            );
         }
         self.withdraw_agents();
         self.follow_outages();
@@ -94,6 +98,7 @@ impl Batch {
     fn resume_node(&mut self, host: &str) {
         if self.view.outages.remove(host).is_some() {
             self.outbox.remove(&Key::Node(host.to_owned()));
+            self.demands.invalidate();
             // An earlier leader may have declined its offers.
             (self.has_changes, self.refused) = (true, true);
         }

@@ -28,6 +28,8 @@ pub(crate) struct Reservation {
     pub(crate) at_ms: u64,
     /// The agents that it will need, with what is left of them for others then.
     spare: BTreeMap<AgentId, Quantities>,
+    /// Whether these agents are too few, because other frameworks have the rest.
+    pub(crate) is_partial: bool,
 }
 
 /// What an agent will have.
@@ -71,7 +73,7 @@ impl Reservation {
                 end_times.push(end_time);
             }
             if end_times.len() < few {
-                return Self::hold_for_gang(demand, nodes, known);
+                return Self::partial(demand, nodes, known);
             }
         };
         let mut enough = end_times.len();
@@ -83,13 +85,13 @@ impl Reservation {
             }
         }
         let at_ms = enough.checked_sub(1).map_or(0, |last| end_times[last].at_ms);
-        Some(Self { at_ms, spare: place })
+        Some(Self { at_ms, spare: place, is_partial: false })
     }
 
-    /// Tasks that start together may have to wait for what others have. All agents are held that would do for some of them,
+    /// Tasks that start together may have to wait for what others have. All agents are noted that would do for some of them,
     /// so that one day there are enough at once; nobody else is kept from using them. None if there would not be enough even if
     /// nobody had anything.
-    fn hold_for_gang(demand: &Demand<'_>, nodes: &[Node], known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> Option<Self> {
+    fn partial(demand: &Demand<'_>, nodes: &[Node], known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> Option<Self> {
         let empty = |info: &Arc<AgentInfo>| FutureNode { info: Arc::clone(info), free: info.resources.quantities() };
         let all = known.iter().map(|(agent, info)| (agent.clone(), empty(info))).collect();
         if demand.tasks == 1 || place(demand, &all).is_none() {
@@ -101,7 +103,7 @@ impl Reservation {
             (fits > 0).then(|| (node.agent.clone(), free))
         });
         let spare: BTreeMap<AgentId, Quantities> = spare.collect();
-        (!spare.is_empty()).then_some(Self { at_ms: NEVER, spare })
+        (!spare.is_empty()).then_some(Self { at_ms: NEVER, spare, is_partial: true })
     }
 
     /// Whether something that ends then would still run when the job could begin. Of two ends that nobody knows, neither is
@@ -131,7 +133,7 @@ impl Reservation {
 }
 
 /// Whether the agents would have enough room if they were empty. This spares a job that never fits the walk over all releases.
-fn could_fit(demand: &Demand<'_>, known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> bool {
+pub(super) fn could_fit(demand: &Demand<'_>, known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> bool {
     let mut missing = demand.tasks;
     known.values().any(|info| {
         let free = info.resources.quantities();

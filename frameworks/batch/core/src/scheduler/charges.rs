@@ -103,6 +103,7 @@ impl Batch {
         self.recount();
         self.queue.clear();
         self.view.reserved.clear();
+        self.demands.invalidate();
         self.view.unended.iter().for_each(|id| self.dependencies.touch(*id));
         self.has_changes = true;
     }

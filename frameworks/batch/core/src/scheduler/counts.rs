@@ -38,7 +38,7 @@ impl Counts {
         self.used.get(counter).copied().unwrap_or(0)
     }
 
-    pub(super) fn add(&mut self, needs: &[Need]) {
+    pub(crate) fn add(&mut self, needs: &[Need]) {
         for Need { counter, amount, .. } in needs {
             match self.used.get_mut(counter) {
                 Some(used) => *used += amount,

@@ -5,7 +5,7 @@ use super::{
     backfill::{EndTime, NEVER},
     placement::Demand,
 };
-use crate::{Batch, Element, ElementId, Rank, Spec};
+use crate::{Batch, Element, ElementId, JobId, Rank, Spec};
 use proto_types::{AgentId, resources::Quantities, time::Monotonic};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -20,6 +20,8 @@ const OFFERED_WITHIN: Duration = Duration::from_secs(5);
 pub(crate) struct EndTimes {
     /// The number of an element's tasks on an agent, by their latest end in milliseconds since 1970.
     running: BTreeMap<(u64, AgentId, ElementId), u32>,
+    /// The same by agent.
+    by_agent: BTreeMap<(AgentId, ElementId), u32>,
     /// Resources of ended tasks that have not been offered yet, with the time of the last end.
     freed: BTreeMap<AgentId, (Monotonic, EndTime)>,
 }
@@ -39,8 +41,10 @@ impl EndTimes {
     pub(crate) fn replace(&mut self, id: ElementId, spec: &Spec, before: Option<&Element>, after: &Element) {
         for (key, _) in before.into_iter().flat_map(|before| entries(id, spec, before)) {
             self.running.remove(&key);
+            self.by_agent.remove(&(key.1, id));
         }
         for (key, slots) in entries(id, spec, after) {
+            *self.by_agent.entry((key.1.clone(), id)).or_default() += slots;
             *self.running.entry(key).or_default() += slots;
         }
     }
@@ -53,6 +57,17 @@ impl EndTimes {
     /// The resources of ended tasks that have not been offered yet.
     pub(super) fn freed(&self, agent: &AgentId) -> Option<&Quantities> {
         self.freed.get(agent).map(|(_, end_time)| &end_time.amounts)
+    }
+
+    /// Expects another offer with these resources.
+    pub(super) fn expect(&mut self, now: Monotonic, room: EndTime) {
+        self.freed.insert(room.agent.clone(), (now, room));
+    }
+
+    /// The active elements on an agent, each with its number of tasks there.
+    pub(super) fn on(&self, agent: &AgentId) -> impl Iterator<Item = (ElementId, u32)> {
+        let from = self.by_agent.range((agent.clone(), ElementId { job: JobId(0), index: 0 })..);
+        from.take_while(move |((other, _), _)| other == agent).map(|((_, id), slots)| (*id, *slots))
     }
 
     /// The agents that run something.
@@ -89,6 +104,16 @@ impl Batch {
             }
             self.end_times.freed.insert(agent, (self.now.monotonic, end_time));
         }
+    }
+
+    /// What jobs have on an agent, or have just freed there.
+    pub(super) fn used_on(&self, agent: &AgentId) -> Quantities {
+        let mut used = self.end_times.freed(agent).cloned().unwrap_or_default();
+        for (id, slots) in self.end_times.on(agent) {
+            let Some(job) = self.job(id.job) else { continue };
+            used.join(&self.end_time(NEVER, agent.clone(), &job.spec_of(id.index), slots).amounts);
+        }
+        used
     }
 
     /// What an active element has on each of its agents.

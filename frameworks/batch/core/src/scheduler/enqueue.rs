@@ -101,6 +101,8 @@ impl Batch {
     /// Gives up what is kept for a job that starts, or that no longer waits as it did.
     pub(crate) fn end_waiting(&mut self, id: JobId) {
         self.give_up_reservation(id);
+        self.aging.forget(id, self.now.monotonic);
+        self.competition.forget(id);
         if self.view.counts.oversized.contains_key(&id) {
             self.view.counts.oversized.remove(&id);
         }

@@ -64,6 +64,11 @@ impl Size {
         Self { cpus_milli: total(ResourceName::Cpus), gpus: total(ResourceName::Gpus) / 1000 }
     }
 
+    /// Whether this has more cpus or more GPUs.
+    pub(crate) const fn exceeds(self, other: Self) -> bool {
+        self.cpus_milli > other.cpus_milli || self.gpus > other.gpus
+    }
+
     /// The sum of what an element would get on each of its agents.
     pub(crate) fn of_amounts(amounts: impl Iterator<Item = Quantities>) -> Self {
         amounts.fold(Self::default(), |sum, one| Self {

@@ -112,7 +112,7 @@ impl Order {
 }
 
 /// Where a walk over the queue goes on.
-enum Next {
+pub(crate) enum Next {
     Job,
     Group,
     Stop,
@@ -173,7 +173,7 @@ impl Batch {
     }
 
     /// Visits the first job of each shape in each group, unless a limit holds it.
-    fn walk(&self, mut visit: impl FnMut(GroupId, &Group, &Shape, JobId) -> Next) {
+    pub(crate) fn walk(&self, mut visit: impl FnMut(GroupId, &Arc<Group>, &Arc<Shape>, JobId) -> Next) {
         let counts = &self.view.counts;
         for level in std::iter::successors(self.queue.level_below(None), |level| self.queue.level_below(Some(*level))) {
             let mut order = Order::new(&self.view, &self.queue, level, self.now.wall.0);

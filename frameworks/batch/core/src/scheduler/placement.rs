@@ -130,6 +130,24 @@ impl<'a> Demand<'a> {
         u32::try_from(fit.unwrap_or_default()).unwrap_or(u32::MAX).min(most)
     }
 
+    /// How many of the tasks fit on an agent that runs nothing.
+    pub(crate) fn fits_empty(&self, info: &AgentInfo) -> u32 {
+        self.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true })
+    }
+
+    /// Whether the tasks need the same in total, on any number of agents.
+    pub(crate) fn is_divisible(&self) -> bool {
+        self.nodes.is_none() && !self.exclusive && self.fixed.is_empty() && self.memory != Some(Memory::All)
+    }
+
+    /// Whether only certain combinations of agents will do.
+    pub(crate) const fn combines_agents(&self) -> bool {
+        self.required_hosts.is_some()
+            || self.tasks_by_host.is_some()
+            || !self.matching.is_empty()
+            || !self.counted.is_empty()
+    }
+
     /// The same demand on as many of so many agents as it may use.
     pub(crate) fn widened(&self, agents: u32) -> Self {
         let most = self.nodes_max.or(self.nodes).unwrap_or(u32::MAX).min(self.tasks).min(agents);

@@ -13,7 +13,7 @@ use crate::{
     tasks::control::KILL_GRACE_SECONDS,
 };
 use framework_core::Packing;
-use proto_types::{AgentId, control::PreemptionSignal, resources::Quantities, time::Monotonic};
+use proto_types::{AgentId, TaskId, control::PreemptionSignal, resources::Quantities, time::Monotonic};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -21,8 +21,8 @@ use std::{
 
 const PLAN_EVERY: Duration = Duration::from_secs(1);
 
-/// The most waiting elements in one plan.
-const CANDIDATES_MAX: usize = 256;
+/// The most waiting elements in one plan. Each may need a demand of its own.
+const CANDIDATES_MAX: usize = 200;
 
 /// For so long after the end of its victims, agents are kept for a job.
 const CLAIM_TIMEOUT: Duration = Duration::from_secs(15);
@@ -40,14 +40,17 @@ pub(crate) struct Preemptions {
     /// What waited at the last plan. Other requests have not seen the free resources yet.
     waiting: BTreeSet<Request>,
     claims: Vec<KeptAgents>,
+    /// The preempted tasks on the claimed agents.
+    pub(crate) victims: BTreeMap<AgentId, Vec<TaskId>>,
     planned: Monotonic,
 }
 
 /// The agents on which room is being made for an element.
 #[derive(Debug)]
-struct KeptAgents {
-    element: ElementId,
-    agents: Vec<AgentId>,
+pub(crate) struct KeptAgents {
+    pub(crate) element: ElementId,
+    /// The number of its tasks on each agent.
+    pub(crate) agents: BTreeMap<AgentId, u32>,
     until: Monotonic,
 }
 
@@ -112,14 +115,40 @@ impl Batch {
         self.has_changes |= !waiting.is_subset(&self.preemptions.waiting);
         self.preemptions.waiting = waiting;
         let before = std::mem::take(&mut self.preemptions.claims);
+        let mut victims = Vec::new();
         for (element, room) in rooms {
             let earlier = before.iter().find(|claim| claim.element == element).map(|claim| claim.until);
             let until = if room.awaits_victims { Some(now + CLAIM_TIMEOUT) } else { earlier };
             let claim =
                 until.filter(|until| now < *until).map(|until| KeptAgents { element, agents: room.agents, until });
             self.preemptions.claims.extend(claim);
-            room.victims.iter().for_each(|(victim, how)| self.preempt(*victim, how, element.job));
+            victims.extend(room.victims.into_iter().map(|(victim, how)| (victim, how, element.job)));
         }
+        self.preemptions.victims = self.preempted_tasks(&victims.iter().map(|(victim, ..)| *victim).collect());
+        if !self.preemptions.claims.is_empty() {
+            // The master must know who gets the room before a victim ends.
+            self.state_demands();
+        }
+        victims.iter().for_each(|(victim, how, by)| self.preempt(*victim, how, *by));
+    }
+
+    /// The tasks of these and of earlier victims on the claimed agents.
+    fn preempted_tasks(&self, chosen: &BTreeSet<ElementId>) -> BTreeMap<AgentId, Vec<TaskId>> {
+        let agents = self.preemptions.claims.iter().flat_map(|claim| claim.agents.keys());
+        let mut tasks: BTreeMap<AgentId, Vec<TaskId>> = agents.map(|agent| (agent.clone(), Vec::new())).collect();
+        let near: BTreeSet<ElementId> =
+            tasks.keys().flat_map(|agent| self.end_times.on(agent)).map(|(id, _)| id).collect();
+        for id in near {
+            let Some(victim) = self.element(id).filter(|one| chosen.contains(&id) || one.preemption().is_some()) else {
+                continue;
+            };
+            for (task, rank) in self.tasks_of(id).into_iter().zip(&victim.ranks) {
+                if let Some(there) = tasks.get_mut(rank.agent.as_str()) {
+                    there.push(task);
+                }
+            }
+        }
+        tasks
     }
 
     fn preempt(&mut self, id: ElementId, how: &Preemption, by: JobId) {
@@ -154,7 +183,7 @@ impl Batch {
     }
 
     /// The claims of elements that still wait.
-    fn open_claims(&self) -> impl Iterator<Item = &KeptAgents> {
+    pub(crate) fn open_claims(&self) -> impl Iterator<Item = &KeptAgents> {
         self.preemptions.claims.iter().filter(|claim| {
             let job = self.job(claim.element.job);
             job.is_some_and(|job| job.may_start(self.now.wall.0) && job.ready.contains(&claim.element.index))
@@ -166,13 +195,18 @@ impl Batch {
         self.open_claims().map(|claim| claim.element.job).collect()
     }
 
-    /// Takes the agents out of a round that are not ready for their preemptors yet, and holds their offers.
+    /// Takes the agents out of a round that are not ready for their preemptors yet, and sets their room aside.
     pub(super) fn keep_for_preemptors(&mut self, nodes: &mut [Node], free: &mut [Quantities]) {
-        let claimed: BTreeSet<AgentId> = self.open_claims().flat_map(|claim| claim.agents.iter().cloned()).collect();
+        let claimed: BTreeSet<AgentId> = self.open_claims().flat_map(|claim| claim.agents.keys().cloned()).collect();
         for (node, free) in nodes.iter_mut().zip(free).filter(|(node, _)| claimed.contains(&node.agent)) {
             if node.launched.is_empty() {
                 self.note_leftovers(std::slice::from_ref(node));
-                self.nodes.keep(node.clone());
+                if self.holds_offers {
+                    self.nodes.keep(node.clone());
+                } else {
+                    self.set_aside(node.clone());
+                }
+                node.declined = None;
                 (node.offers, node.packing, node.is_whole) = (Vec::new(), Packing::default(), false);
             }
             (node.is_taken, *free) = (true, Quantities::default());
@@ -183,7 +217,8 @@ impl Batch {
     pub(super) fn note_leftovers(&mut self, nodes: &[Node]) {
         if self.view.policy.has_preemption() {
             let left = |node: &Node| (node.agent.clone(), (self.now.monotonic, node.packing.left().quantities()));
-            self.preemptions.leftovers.extend(nodes.iter().filter(|node| !node.offers.is_empty()).map(left));
+            let offered = nodes.iter().filter(|node| !node.offers.is_empty() && node.deadline_ms.is_none());
+            self.preemptions.leftovers.extend(offered.map(left));
         }
     }
 }

@@ -53,7 +53,8 @@ struct Running {
 
 /// The place of an element.
 pub(super) struct Room {
-    pub(super) agents: Vec<AgentId>,
+    /// The number of its tasks on each agent.
+    pub(super) agents: BTreeMap<AgentId, u32>,
     /// Those that have to be preempted now.
     pub(super) victims: Vec<(ElementId, Preemption)>,
     /// Whether these or earlier victims are still there.
@@ -150,7 +151,7 @@ impl Plan {
             agent.free = agent.free.minus(&needed);
         }
         Some(Room {
-            agents: used.keys().map(|at| self.agents[*at].id.clone()).collect(),
+            agents: used.iter().map(|(at, tasks)| (self.agents[*at].id.clone(), *tasks)).collect(),
             victims: victims.into_iter().map(|(victim, how)| (victim.id, how)).collect(),
             awaits_victims: used.keys().any(|at| self.agents[*at].has_victims),
         })

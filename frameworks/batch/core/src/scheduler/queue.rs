@@ -226,6 +226,11 @@ impl Queue {
         self.groups.get(&id).and_then(|members| members.by_shape.get(shape)).into_iter().flatten().copied()
     }
 
+    /// The number of jobs of one shape in a group.
+    pub(crate) fn count_alike(&self, id: GroupId, shape: &Shape) -> usize {
+        self.groups.get(&id).and_then(|members| members.by_shape.get(shape)).map_or(0, BTreeSet::len)
+    }
+
     /// Whether a job is in a group.
     pub(crate) fn is_in(&self, job: JobId, id: GroupId) -> bool {
         self.places.get(&job).is_some_and(|place| place.groups.contains(&id))

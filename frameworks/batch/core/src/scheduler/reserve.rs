@@ -50,6 +50,8 @@ impl Batch {
             agents.map(|(agent, _)| agent.clone()).collect()
         };
         let mut closed = closed_at(now_ms);
+        // Lent room goes back to the demand for which the master keeps it.
+        closed.extend(round.nodes.iter().filter(|node| node.deadline_ms.is_some()).map(|node| node.agent.clone()));
         for _ in 0..RESERVATIONS_TRIED {
             let found = if closed.is_empty() {
                 Reservation::find(demand, &round.nodes, &self.known, self.end_times())

@@ -1,5 +1,6 @@
 //! A scheduling round: goes through the queue in order, and starts the jobs that fit.
 
+mod answer;
 mod strategy;
 
 use super::{
@@ -12,16 +13,13 @@ use super::{
     queue::{Group, GroupId, Level},
 };
 use crate::{
-    Batch, Body, ElementId, Job, JobId, Spec, View,
+    Batch, ElementId, Job, JobId, Spec, View,
     tasks::{launch::Gang, successors::ChainHead},
 };
-use proto_types::{
-    AgentId, Filters, ResourceName, Scalar, resources::Quantities, scheduling::Acceptance, task::Launch,
-};
+use proto_types::{ResourceName, Scalar, resources::Quantities};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 use strategy::Rankings;
 
@@ -33,20 +31,11 @@ pub(crate) const TURNS_MAX: u32 = 50_000;
 /// For so many jobs of a partition it is tried to keep a place.
 pub(super) const RESERVATIONS_TRIED: u32 = 10;
 
-/// For so long offers are held that the first job needs together with others.
-const HOLD: Duration = Duration::from_secs(15);
-
-/// What is refused for a while although something waits: more of the agent, or a new job, brings it back sooner.
-const REFUSE: Duration = Duration::from_secs(60);
-
-/// What the first job needs, and must be given to others for a moment.
-const REFUSE_NEEDED: Duration = Duration::from_secs(1);
-
 /// Shapes of tasks whose search for a place goes on where it stopped.
 const SEARCHES_MAX: usize = 64;
 
 pub(crate) struct Round {
-    /// Those with the least processors first, so that small tasks leave the large ones whole.
+    /// Those with the least processors first, so that small tasks leave the large ones whole. Those with GPUs come last.
     pub(crate) nodes: Vec<Node>,
     /// What each of them has free.
     pub(crate) free: Vec<Quantities>,
@@ -63,6 +52,8 @@ pub(crate) struct Round {
     rankings: Rankings,
     /// Whether a gang has no place because agents were used for others in this round.
     is_gang_blocked: bool,
+    /// Whether the offers of some nodes are declined.
+    has_declined: bool,
 }
 
 /// The backfill reservation of one partition.
@@ -81,11 +72,11 @@ struct Blocked {
 }
 
 /// The turn of a job in one of its groups.
-struct Turn {
-    id: GroupId,
-    group: Arc<Group>,
-    job: JobId,
-    shape: Arc<Shape>,
+pub(crate) struct Turn {
+    pub(crate) id: GroupId,
+    pub(crate) group: Arc<Group>,
+    pub(crate) job: JobId,
+    pub(crate) shape: Arc<Shape>,
 }
 
 /// An element that looks for a place.
@@ -107,8 +98,11 @@ enum StartResult {
 }
 
 impl Batch {
-    /// Begins what has a place. Everything else that is offered is refused, or held for the first job that waits.
+    /// Begins what has a place. Everything else that is offered is declined.
     pub(crate) fn begin_jobs(&mut self) {
+        if self.nodes.expire(self.now.monotonic) {
+            self.competition.note_loss(self.now.monotonic);
+        }
         if self.nodes.is_empty() || !self.view.subscribed {
             return;
         }
@@ -130,17 +124,21 @@ impl Batch {
         self.use_offers(round);
     }
 
+    fn turns_of(&self, job: JobId) -> Vec<Turn> {
+        let groups = self.queue.groups_of(job);
+        groups.map(|(id, group, shape)| Turn { id, group: Arc::clone(group), job, shape: Arc::clone(shape) }).collect()
+    }
+
+    /// The turns that go first in their level, so that fair share does not scatter the room that they have collected.
+    pub(crate) fn early_turns(&self) -> Vec<Turn> {
+        let jobs = self.aging.promoted().chain(self.competition.jobs(self.now.monotonic));
+        jobs.flat_map(|job| self.turns_of(job)).collect()
+    }
+
     /// Jobs for which others were preempted go first, and nobody gets the agents that they still wait for.
     fn begin_preemptors(&mut self, round: &mut Round) {
         for job in self.preemptors() {
-            let turn = |(id, group, shape): (GroupId, &Arc<Group>, &Arc<Shape>)| Turn {
-                id,
-                group: Arc::clone(group),
-                job,
-                shape: Arc::clone(shape),
-            };
-            let turns: Vec<Turn> = self.queue.groups_of(job).map(turn).collect();
-            for turn in turns {
+            for turn in self.turns_of(job) {
                 if matches!(self.try_start(round, &turn), StartResult::Begun) {
                     break;
                 }
@@ -151,6 +149,12 @@ impl Batch {
 
     /// Begins jobs of one level: whoever used least has the next turn. False: nothing is left to be given.
     fn begin_level(&mut self, round: &mut Round, level: Level) -> bool {
+        let mut begun = BTreeSet::new();
+        for turn in self.early_turns().iter().filter(|turn| turn.group.level == level) {
+            if !begun.contains(&turn.job) && matches!(self.try_start(round, turn), StartResult::Begun) {
+                begun.insert(turn.job);
+            }
+        }
         let mut order = Order::new(&self.view, &self.queue, level, self.now.wall.0);
         while let Some((id, from)) = order.first() {
             let Some((group, job, shape)) = self.queue.next(id, from) else {
@@ -175,7 +179,7 @@ impl Batch {
 
     fn try_start(&mut self, round: &mut Round, turn: &Turn) -> StartResult {
         round.turns += 1;
-        let Group { partition, level, needs, .. } = &*turn.group;
+        let Group { partition, level, .. } = &*turn.group;
         let blocked = round.blocked_in(partition.as_ref());
         if blocked.shapes.contains(&turn.shape) {
             return StartResult::Blocked;
@@ -203,6 +207,7 @@ impl Batch {
                 return StartResult::Done;
             }
             self.end_waiting(job.id);
+            self.aging.note_start(&turn.group, &spec, self.now.monotonic);
             if self.choose_partition(&job, partition.as_deref()) {
                 round.kept.retain(|kept| kept.job != job.id);
                 round.partitions.values_mut().for_each(|blocked| _ = blocked.shapes.remove(&turn.shape));
@@ -214,15 +219,28 @@ impl Batch {
         if self.view.counts.shortage_if_placed(job.id, *level).is_some() {
             return StartResult::Done;
         }
+        self.wait_for_room(round, &job, &search);
+        StartResult::Blocked
+    }
+
+    /// Keeps room for an element that has no place among the offers.
+    fn wait_for_room(&mut self, round: &mut Round, job: &Job, search: &Search<'_>) {
+        let Search { spec, demand, turn, .. } = *search;
+        let Group { partition, level, needs, .. } = &*turn.group;
+        let places = round.find_with_declined(&self.view, search);
+        let places = places.filter(|places| self.excess(round, (job, demand), &turn.group, places).is_none());
+        for (index, _) in places.into_iter().flatten() {
+            (round.nodes[index].is_awaited, round.nodes[index].is_taken) = (true, true);
+        }
         round.blocked_in(partition.as_ref()).shapes.insert(Arc::clone(&turn.shape));
         let may_keep = round.kept.iter().all(|kept| kept.partition != *partition && kept.job != job.id);
         if may_keep && round.blocked_in(partition.as_ref()).tried < RESERVATIONS_TRIED {
             round.blocked_in(partition.as_ref()).tried += 1;
-            if self.keep_place(round, job.id, (&spec, &demand), partition.as_ref()) {
-                self.claim(&job, *level, needs);
+            if self.keep_place(round, job.id, (spec, demand), partition.as_ref()) {
+                self.claim(job, *level, needs);
             }
+            self.protect_kept_room(round, turn, demand);
         }
-        StartResult::Blocked
     }
 
     /// The limit that an element would exceed at these places, where it may get more than its least size.
@@ -269,47 +287,16 @@ impl Batch {
         });
         true
     }
-
-    /// Tells the master what is done with all offers of a round.
-    fn use_offers(&mut self, round: Round) {
-        let Round { nodes, gangs, kept, is_gang_blocked, now_ms, .. } = round;
-        let needs = |agent: &AgentId| kept.iter().any(|one| one.reservation.needs(agent));
-        // The end of a reservation of the policy opens its agents.
-        let ends = self.view.policy.reservations.values().filter_map(|one| one.end.0.checked_sub(now_ms + 1));
-        let longest = ends.map(|left| Duration::from_millis(left + 1)).fold(REFUSE, Duration::min);
-        let refusal = |agent: &AgentId| if needs(agent) { REFUSE_NEEDED } else { longest };
-        let accept = |node: Node| {
-            // Jobs that only had to stand back because of this round's messages take the rest in the next round.
-            let wants_rest = is_gang_blocked || !node.is_open();
-            let filters = Filters { refuse: if wants_rest { Duration::ZERO } else { refusal(&node.agent) } };
-            let launches = vec![Launch { executor: None, tasks: node.launched, group: false }];
-            Acceptance { offers: node.offers, launches, filters }
-        };
-        let mut nodes: Vec<Option<Node>> = nodes.into_iter().map(Some).collect();
-        for Gang(indices) in gangs {
-            let acceptances = indices.into_iter().filter_map(|index| nodes[index].take()).map(accept).collect();
-            self.outbox.push(Body::Accept { acceptances, all_or_nothing: true });
-        }
-        for node in nodes.into_iter().flatten().filter(|node| !node.offers.is_empty()) {
-            if !node.launched.is_empty() {
-                self.outbox.push(Body::Accept { acceptances: vec![accept(node)], all_or_nothing: false });
-            } else if needs(&node.agent) && (self.holds_from..node.since + HOLD).contains(&self.now.monotonic) {
-                self.nodes.keep(node);
-                continue;
-            } else {
-                let refuse = refusal(&node.agent);
-                self.outbox.push(Body::Decline(node.offers, refuse));
-            }
-            self.refused = true;
-        }
-    }
 }
 
 impl Round {
     fn new(mut nodes: Vec<Node>, now_ms: u64) -> Self {
-        nodes.sort_by_cached_key(|node| (node.packing.left().scalar(&ResourceName::Cpus), node.agent.clone()));
+        nodes.sort_by_cached_key(|node| {
+            (node.has_gpus(), node.packing.left().scalar(&ResourceName::Cpus), node.agent.clone())
+        });
         let free = nodes.iter().map(|node| node.packing.left().quantities()).collect();
         Self {
+            has_declined: nodes.iter().any(|node| node.declined.is_some()),
             nodes,
             free,
             now_ms,
@@ -350,9 +337,27 @@ impl Round {
         let is_free = |index: usize| self.nodes[index].launched.is_empty();
         let fit = |index| if is_free(index) { self.fit(view, index, search) } else { 0 };
         let fits: Vec<_> = (0..self.nodes.len()).map(|index| (index, fit(index))).collect();
-        let found = demand.place(&fits, self.nodes.iter().map(|node| &*node.info));
+        let found = self.place(demand, &fits);
         self.is_gang_blocked |= found.is_none() && !(0..self.nodes.len()).all(is_free);
         found
+    }
+
+    /// Where the element would have its place if the declined room were on offer.
+    fn find_with_declined(&self, view: &View, search: &Search<'_>) -> Option<Vec<(usize, u32)>> {
+        if !self.has_declined {
+            return None;
+        }
+        let fit = |index: usize| {
+            if self.nodes[index].launched.is_empty() { self.planned_fit(view, index, search) } else { 0 }
+        };
+        self.place(search.demand, &(0..self.nodes.len()).map(fit).enumerate().collect::<Vec<_>>())
+    }
+
+    /// Uses agents with GPUs only if the others are not enough.
+    fn place(&self, demand: &Demand<'_>, fits: &[(usize, u32)]) -> Option<Vec<(usize, u32)>> {
+        let among = |count: usize| demand.place(&fits[..count], self.nodes[..count].iter().map(|node| &*node.info));
+        let without_gpus = self.nodes.partition_point(|node| !node.has_gpus());
+        (1..fits.len()).contains(&without_gpus).then(|| among(without_gpus)).flatten().or_else(|| among(fits.len()))
     }
 
     /// Where a single task has its place. What had no room for one like it has none later in the round.
@@ -369,13 +374,23 @@ impl Round {
 
     /// How many tasks fit at a node without being in the way of a job for which something is kept there.
     fn fit(&self, view: &View, index: usize, search: &Search<'_>) -> u32 {
+        if self.nodes[index].declined.is_some() { 0 } else { self.planned_fit(view, index, search) }
+    }
+
+    /// The same for room that may be declined.
+    fn planned_fit(&self, view: &View, index: usize, search: &Search<'_>) -> u32 {
         let (node, Search { spec, demand, turn, ends_ms }) = (&self.nodes[index], search);
+        if node.is_taken || node.deadline_ms.is_some_and(|deadline| *ends_ms > deadline) {
+            return 0;
+        }
         let lacks_port = demand.needs_port && node.packing.left().ports().is_empty();
         if lacks_port || !view.may_use(spec, turn.group.partition.as_deref(), &node.agent, &node.info, self.now_ms) {
             return 0;
         }
-        let room = |free| demand.fits(&NodeResources { info: &node.info, free, is_whole: node.is_whole });
+        let unprotected = (!node.protected.is_empty()).then(|| self.free[index].minus(&node.protected));
+        let is_whole = node.is_whole && unprotected.is_none();
+        let room = |free| demand.fits(&NodeResources { info: &node.info, free, is_whole });
         let spares = self.kept.iter().filter_map(|kept| kept.reservation.spare(&node.agent, *ends_ms));
-        spares.fold(room(&self.free[index]), |fits, spare| fits.min(room(spare)))
+        spares.chain(&unprotected).fold(room(&self.free[index]), |fits, spare| fits.min(room(spare)))
     }
 }

@@ -62,6 +62,8 @@ pub(crate) enum Verdict {
     NeverRan,
     /// It ran, and was lost by no fault of its own.
     Lost,
+    /// The master has stopped it for another role's guarantee.
+    Reclaimed,
     /// It is over with this; a failure may be tried again.
     Ended(Outcome),
     /// It can never run as it is described.
@@ -136,6 +138,7 @@ impl TaskEnd {
     /// What the last report on a task means.
     pub(crate) fn of(status: &TaskStatus) -> Self {
         let verdict = match (status.state, status.reason) {
+            (_, Some(Reason::ContainerPreempted)) => Verdict::Reclaimed,
             // A script may exit with 0 although a part of it was killed.
             (TaskState::Finished, Some(Reason::ContainerLimitationMemory)) => Verdict::Ended(Outcome::OutOfMemory),
             (TaskState::Finished, _) => Verdict::Succeeded,
@@ -171,7 +174,6 @@ const fn is_loss(reason: Reason) -> bool {
             | Reason::AgentRestarted
             | Reason::AgentUnknown
             | Reason::AgentDisconnected
-            | Reason::ContainerPreempted
             | Reason::ExecutorTerminated
     )
 }

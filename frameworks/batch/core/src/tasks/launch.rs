@@ -40,7 +40,9 @@ impl Batch {
                 kept.reservation.use_up(&node.agent, &demand.amounts_on(&node.info, *tasks), ends_ms);
             }
         }
-        let may_have_successors = job.successors() > 0 && !job.has_grown(id.index);
+        let may_have_successors = job.successors() > 0
+            && !job.has_grown(id.index)
+            && at.iter().all(|index| round.nodes[*index].deadline_ms.is_none());
         let task = self.begin_attempt(round, id, (&placements, &at), key, None);
         if demand.tasks > 1 || job.spec.exclusive {
             places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);

@@ -9,6 +9,7 @@ use crate::{
 };
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Rejection, RejectionKind, TaskId, TaskState, TaskStatus, reconcile::Query,
+    status::Reason,
 };
 use std::time::Duration;
 
@@ -75,6 +76,12 @@ impl Batch {
                 attempt.terminal_updates.push(status);
             }
             return self.end_rank(id, last);
+        }
+        if status.reason == Some(Reason::ContainerPreempted)
+            && let Some(attempt) = self.attempts.get_mut(&id.element).filter(|attempt| !attempt.is_done)
+        {
+            // Its other tasks may fail or succeed first, because of this one's signal.
+            attempt.cause.get_or_insert_with(|| TaskEnd::of(&status));
         }
         let state = match status.state {
             TaskState::Running | TaskState::Killing => RankState::Running,
@@ -286,6 +293,9 @@ impl Batch {
             (_, Verdict::Succeeded) => (Outcome::Completed, None),
             (_, Verdict::NeverRan) => (Outcome::NodeFail, Some(Duration::ZERO)),
             (_, Verdict::Lost) => (Outcome::NodeFail, job.spec.requeue.then_some(Duration::ZERO)),
+            (_, Verdict::Reclaimed) => {
+                (Outcome::Preempted, (job.spec.requeue && !job.is_interactive()).then_some(Duration::ZERO))
+            }
             (_, Verdict::Impossible) => (Outcome::Failed, None),
             (_, Verdict::Ended(outcome)) => {
                 let grown = self.grow(job, element, outcome);

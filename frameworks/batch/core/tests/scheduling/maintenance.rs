@@ -96,6 +96,7 @@ fn no_room_is_reserved_where_the_job_could_not_start() {
 #[test]
 fn held_offers_are_returned_when_a_drain_starts() {
     let mut world = World::new(&[("a", SIZE)]);
+    world.input(batch_core::Input::Scheduler(proto_types::SchedulerEvent::DemandsUnsupported));
     submit(&mut world, r#""cpus": 1, "time_limit_seconds": 300"#);
     submit(&mut world, r#""cpus": 2, "time_limit_seconds": 300"#);
     world.join("small", "cpus:1;mem:4096");

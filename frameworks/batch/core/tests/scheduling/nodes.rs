@@ -17,7 +17,7 @@ fn command(world: &World, nodes: &str, state: Option<WantedState>, reason: &str)
     Command::UpdateNodes(Box::new(NodeChange { update, agents, user: "op".to_owned() }))
 }
 
-fn set(world: &mut World, nodes: &str, state: WantedState) {
+pub(crate) fn set(world: &mut World, nodes: &str, state: WantedState) {
     world.ask(command(world, nodes, Some(state), "bad fan")).unwrap();
 }
 

@@ -6,6 +6,7 @@ use proto_types::{
     AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, Rejection, RejectionKind, Resources, Role, SchedulerEvent,
     TaskId, TaskInfo, TaskState, TaskStatus,
     agent::{Drain, Unavailability},
+    demand::{Demand, KeptFor, KeptRoom, OfferDetails},
     drain::{AgentNotice, AgentNotices},
     scheduling::Acceptance,
     status::{Reason, Source},
@@ -27,6 +28,9 @@ struct Agent {
     offers: BTreeMap<OfferId, Resources>,
     maintenance: Option<Unavailability>,
     drain: Option<Drain>,
+    /// The demand for which its offers are kept, or the time for which they are lent.
+    kept_for: Option<String>,
+    lent_for: Option<Duration>,
 }
 
 impl Agent {
@@ -40,6 +44,8 @@ impl Agent {
             offers: BTreeMap::new(),
             maintenance: None,
             drain: None,
+            kept_for: None,
+            lent_for: None,
         }
     }
 
@@ -78,6 +84,9 @@ pub(crate) struct World {
     pub(crate) mail: Vec<batch_core::MailMessage>,
     /// What was sent to executors.
     pub(crate) controls: Vec<batch_core::TaskControl>,
+    pub(crate) demands: Vec<Demand>,
+    /// The tasks that no demand replaced when they were told of their preemption.
+    pub(crate) unreplaced: Vec<TaskId>,
     /// How many offers were made.
     pub(crate) offered: usize,
     agents: BTreeMap<String, Agent>,
@@ -96,6 +105,8 @@ pub(crate) struct World {
     pub(crate) has_successors: bool,
     /// Whether the start of a successor is only reported together with its end.
     pub(crate) gathers: bool,
+    /// Whether each offer comes in an event of its own.
+    pub(crate) splits_offers: bool,
     /// The successors that wait, by the task that has their resources.
     lines: BTreeMap<TaskId, VecDeque<TaskId>>,
 }
@@ -112,6 +123,8 @@ impl World {
             events: Vec::new(),
             mail: Vec::new(),
             controls: Vec::new(),
+            demands: Vec::new(),
+            unreplaced: Vec::new(),
             offered: 0,
             agents: agents.iter().map(|(name, resources)| ((*name).to_owned(), Agent::new(name, resources))).collect(),
             store: BTreeMap::new(),
@@ -125,6 +138,7 @@ impl World {
             crash_after: None,
             has_successors: true,
             gathers: false,
+            splits_offers: false,
             lines: BTreeMap::new(),
         };
         world.subscribe();
@@ -212,7 +226,14 @@ impl World {
             }
             // Tasks with so much time are ended by the tests.
             Body::Kill(_, policy) if policy.drain.or(policy.grace).is_some_and(|time| time.as_secs() >= 60) => {}
-            Body::Control(_, control) => self.controls.push(control),
+            Body::Control(_, control) => {
+                if control.preemption.is_some() && !self.demands.iter().any(|one| one.replaces.contains(&control.task))
+                {
+                    self.unreplaced.push(control.task.clone());
+                }
+                self.controls.push(control);
+            }
+            Body::SetDemands(demands) => self.demands = demands,
             Body::Kill(tasks, _) => tasks.iter().for_each(|task| self.end(task.as_str(), TaskState::Killed, None)),
             Body::Acknowledge(status) => drop(self.updates.remove(&status.task)),
             Body::Suppress => self.suppressed = true,
@@ -307,6 +328,26 @@ impl World {
         self.agents.values().map(|agent| (&agent.info, &agent.free))
     }
 
+    /// The framework gets the master's list of agents.
+    pub(crate) fn list_agents(&mut self) {
+        let agents = self.agents.iter().map(|(name, agent)| (AgentId::new(name).unwrap(), Arc::clone(&agent.info)));
+        self.input(Input::Agents(agents.collect()));
+    }
+
+    /// The master keeps the agent's room for the first demand.
+    pub(crate) fn keep(&mut self, agent: &str) {
+        self.agents.get_mut(agent).unwrap().kept_for = Some(self.demands[0].id.clone());
+    }
+
+    /// The master offers the agent only for tasks that end within this time.
+    pub(crate) fn lend(&mut self, agent: &str, seconds: u64) {
+        self.agents.get_mut(agent).unwrap().lent_for = Some(Duration::from_secs(seconds));
+    }
+
+    pub(crate) fn unanswered_offers(&self) -> usize {
+        self.agents.values().map(|agent| agent.offers.len()).sum()
+    }
+
     /// Another agent joins the cluster.
     pub(crate) fn join(&mut self, name: &str, resources: &str) {
         self.agents.insert(name.to_owned(), Agent::new(name, resources));
@@ -374,7 +415,7 @@ impl World {
 
     /// Offers what is free; false: nothing is to be offered.
     fn offer(&mut self) -> bool {
-        let mut offers = Vec::new();
+        let (mut offers, mut details) = (Vec::new(), Vec::new());
         for (name, agent) in self.agents.iter_mut().filter(|_| !self.suppressed) {
             let now = self.now.monotonic;
             let is_refused =
@@ -386,6 +427,11 @@ impl World {
             let id = OfferId::new(self.numbers.to_string()).unwrap();
             let resources = std::mem::take(&mut agent.free);
             agent.offers.insert(id.clone(), resources.clone());
+            let mut more = OfferDetails::new(id.clone());
+            more.time_limit = agent.lent_for;
+            more.kept
+                .extend(agent.kept_for.clone().map(|id| KeptRoom::new(KeptFor::Demand(id), resources.quantities())));
+            details.push(more);
             offers.push(Offer {
                 id,
                 framework: FrameworkId::new("f").unwrap(),
@@ -395,10 +441,14 @@ impl World {
                 resources,
                 unavailability: agent.maintenance,
             });
+            if self.splits_offers {
+                break;
+            }
         }
         self.offered += offers.len();
         let any = !offers.is_empty();
         if any {
+            self.told.push_back(Input::Scheduler(SchedulerEvent::OfferDetails(details)));
             self.told.push_back(Input::Scheduler(SchedulerEvent::Offers(offers)));
         }
         any

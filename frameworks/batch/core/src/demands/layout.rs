@@ -1,0 +1,147 @@
+//! Describes an element as equal tasks, which is all that a demand can say. Sizes that vary are rounded up.
+
+use crate::{Batch, Spec, scheduler::placement::Demand as Needs};
+use proto_types::{
+    AgentId, AgentInfo, Resources, Scalar,
+    demand::{Demand, GANG_TASKS_MAX},
+    resources::Quantities,
+};
+use std::collections::BTreeSet;
+
+/// A demand names at most this many agents beyond one for each of its tasks.
+const AGENTS_MAX: usize = 500;
+
+/// An agent with a number of tasks.
+#[derive(Clone, Copy)]
+pub(super) struct Place<'a> {
+    pub(super) id: &'a AgentId,
+    pub(super) info: &'a AgentInfo,
+    pub(super) tasks: u32,
+}
+
+impl Batch {
+    /// The demand of one element, without an id. None if it has no agents.
+    pub(super) fn demand_for(&self, spec: &Spec, partition: Option<&str>) -> Option<Demand> {
+        let needs = Needs::of(spec);
+        let (usable, closed) = self.usable_agents(spec, partition, &needs);
+        let fits: Vec<(usize, u32)> = usable.iter().map(|place| place.tasks).enumerate().collect();
+        let is_selective = partition.is_some()
+            || self.view.policy.own_reservation(spec).is_some()
+            || !needs.constraints.is_empty()
+            || needs.combines_agents();
+        let has_all_agents = !self.demands.agents.is_empty();
+        let mut demand = match needs.place(&fits, usable.iter().map(|place| place.info)) {
+            Some(places) => {
+                let places: Vec<Place<'_>> =
+                    places.into_iter().map(|(at, tasks)| Place { tasks, ..usable[at] }).collect();
+                let anywhere = anywhere(spec, &usable, places.len()).filter(|_| !needs.combines_agents());
+                let Some(demand) = anywhere else { return at_places(spec, &places) };
+                demand
+            }
+            None if has_all_agents || is_selective => return None,
+            None => on_unknown_agents(spec, &usable)?,
+        };
+        if closed.len() > AGENTS_MAX || (is_selective && (!has_all_agents || usable.len() <= closed.len())) {
+            demand.agents =
+                usable.iter().take(AGENTS_MAX + demand.count as usize).map(|place| place.id.clone()).collect();
+            return (!usable.is_empty()).then_some(demand);
+        }
+        demand.excluded_agents = closed;
+        Some(demand)
+    }
+
+    /// The agents that could run some of the tasks, and those that the job must not use.
+    fn usable_agents(
+        &self,
+        spec: &Spec,
+        partition: Option<&str>,
+        needs: &Needs<'_>,
+    ) -> (Vec<Place<'_>>, BTreeSet<AgentId>) {
+        let (view, now_ms) = (&self.view, self.now.wall.0);
+        let (mut usable, mut closed) = (Vec::new(), view.maintenance.closed(spec, now_ms));
+        closed.extend(view.agents_out_of_service());
+        for (id, info) in self.all_agents() {
+            if view.is_in_service(&info.hostname)
+                && view.may_use(spec, partition, id, info, now_ms)
+                && needs.constraints.iter().all(|constraint| constraint.admits(info))
+            {
+                usable.push(Place { id, info, tasks: needs.fits_empty(info) });
+            } else {
+                closed.insert(id.clone());
+            }
+        }
+        usable.retain(|place| place.tasks > 0);
+        (usable, closed)
+    }
+}
+
+/// Leaves the choice of agents to the master. None if too few of them can take an equal part.
+fn anywhere(spec: &Spec, usable: &[Place<'_>], agents: usize) -> Option<Demand> {
+    let needs = Needs::of(spec);
+    let (count, tasks, per_agent) = parts(spec, u32::try_from(agents).ok()?);
+    let large = || usable.iter().filter(|place| place.tasks >= tasks);
+    let size = largest(large().map(|place| needs.amounts_on(place.info, tasks)));
+    let suitable = large().filter(|place| size.fits_in(&place.info.resources.quantities()));
+    if suitable.take(agents).count() < agents {
+        return None;
+    }
+    equal_tasks(spec, size, count, per_agent)
+}
+
+/// Until the master has listed the agents, they may be more or larger than the offered ones.
+fn on_unknown_agents(spec: &Spec, usable: &[Place<'_>]) -> Option<Demand> {
+    let (needs, unknown) = (Needs::of(spec), AgentInfo::default());
+    let (count, tasks, per_agent) =
+        parts(spec, needs.nodes.unwrap_or_else(|| needs.tasks.div_ceil(needs.per_node.max(1))));
+    let agents = usable.iter().map(|place| place.info).chain([&unknown]);
+    equal_tasks(spec, largest(agents.map(|info| needs.amounts_on(info, tasks))), count, per_agent)
+}
+
+/// The number of equal parts on so many agents, the tasks in each part, and the most parts on one agent.
+fn parts(spec: &Spec, agents: u32) -> (u32, u32, Option<u32>) {
+    match Needs::of(spec).is_divisible() {
+        true => (spec.pieces(), 1, spec.tasks_per_node),
+        false => (agents, spec.pieces().div_ceil(agents.max(1)), Some(1)),
+    }
+}
+
+/// The demand of an element whose agents are chosen.
+pub(super) fn at_places(spec: &Spec, places: &[Place<'_>]) -> Option<Demand> {
+    let (needs, agents) = (Needs::of(spec), u32::try_from(places.len()).ok()?);
+    let most = places.iter().map(|place| place.tasks).max()?;
+    let amounts = |place: &Place<'_>| needs.amounts_on(place.info, place.tasks);
+    let mut demand = if needs.exclusive {
+        equal_tasks(spec, spec.least_resources().quantities(), agents, Some(1))
+    } else if places.iter().all(|place| place.tasks == most) {
+        equal_tasks(spec, largest(places.iter().map(amounts)), agents, Some(1))
+    } else {
+        let size = largest(places.iter().map(|place| divided(&amounts(place), place.tasks)));
+        equal_tasks(spec, size, needs.tasks, Some(most))
+    }?;
+    demand.agents = places.iter().map(|place| place.id.clone()).collect();
+    Some(demand)
+}
+
+/// None if the master would refuse the demand.
+fn equal_tasks(spec: &Spec, size: Quantities, count: u32, per_agent: Option<u32>) -> Option<Demand> {
+    let mut demand = Demand::new("", &Resources::default(), count as usize);
+    demand.resources = size;
+    demand.all_at_once = count > 1;
+    demand.per_agent = per_agent.filter(|most| count > 1 && *most > 0);
+    demand.whole_agents = spec.exclusive;
+    demand.time_limit = spec.time_limit();
+    demand.offer_parts = true;
+    (!demand.resources.is_empty() && count <= GANG_TASKS_MAX).then_some(demand)
+}
+
+/// The largest amount of each resource.
+pub(super) fn largest(sizes: impl IntoIterator<Item = Quantities>) -> Quantities {
+    sizes.into_iter().fold(Quantities::default(), |most, size| {
+        if size.fits_in(&most) { most } else { most.plus(&size.minus(&most)) }
+    })
+}
+
+fn divided(amounts: &Quantities, parts: u32) -> Quantities {
+    let part = |amount: Scalar| Scalar::from_milli(amount.milli().div_ceil(parts.max(1).into()));
+    amounts.iter().map(|(name, amount)| (name.clone(), part(*amount))).collect()
+}

@@ -1,0 +1,155 @@
+//! Tells the master what the framework waits for. Ticks do this, because a full cluster has no rounds.
+
+mod layout;
+mod periods;
+mod preemptors;
+mod waiting;
+
+use crate::{
+    Batch, Body, Job, JobId, View,
+    scheduler::{placement::Shape, queue::GroupId, round::Turn},
+};
+use proto_types::{
+    AgentId, AgentInfo,
+    constraints::{Constraint, Predicate},
+    demand::{DEMANDS_MAX, Demand},
+    time::Monotonic,
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+/// The master refuses a list above 256 KiB.
+const BYTES_MAX: usize = 240 << 10;
+
+/// Demands are compared with the agents again after this time.
+const REFRESH: Duration = Duration::from_secs(5);
+
+/// A new leader waits this long for the agents' full hostnames. The master keeps the earlier periods meanwhile.
+const AGENTS_TIMEOUT: Duration = Duration::from_secs(3);
+
+#[derive(Debug, Default)]
+pub(crate) struct Demands {
+    /// Whether the next tick builds the list again.
+    pub(crate) is_changed: bool,
+    /// None: this leader has sent no list yet.
+    stated: Option<Vec<Demand>>,
+    waiting: BTreeMap<(GroupId, Arc<Shape>), waiting::Entry>,
+    periods: Vec<Demand>,
+    periods_expire: Monotonic,
+    are_periods_refused: bool,
+    /// The master's latest list. Empty: it has not arrived.
+    agents: BTreeMap<AgentId, Arc<AgentInfo>>,
+    began: Monotonic,
+}
+
+/// The demand that stands for a job and for equal ones behind it.
+#[derive(Debug)]
+pub(crate) struct DemandName {
+    id: String,
+    job: JobId,
+    shape: Arc<Shape>,
+}
+
+impl Demands {
+    pub(crate) fn new(now: Monotonic) -> Self {
+        Self { began: now, ..Self::default() }
+    }
+
+    pub(crate) fn id_of(&self, turn: &Turn) -> Option<&str> {
+        self.waiting.get(&(turn.id, Arc::clone(&turn.shape))).map(|entry| entry.id.as_str())
+    }
+
+    pub(crate) fn set_agents(&mut self, agents: BTreeMap<AgentId, Arc<AgentInfo>>) {
+        if self.agents != agents {
+            self.agents = agents;
+            self.invalidate();
+        }
+    }
+
+    pub(crate) const fn allow_periods(&mut self, are_allowed: bool) {
+        self.are_periods_refused = !are_allowed;
+    }
+
+    /// The agents, or the rules for their use, have changed.
+    pub(crate) fn invalidate(&mut self) {
+        self.periods_expire = Monotonic::default();
+        self.waiting.values_mut().for_each(|entry| entry.expires = Monotonic::default());
+    }
+}
+
+impl View {
+    /// The id of the demand that stands for a waiting job. None if the job is too far back in the queue.
+    #[must_use]
+    pub fn demand_of(&self, job: &Job) -> Option<&str> {
+        let own = self.demands.iter().find(|name| name.job == job.id);
+        own.or_else(|| self.demands.iter().find(|name| name.shape == job.shape)).map(|name| name.id.as_str())
+    }
+}
+
+impl Batch {
+    pub(crate) fn needs_agents(&self) -> bool {
+        !self.holds_offers && (!self.queue.is_empty() || self.has_reservations())
+    }
+
+    fn has_reservations(&self) -> bool {
+        self.view.policy.reservations.values().any(|one| one.end.0 > self.now.wall.0)
+    }
+
+    pub(crate) fn state_demands_on_tick(&mut self) {
+        let Demands { stated, agents, began, .. } = &self.demands;
+        let awaits_agents = stated.is_none()
+            && self.has_reservations()
+            && agents.is_empty()
+            && self.now.monotonic < *began + AGENTS_TIMEOUT;
+        if self.view.subscribed && self.demands.is_changed && !awaits_agents {
+            self.state_demands();
+        }
+    }
+
+    pub(crate) fn state_demands(&mut self) {
+        self.demands.is_changed = false;
+        if self.now.monotonic >= self.demands.periods_expire {
+            (self.demands.periods, self.demands.periods_expire) = (self.periods(), self.now.monotonic + REFRESH);
+        }
+        let mut all = if self.demands.are_periods_refused { Vec::new() } else { self.demands.periods.clone() };
+        all.extend(self.demands_of_preemptors());
+        all.extend(self.demands_of_queue());
+        keep_within(&mut all, BYTES_MAX);
+        if self.demands.stated.as_ref() != Some(&all) {
+            self.demands.stated = Some(all.clone());
+            self.outbox.push(Body::SetDemands(all));
+        }
+    }
+
+    /// The agents that the master has listed or offered.
+    fn all_agents(&self) -> impl Iterator<Item = (&AgentId, &AgentInfo)> {
+        let offered = self.known.iter().filter(|(id, _)| !self.demands.agents.contains_key(*id));
+        self.demands.agents.iter().chain(offered).map(|(id, info)| (id, &**info))
+    }
+}
+
+/// Drops the demands for which the earlier ones leave no room in the call.
+fn keep_within(demands: &mut Vec<Demand>, mut bytes: usize) {
+    demands.retain(|demand| {
+        let left = bytes.checked_sub(size(demand));
+        bytes = left.unwrap_or(bytes);
+        left.is_some()
+    });
+    demands.truncate(DEMANDS_MAX);
+}
+
+/// An upper bound of a demand's bytes in the call.
+fn size(demand: &Demand) -> usize {
+    let agents = demand.agents.iter().chain(&demand.excluded_agents).map(|agent| agent.as_str().len() + 4);
+    let tasks = demand.replaces.iter().map(|task| task.as_str().len() + 4);
+    let resources = demand.resources.iter().map(|(name, _)| name.to_string().len() + 24);
+    let hosts = demand.constraints.iter().flatten().map(constraint_size);
+    80 + demand.id.len() + agents.chain(tasks).chain(resources).chain(hosts).sum::<usize>()
+}
+
+/// The same for a constraint on the hostname.
+const fn constraint_size(constraint: &Constraint) -> usize {
+    match &constraint.predicate {
+        Predicate::Equals(text) | Predicate::NotEquals(text) => text.len() + 12,
+        Predicate::Exists | Predicate::NotExists => 12,
+    }
+}

@@ -1,0 +1,80 @@
+//! Decides whether later jobs may use the room that the master keeps for the first waiting job.
+//!
+//! While only jobs are in the way, the backfill reservation decides, because it knows the queue. If other frameworks
+//! compete for the room, the job keeps whatever the master has collected for it.
+
+use super::{
+    nodes::Node,
+    placement::{Demand, NodeResources, is_whole},
+    round::{Round, Turn},
+};
+use crate::{Batch, JobId};
+use proto_types::{ResourceName, Scalar, resources::Quantities, time::Monotonic};
+use std::{collections::BTreeMap, time::Duration};
+
+/// How long a sign of competition counts.
+const REMEMBER: Duration = Duration::from_secs(30);
+
+/// A competing job's room is not offered in parts for this long, so that the master can lend it to short work.
+const WITHOUT_PARTS: Duration = Duration::from_secs(5);
+
+/// The offers for a gang on this many agents may arrive in several events.
+const LARGE_GANG: usize = 64;
+
+#[derive(Debug, Default)]
+pub(crate) struct Competition {
+    /// The jobs that compete with other frameworks, and when a round last saw that.
+    jobs: BTreeMap<JobId, Monotonic>,
+    /// Backfill reservations are unreliable until then, because one has lost room.
+    unreliable_until: Monotonic,
+}
+
+impl Competition {
+    pub(super) fn jobs(&self, now: Monotonic) -> impl Iterator<Item = JobId> {
+        self.jobs.iter().filter(move |(_, seen)| now < **seen + REMEMBER).map(|(job, _)| *job)
+    }
+
+    pub(crate) fn wants_parts(&self, job: JobId, now: Monotonic) -> bool {
+        self.jobs.get(&job).is_none_or(|seen| now >= *seen + WITHOUT_PARTS)
+    }
+
+    /// Declined room has not come back. That is expected while the master offers no parts.
+    pub(super) fn note_loss(&mut self, now: Monotonic) {
+        if self.jobs(now).next().is_none() {
+            self.unreliable_until = now + REMEMBER;
+        }
+    }
+
+    pub(super) fn forget(&mut self, job: JobId) {
+        self.jobs.remove(&job);
+    }
+}
+
+impl Batch {
+    pub(super) fn protect_kept_room(&mut self, round: &mut Round, turn: &Turn, demand: &Demand<'_>) {
+        let (Some(id), now) = (self.demands.id_of(turn), self.now.monotonic) else { return };
+        let has_cpus = |node: &&mut Node| {
+            node.declined.is_none() && node.packing.left().scalar(&ResourceName::Cpus) > Scalar::ZERO
+        };
+        let parts = round.nodes.iter_mut().filter(has_cpus).map(|node| (node.kept_for(id), node));
+        let parts: Vec<(Quantities, &mut Node)> = parts.filter(|(kept, _)| !kept.is_empty()).collect();
+        let is_reserved = round.kept.iter().any(|kept| kept.job == turn.job && !kept.reservation.is_partial);
+        let competes = !is_reserved
+            || now < self.competition.unreliable_until
+            || parts.iter().any(|(_, node)| self.are_others_in_the_way(node, demand));
+        let awaits_more = demand.tasks > 1 && parts.len() >= LARGE_GANG;
+        for (kept, node) in parts {
+            node.is_awaited |= awaits_more;
+            if competes {
+                node.protected.join(&kept);
+                self.competition.jobs.insert(turn.job, now);
+            }
+        }
+    }
+
+    /// Whether fewer tasks fit after the end of all jobs on the agent than on the empty agent.
+    fn are_others_in_the_way(&self, node: &Node, demand: &Demand<'_>) -> bool {
+        let (info, free) = (&*node.info, &self.used_on(&node.agent).plus(&node.packing.left().quantities()));
+        demand.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) < demand.fits_empty(info)
+    }
+}
