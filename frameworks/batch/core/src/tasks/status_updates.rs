@@ -25,10 +25,11 @@ impl Batch {
         }
         self.view.subscribed = true;
         if !resumed {
-            // Those offers are no more; and a new subscription asks for offers.
+            // Those offers are gone.
             self.nodes.take();
             self.view.restore.note_subscription();
-            self.asking = Some(true);
+            // A new subscription asks for offers, unless the session has repeated an earlier suppression.
+            self.asking = (self.asking != Some(false)).then_some(true);
             self.reconcile();
             // About everything that runs too: what was given up and came back meanwhile is killed.
             self.outbox.push(Body::Reconcile(Vec::new()));

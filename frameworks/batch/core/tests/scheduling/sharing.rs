@@ -115,3 +115,13 @@ fn a_gang_starts_although_its_offers_arrive_one_by_one() {
     world.finish_all();
     assert_eq!((runs(&world, gang), runs(&world, later), world.unanswered_offers()), (1, 0, 0));
 }
+
+#[test]
+fn a_job_that_arrives_during_a_failover_of_the_master_revives_offers() {
+    let mut world = World::new(&[("a", SIZE)]);
+    world.input(Input::Scheduler(SchedulerEvent::Disconnected { message: String::new() }));
+    let job = submit(&mut world, "ann", json!({}));
+    world.input(Input::Scheduler(SchedulerEvent::Subscribed { framework: "f".parse().unwrap(), resumed: false }));
+    world.pass(1);
+    assert_eq!(runs(&world, job), 1);
+}
