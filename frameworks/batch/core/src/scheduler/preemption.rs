@@ -5,7 +5,7 @@
 
 use super::{
     nodes::Node,
-    preemption_plan::{Plan, Request},
+    preemption_plan::{Plan, Request, Room},
 };
 use crate::{
     Batch, Element, ElementId, Ending, Job, JobId, Phase, Preempted, Spec,
@@ -114,22 +114,41 @@ impl Batch {
         }
         self.has_changes |= !waiting.is_subset(&self.preemptions.waiting);
         self.preemptions.waiting = waiting;
-        let before = std::mem::take(&mut self.preemptions.claims);
-        let mut victims = Vec::new();
+        self.claim_rooms(rooms);
+    }
+
+    /// Demands the rooms and preempts their victims. If a new claim needs idle room, its victims run until the next plan,
+    /// which knows whether the master could keep that room.
+    fn claim_rooms(&mut self, rooms: Vec<(ElementId, Room)>) {
+        let (now, before) = (self.now.monotonic, std::mem::take(&mut self.preemptions.claims));
+        let (mut chosen, mut victims) = (BTreeSet::new(), Vec::new());
         for (element, room) in rooms {
-            let earlier = before.iter().find(|claim| claim.element == element).map(|claim| claim.until);
-            let until = if room.awaits_victims { Some(now + CLAIM_TIMEOUT) } else { earlier };
+            let earlier = before.iter().find(|claim| claim.element == element);
+            let is_new = earlier.is_none_or(|claim| claim.agents != room.agents);
+            chosen.extend(room.victims.iter().map(|(victim, _)| *victim));
+            if is_new && room.needs_idle_room && !room.victims.is_empty() && !self.holds_offers {
+                room.agents.keys().for_each(|agent| self.verify_idle_room(agent));
+            } else {
+                victims.extend(room.victims.into_iter().map(|(victim, how)| (victim, how, element.job)));
+            }
+            let until = if room.awaits_victims { Some(now + CLAIM_TIMEOUT) } else { earlier.map(|claim| claim.until) };
             let claim =
                 until.filter(|until| now < *until).map(|until| KeptAgents { element, agents: room.agents, until });
             self.preemptions.claims.extend(claim);
-            victims.extend(room.victims.into_iter().map(|(victim, how)| (victim, how, element.job)));
         }
-        self.preemptions.victims = self.preempted_tasks(&victims.iter().map(|(victim, ..)| *victim).collect());
+        self.preemptions.victims = self.preempted_tasks(&chosen);
         if !self.preemptions.claims.is_empty() {
             // The master must know who gets the room before a victim ends.
             self.state_demands();
         }
         victims.iter().for_each(|(victim, how, by)| self.preempt(*victim, how, *by));
+    }
+
+    /// Forgets the agent's idle room, and asks for a new offer of it.
+    fn verify_idle_room(&mut self, agent: &AgentId) {
+        self.preemptions.leftovers.remove(agent);
+        self.end_times.offered(agent);
+        (self.has_changes, self.refused) = (true, true);
     }
 
     /// The tasks of these and of earlier victims on the claimed agents.

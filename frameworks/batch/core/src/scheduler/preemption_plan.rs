@@ -39,6 +39,8 @@ struct PlannedAgent {
     id: AgentId,
     info: Arc<AgentInfo>,
     free: Quantities,
+    /// The part that no attempt holds. Another framework may have taken it.
+    idle: Quantities,
     /// Whether a preempted attempt still runs there.
     has_victims: bool,
 }
@@ -59,6 +61,8 @@ pub(super) struct Room {
     pub(super) victims: Vec<(ElementId, Preemption)>,
     /// Whether these or earlier victims are still there.
     pub(super) awaits_victims: bool,
+    /// Whether the room of the victims is only enough together with idle room.
+    pub(super) needs_idle_room: bool,
 }
 
 /// The search of one element: what each agent would have free, and how many of its tasks would fit there.
@@ -78,7 +82,7 @@ impl Plan {
         let planned = |(id, info): (&AgentId, &Arc<AgentInfo>)| {
             let mut free = batch.preemptions.leftovers.get(id).map(|(_, left)| left.clone()).unwrap_or_default();
             batch.end_times.freed(id).into_iter().for_each(|freed| free.join(freed));
-            PlannedAgent { id: id.clone(), info: Arc::clone(info), free, has_victims: false }
+            PlannedAgent { id: id.clone(), info: Arc::clone(info), idle: free.clone(), free, has_victims: false }
         };
         let mut agents: Vec<PlannedAgent> = in_service.map(planned).collect();
         let mut running = Vec::new();
@@ -145,15 +149,18 @@ impl Plan {
             (self.agents[*at].free, self.agents[*at].has_victims) = (free[*at].clone(), true);
         }
         let used: BTreeMap<usize, u32> = places.into_iter().collect();
+        let mut needs_idle_room = false;
         for (at, tasks) in &used {
             let agent = &mut self.agents[*at];
             let needed = if demand.exclusive { agent.free.clone() } else { demand.amounts_on(&agent.info, *tasks) };
+            needs_idle_room |= !needed.fits_in(&agent.free.minus(&agent.idle));
             agent.free = agent.free.minus(&needed);
         }
         Some(Room {
             agents: used.iter().map(|(at, tasks)| (self.agents[*at].id.clone(), *tasks)).collect(),
             victims: victims.into_iter().map(|(victim, how)| (victim.id, how)).collect(),
             awaits_victims: used.keys().any(|at| self.agents[*at].has_victims),
+            needs_idle_room,
         })
     }
 }

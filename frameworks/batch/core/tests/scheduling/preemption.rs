@@ -235,3 +235,17 @@ fn set_state(world: &mut World, host: &str, state: WantedState) {
     let change = NodeChange { update, agents: [(host.to_owned(), host.to_owned())].into(), user: "root".to_owned() };
     world.ask(Command::UpdateNodes(Box::new(change))).unwrap();
 }
+
+#[test]
+fn nobody_is_preempted_if_another_framework_has_taken_the_rest_of_the_room() {
+    for is_taken in [false, true] {
+        let mut world = cluster(&["a"]);
+        submit(&mut world, "low", 2, json!({}));
+        if is_taken {
+            world.occupy("a", "cpus:2;mem:3999");
+        }
+        submit(&mut world, "high", 4, json!({}));
+        world.pass(3);
+        assert_eq!(signalled(&world).is_empty(), is_taken);
+    }
+}
