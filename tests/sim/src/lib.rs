@@ -27,6 +27,7 @@ pub mod sabotage;
 pub mod schedulers;
 pub mod script;
 pub mod settings;
+mod sharing;
 pub mod world;
 pub mod zookeeper;
 

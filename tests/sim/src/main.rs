@@ -217,7 +217,7 @@ fn sabotage(seeds: u64, only: Option<Switch>) -> ExitCode {
     let mut failed = false;
     for switch in Switch::ALL.iter().copied().filter(|switch| only.is_none_or(|only| only == *switch)) {
         let begun = Instant::now();
-        let found = switch.find(seeds);
+        let found = switch.find(1..=seeds);
         let wall = begun.elapsed().as_secs_f64();
         match found {
             Some(found) if switch.breaks().contains(&found.violation.invariant) => {
@@ -237,12 +237,15 @@ fn sabotage(seeds: u64, only: Option<Switch>) -> ExitCode {
 }
 
 /// The worlds that a soak takes in turn. With fewer frameworks and faults, more deployments and jobs run to their end.
-const SOAK_WORLDS: [(Frameworks, &str); 5] = [
+/// Their number is odd, so that each gets odd and even seeds.
+const SOAK_WORLDS: [(Frameworks, &str); 7] = [
     (Frameworks::Marathon, "drain,failover,balancer"),
     (Frameworks::All, "all"),
     (Frameworks::Durable, "all"),
     (Frameworks::Durable, "gentle"),
     (Frameworks::Batch, "failover"),
+    (Frameworks::Sharing, "master,failover"),
+    (Frameworks::Sharing, "all"),
 ];
 
 fn soak(length: Duration, first: u64, agents: u32) -> ExitCode {

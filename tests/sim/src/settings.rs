@@ -5,6 +5,7 @@ use crate::{
     kernel::{network::Quality, rng::SeededRng},
     sabotage::Switch,
     schedulers::behaviour::Behaviour,
+    sharing::AGENT_CPUS,
 };
 use proto_types::{AgentInfo, Attributes, Role, resources::parse_attributes};
 use std::{collections::BTreeSet, time::Duration};
@@ -59,6 +60,8 @@ pub struct Settings {
     pub limits: bool,
     /// Whether the batch framework has a policy, and its jobs have several users.
     pub job_policy: bool,
+    /// Whether agents, users and roles are those of [`Settings::shared`].
+    pub sharing: bool,
     /// How often the operator changes a weight; none: never.
     pub operator_every: Option<Duration>,
 }
@@ -172,6 +175,7 @@ impl Settings {
             journal_limit: 400,
             limits: true,
             job_policy: false,
+            sharing: false,
             operator_every: Some(Duration::from_secs(7)),
         }
     }
@@ -227,8 +231,8 @@ impl Settings {
 
     /// How the agent of this number describes itself.
     #[must_use]
-    pub fn agent_info(index: u32) -> AgentInfo {
-        let size = 4 + 4 * (index % 3);
+    pub fn agent_info(&self, index: u32) -> AgentInfo {
+        let size = if self.sharing { AGENT_CPUS } else { 4 + 4 * (index % 3) };
         let resources = format!("cpus:{size};mem:{};disk:10000;ports:[31000-31019]", size * 1024);
         AgentInfo {
             hostname: format!("host{}", index + 1),
@@ -256,6 +260,8 @@ pub enum Frameworks {
     Marathon,
     /// Only the batch framework, with a policy and a full queue.
     Batch,
+    /// marathon-lite, the batch framework, an old scheduler and a greedy one, always on three full agents.
+    Sharing,
 }
 
 impl Frameworks {
@@ -267,12 +273,13 @@ impl Frameworks {
             Self::Durable => "durable",
             Self::Marathon => "marathon",
             Self::Batch => "batch",
+            Self::Sharing => "sharing",
         }
     }
 
     fn includes(self, behaviour: &Behaviour) -> bool {
         match self {
-            Self::All => true,
+            Self::All | Self::Sharing => true,
             Self::Durable => behaviour.is_durable(),
             Self::Marathon => *behaviour == Behaviour::Marathon,
             Self::Batch => *behaviour == Behaviour::Jobs,
@@ -316,7 +323,10 @@ impl Header {
             return switch.settings(self.seed);
         }
         let length = Duration::from_secs(self.seconds);
-        let mut settings = Settings::large(self.seed, self.agents, self.masters, length, self.faults.clone());
+        let mut settings = match self.frameworks {
+            Frameworks::Sharing => Settings::shared(self.seed, self.masters, length, self.faults.clone()),
+            _ => Settings::large(self.seed, self.agents, self.masters, length, self.faults.clone()),
+        };
         settings.frameworks.retain(|framework| self.frameworks.includes(&framework.behaviour));
         if self.frameworks == Frameworks::Batch {
             settings.load_with_policy();

@@ -96,7 +96,7 @@ impl World {
             kernel: Kernel::new(settings.seed, settings.quality, record),
             coordination: Coordination::new(settings.masters, settings.session_timeout),
             masters: (0..settings.masters).map(|_| MasterHost::new()).collect(),
-            agents: (0..settings.agents).map(|index| AgentHost::new(Settings::agent_info(index))).collect(),
+            agents: (0..settings.agents).map(|index| AgentHost::new(settings.agent_info(index))).collect(),
             frameworks: Vec::new(),
             schedulers: Vec::new(),
             balancer: None,
@@ -124,6 +124,7 @@ impl World {
             checked_at: 0,
             settings,
         };
+        world.checker.sharing.is_checked = world.settings.checks_sharing();
         world.plan_beginning();
         world
     }
@@ -222,6 +223,8 @@ impl World {
             Event::SchedulerStarts(index, life) => self.on_scheduler_starts(index, life),
             Event::SchedulerTakesOver(framework) => self.on_scheduler_takes_over(framework),
             Event::Term(index, life, event) => self.on_term_event(index, life, event),
+            Event::AppUserActs if self.settings.sharing => self.act_on_shared_apps(),
+            Event::JobUserActs if self.settings.sharing => self.act_on_shared_jobs(),
             Event::AppUserActs => self.on_app_user_acts(),
             Event::JobUserActs => self.on_job_user_acts(),
             Event::BalancerTicks => self.on_balancer_ticks(),

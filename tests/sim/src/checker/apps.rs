@@ -142,7 +142,7 @@ fn makes_room(view: &View, id: &PathId) -> bool {
 }
 
 /// The tasks of marathon-lite that really run, by app or pod.
-pub(super) fn running_by_app(world: &World) -> BTreeMap<PathId, Vec<(AgentIndex, &TaskKey)>> {
+pub(crate) fn running_by_app(world: &World) -> BTreeMap<PathId, Vec<(AgentIndex, &TaskKey)>> {
     let mut running: BTreeMap<PathId, Vec<_>> = BTreeMap::new();
     for (index, agent) in world.agents.iter().enumerate() {
         for key in agent.machine.running() {

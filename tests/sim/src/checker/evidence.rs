@@ -95,6 +95,10 @@ impl Evidence {
         self.tasks.get(key).map(|record| record.resources.clone()).unwrap_or_default()
     }
 
+    pub(super) fn used_on(&self, agent: AgentIndex) -> &Resources {
+        &self.used[agent.0 as usize]
+    }
+
     /// The first port of a task.
     #[must_use]
     pub fn port_of(&self, key: &TaskKey) -> Option<u16> {
@@ -168,6 +172,7 @@ impl Checker {
                 format!("{key} starts on {index} with {resources}; used are then {used} of {}", info.resources);
             self.violate(Invariant::NoResourceIsGivenToTwoTasks, detail);
         }
+        self.shared_task_started(index, key, info);
     }
 
     /// A task's process ends.

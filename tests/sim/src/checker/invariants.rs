@@ -134,6 +134,14 @@ invariants! {
     NoLimitOfThePolicyIsExceeded = "no_limit_of_the_policy_is_exceeded",
     /// Only a limited number of later jobs without a higher priority start before a waiting job.
     NoJobStarves = "no_job_starves",
+    /// No other framework takes the room of an instance that has exited, and its replacement starts soon.
+    AReplacementGetsItsPlace = "a_replacement_gets_its_place",
+    /// A task is only stopped for a demand. No other framework takes its room, and the demand starts soon.
+    AVictimsRoomReachesTheDemand = "a_victims_room_reaches_the_demand",
+    /// A feasible demand within its framework's share starts within three task lengths. So do an old scheduler's tasks.
+    NoDemandWithinItsShareStarves = "no_demand_within_its_share_starves",
+    /// The master soon frees kept room that its framework does not demand or does not use.
+    NoRoomIsKeptForNothing = "no_room_is_kept_for_nothing",
     /// haproxy-gen can read marathon-lite's events and answers, and HAProxy accepts its commands.
     HaproxyGenUnderstandsItsPeers = "haproxy_gen_understands_its_peers",
     /// An instance gets traffic only after it has passed a health check.

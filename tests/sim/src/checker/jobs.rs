@@ -132,6 +132,8 @@ impl Checker {
         }
         let Some((id, attempt)) = self.jobs.attempt(task) else { return };
         match (state, reason) {
+            // A reclaimed job runs again even if it exits with 0, like a preempted one.
+            (TaskState::Killing, Some(Reason::ContainerPreempted)) => attempt.is_lost = true,
             (TaskState::Staging | TaskState::Starting | TaskState::Running | TaskState::Killing, _) => {}
             (TaskState::Finished, _) => drop(attempt.finished.insert(id.rank)),
             (TaskState::Failed, Some(Reason::CommandExecutorFailed)) => attempt.has_failed = true,

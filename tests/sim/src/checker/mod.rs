@@ -12,9 +12,11 @@ mod offers;
 mod policy;
 mod registry;
 mod rest;
+mod sharing;
 mod traffic;
 mod updates;
 
+pub(crate) use apps::running_by_app;
 pub use evidence::TaskRecord;
 pub use log::Meaning;
 pub use rest::first_unsettled;
@@ -41,6 +43,7 @@ use proto_types::{
     scheduling::{Accept, Call, Event, Reply},
 };
 use registry::Registry;
+use sharing::SharingHistory;
 use std::{collections::BTreeMap, time::Duration};
 use traffic::TrafficHistory;
 
@@ -61,6 +64,7 @@ pub struct Checker {
     pub apps: AppHistory,
     /// What the batch framework was asked for.
     pub jobs: JobHistory,
+    pub sharing: SharingHistory,
     policy: PolicyHistory,
     traffic: TrafficHistory,
     journals: Vec<Journal>,
@@ -92,6 +96,7 @@ pub struct Watch {
     declined: Vec<proto_types::OfferId>,
     limit: Option<(Role, Limits)>,
     incarnation: Option<u64>,
+    is_tick: bool,
     promised: std::cell::RefCell<Vec<(Role, Quantities)>>,
     answered: std::cell::Cell<bool>,
 }
@@ -108,6 +113,7 @@ impl Checker {
             log: LogHistory::default(),
             apps: AppHistory::default(),
             jobs: JobHistory::default(),
+            sharing: SharingHistory::default(),
             policy: PolicyHistory::default(),
             traffic: TrafficHistory::default(),
             journals: std::iter::repeat_with(Journal::default).take(agents).collect(),
@@ -158,6 +164,7 @@ impl Checker {
     /// A leader begins.
     pub fn term_begun(&mut self) {
         self.allocated.clear();
+        self.sharing.term_begun();
     }
 
     /// A framework got its id.
@@ -169,6 +176,7 @@ impl Checker {
     pub fn master_takes(&mut self, now: Time, epoch: Epoch, ticked: Time, input: &Input) -> Watch {
         let mut watch = Watch::default();
         match input {
+            Input::Tick => watch.is_tick = true,
             Input::Subscribe { connection, request, .. } => {
                 self.streams.insert(*connection, request.incarnation);
                 watch.incarnation = Some(request.incarnation);
@@ -180,6 +188,11 @@ impl Checker {
                         let framework = framework.clone();
                         watch.accept =
                             Some(self.offers.watch(framework, accept, now, ticked, epoch, self.offer_timeout));
+                    }
+                }
+                Call::SetDemands(demands) => {
+                    if let Some(framework) = self.sessions.get(session) {
+                        self.sharing.demands_set(framework, demands);
                     }
                 }
                 Call::Decline { offers, .. } => {
@@ -215,11 +228,15 @@ impl Checker {
             Body::ToAgent(_, ToAgent::Registered { id, .. }) if epoch == self.elected && self.registry.is_gone(id) => {
                 self.violate(Invariant::AnAgentThatIsGoneStaysGone, format!("{id} is admitted"));
             }
+            Body::ToAgent(_, ToAgent::Kill { framework, tasks, .. }) => {
+                self.master_kills(framework, tasks, watch.is_tick)
+            }
             Body::ToScheduler(_, event) => match &event.event {
                 Event::Subscribed { framework, session, .. } => {
                     self.sessions.insert(session.clone(), framework.clone());
                     if epoch == self.elected {
                         self.on_subscribed(watch, framework);
+                        self.sharing.subscribed(now, framework);
                     }
                 }
                 Event::Offers(offers, _) => {

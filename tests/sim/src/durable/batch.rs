@@ -9,11 +9,14 @@ use crate::{
 use batch_core::{Answer, Batch, Body, Command, Config, Input, RequestId};
 use durable_core::{Effect, Machine};
 use framework_core::UserCall;
+use master_core::effect::AgentState;
 use proto_types::{Filters, SchedulerEvent};
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 /// Shorter than the longest cuts, so that some tasks are given up and come back.
 const LOST_AFTER: Duration = Duration::from_secs(20);
+/// How often the core gets the list of agents, as in the real shell.
+const AGENTS_EVERY: Duration = Duration::from_secs(10);
 
 impl World {
     /// The leader of the batch framework and what it shows.
@@ -35,6 +38,18 @@ impl World {
         if let Some(input) = Batch::input_for(notice) {
             self.checker.batch_receives(&input);
             self.give_batch(index, input);
+        }
+    }
+
+    /// Hands the master's list of agents to a core whose demands depend on it.
+    pub(super) fn send_agents(&mut self, index: SchedulerIndex) {
+        let (now, has_master) = (self.kernel.now, self.leading().is_some());
+        let Some(term) = self.term_mut(index).filter(|term| has_master && term.agents_due <= now) else { return };
+        if matches!(&term.shown, View::Batch(view) if view.subscribed && view.needs_agents) {
+            term.agents_due = now + AGENTS_EVERY;
+            let present = self.model.agents.iter().filter(|(_, agent)| agent.state != AgentState::Gone);
+            let agents = present.map(|(id, agent)| (id.clone(), Arc::clone(&agent.info))).collect();
+            self.give_batch(index, Input::Agents(agents));
         }
     }
 
@@ -74,6 +89,7 @@ impl World {
             Body::Acknowledge(status) => UserCall::Acknowledge { task: status.task, sequence: status.sequence },
             Body::Suppress => UserCall::Suppress(Vec::new()),
             Body::Revive => UserCall::Revive(Vec::new()),
+            Body::SetDemands(demands) => UserCall::SetDemands(demands),
             Body::Reconcile(queries) => UserCall::Reconcile(queries),
             Body::Reply(request, answer) => {
                 return self.kernel.note(format_args!("{index} answers request {}: {answer:?}", request.0));

@@ -106,6 +106,7 @@ impl World {
             Body::Acknowledge(status) => UserCall::Acknowledge { task: status.task, sequence: status.sequence },
             Body::Suppress => UserCall::Suppress(Vec::new()),
             Body::Revive => UserCall::Revive(Vec::new()),
+            Body::SetDemands(demands) => UserCall::SetDemands(demands),
             Body::SetRoles(roles) => UserCall::SetRoles(roles),
             Body::Reconcile(queries) => UserCall::Reconcile(queries),
             Body::ListFreeResources { asked, roles } => {

@@ -107,6 +107,7 @@ impl World {
                 self.give_batch(index, batch_core::Input::Tick);
                 self.run_probes(index);
                 self.send_evidence(index);
+                self.send_agents(index);
             }
         }
         self.settle_term(index);

@@ -36,6 +36,8 @@ pub struct Term {
     pub(super) probes: Probes,
     /// Since when the batch framework has waited for evidence about a restore.
     pub(super) checks_since: Option<Time>,
+    /// When the batch framework may get the list of agents again.
+    pub(super) agents_due: Time,
     views: VecDeque<(CommitNumber, View)>,
     held: VecDeque<(Option<CommitNumber>, Action)>,
     unsent: Vec<ObjectWrite>,
@@ -60,6 +62,7 @@ impl Term {
             core,
             probes: Probes::default(),
             checks_since: None,
+            agents_due: Time::default(),
             views: VecDeque::new(),
             held: VecDeque::new(),
             unsent: Vec::new(),

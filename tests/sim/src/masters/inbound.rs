@@ -133,7 +133,7 @@ impl World {
         let input = self.tamper_master_input(input);
         let mut effects = std::mem::take(&mut self.master_effects);
         term.core.handle(self.kernel.now.now(skew), input, &mut effects);
-        let mut leaving = Vec::new();
+        let (mut leaving, has_acted) = (Vec::new(), !effects.is_empty());
         for effect in effects.drain(..) {
             let Some(effect) = self.tamper_master_effect(effect) else { continue };
             self.checker.master_makes(self.kernel.now, term.epoch, &watch, &effect);
@@ -152,7 +152,10 @@ impl World {
             self.kernel.after(ALLOCATION_PAUSE, Event::MasterAllocates(index, life, term.epoch));
         }
         self.checker.master_done(self.kernel.now, term.epoch, watch);
-        self.check_master_soon(&term.core);
+        // Most ticks and rounds do nothing, and the check costs more than they do.
+        if has_acted {
+            self.check_master_soon(&term.core);
+        }
         for effect in leaving {
             self.emit_master_effect(index, &mut term, effect);
         }

@@ -248,6 +248,7 @@ impl World {
         if epoch == Epoch(1) || !self.checker.has_limits() {
             self.set_limits();
         }
+        self.set_guarantee();
         self.check_everything();
     }
 
@@ -268,6 +269,7 @@ impl World {
         }
         self.kernel.after(master_core::config::TICK, Event::MasterTicks(index, life));
         self.give_master(index, MasterInput::Core(Input::Tick));
+        self.check_sharing();
     }
 
     pub(crate) fn on_master_allocates(&mut self, index: MasterIndex, life: Life, epoch: Epoch) {

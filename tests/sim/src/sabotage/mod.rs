@@ -1,6 +1,7 @@
 //! Rules broken on purpose, to see that the checker finds it. The world tampers with what goes into the cores and comes
 //! out of them; the cores themselves stay as they are.
 
+mod sharing;
 mod switches;
 
 pub use switches::{Switch, UnknownSwitch};
@@ -26,7 +27,8 @@ impl Switch {
     /// A small world in which the broken rule matters.
     #[must_use]
     pub fn settings(self, seed: u64) -> Settings {
-        let mut settings = self.durable_world(seed).unwrap_or_else(|| self.basic_world(seed));
+        let mut settings =
+            self.durable_world(seed).or_else(|| self.shared_world(seed)).unwrap_or_else(|| self.basic_world(seed));
         settings.sabotage = Some(self);
         settings.rest_within = Duration::from_secs(120);
         settings
@@ -78,6 +80,10 @@ impl Switch {
             // An agent has to come back to an old leader in the few seconds in which that does not know it yet.
             settings.quality.break_one_in = 20;
             settings.fault_mean = Duration::from_secs(5);
+        }
+        if self == Self::WipedBeforePersist {
+            // Few of the operator's actions remove a volume.
+            settings.fault_mean = Duration::from_secs(3);
         }
         if matches!(self, Self::LostAnswerTakenForNo | Self::WatchNotSetAgain) {
             settings.quality.break_one_in = 60;
@@ -161,6 +167,7 @@ impl World {
                     request.incarnation = newest + 1;
                 }
             }
+            (_, Input::Call { body, .. }) => switch.tamper_sharing(body),
             _ => {}
         }
         input
@@ -302,8 +309,8 @@ pub struct Found {
 impl Switch {
     /// Tries one seed after the other until something does not hold.
     #[must_use]
-    pub fn find(self, seeds: u64) -> Option<Found> {
-        (1..=seeds).find_map(|seed| {
+    pub fn find(self, seeds: impl IntoIterator<Item = u64>) -> Option<Found> {
+        seeds.into_iter().find_map(|seed| {
             let mut world = World::new(self.settings(seed), Record::new(None));
             world.run(None);
             let violation = world.checker.violations.first()?.clone();

@@ -139,6 +139,14 @@ switches! {
     ServerNotRemoved = "server-not-removed" found by HaproxyServesTheHealthyInstances,
     /// haproxy-gen does not remember which app had a port first.
     PortOwnerForgotten = "port-owner-forgotten" found by AnAppKeepsItsPort,
+    /// The master does not learn that instances keep their places.
+    PlaceNotKept = "place-not-kept" found by AReplacementGetsItsPlace,
+    /// The master does not learn which jobs are preempted for a demand.
+    VictimsNotNamed = "victims-not-named" found by AVictimsRoomReachesTheDemand,
+    /// The master keeps no room for waiting jobs.
+    DemandsIgnored = "demands-ignored" found by NoDemandWithinItsShareStarves,
+    /// The master keeps the place of an instance that needs no replacement.
+    PlaceNeverFreed = "place-never-freed" found by NoRoomIsKeptForNothing,
 }
 
 impl fmt::Display for Switch {

@@ -30,6 +30,7 @@
 //! |---|---|
 //! | `world masters=2 offer_timeout=30s event_ring=4 compacts` | builds the world otherwise than by default; first of all |
 //! | `world policy` | the batch framework gets a policy, and jobs from several users |
+//! | `world sharing` | users and roles are those of the shared cluster, and the rules of sharing are checked |
 //! | `agent a1 cpus:4;mem:4096 [rack:r1]` | one more machine; its agent starts |
 //! | `framework alpha [role=prod] [failover=120s] [minimum=cpus:3] [behaviour=greedy:4] [suppressed]` | one more framework; its scheduler starts |
 //! | `framework beta behaviour=marathon`, `behaviour=jobs` | marathon-lite with a load balancer, or the batch framework; a user sends it random requests |

@@ -116,6 +116,7 @@ impl Runner {
         if words.flag("policy") {
             settings.load_with_policy();
         }
+        settings.sharing = words.flag("sharing");
         settings.compacts = words.flag("compacts");
         settings.compact_after = words.option_value("compact_after")?.unwrap_or(settings.compact_after);
         words.end()?;
@@ -251,6 +252,8 @@ fn behaviour(text: &str) -> Result<Behaviour, CommandError> {
         "greedy" => Behaviour::Greedy { tasks: number },
         "marathon" => Behaviour::Marathon,
         "jobs" => Behaviour::Jobs,
+        "filling" => Behaviour::Filling,
+        "demanding" => Behaviour::Demanding,
         "picky" => Behaviour::Picky,
         "declining" => Behaviour::Declining,
         "batch" => Behaviour::Batch { burst: number },

@@ -11,7 +11,11 @@ use std::{
     path::Path,
     process::Command,
     rc::Rc,
+    sync::LazyLock,
 };
+
+/// The record that the tests of replays share.
+static RECORD: LazyLock<Vec<u8>> = LazyLock::new(|| record_of(6, Frameworks::Durable));
 
 /// A file in memory that outlives the world that writes it.
 #[derive(Clone, Default)]
@@ -62,7 +66,7 @@ fn the_same_seed_gives_the_same_bytes_and_another_seed_others() {
 
 #[test]
 fn a_record_is_run_again_line_by_line() {
-    let record = record_of(6, Frameworks::Durable);
+    let record = RECORD.clone();
     let lines = record.iter().filter(|byte| **byte == b'\n').count() as u64;
     let replayed = replay(Cursor::new(record.clone()), None).expect("the record reads");
     assert_eq!(replayed.difference, None);
@@ -79,7 +83,7 @@ fn a_record_is_run_again_line_by_line() {
 
 #[test]
 fn a_record_that_ends_too_soon_or_too_late_is_noticed() {
-    let record = record_of(6, Frameworks::Durable);
+    let record = &*RECORD;
     let (cut, longer) = (record[..record.len() / 2].to_vec(), [&record[..], b"1.0 1 more\n"].concat());
     let difference = |record: Vec<u8>| replay(Cursor::new(record), None).expect("the record reads").difference;
     assert!(difference(cut).is_some());

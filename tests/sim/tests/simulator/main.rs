@@ -3,3 +3,4 @@
 mod determinism;
 mod sabotage;
 mod scripts;
+mod sharing;

@@ -6,8 +6,10 @@ use sim::{Record, World, sabotage::Switch};
 /// So many seeds are tried at most, from the first on.
 const SEEDS: u64 = 200;
 
-fn assert_found(switch: Switch) {
-    let found = switch.find(SEEDS).unwrap_or_else(|| panic!("{switch} is not found within {SEEDS} seeds"));
+/// Tries the recorded seed first. A change to a core can make that seed miss, which only costs the search.
+fn assert_found(switch: Switch, recorded: &[u64]) {
+    let seeds = recorded.iter().copied().chain((1..=SEEDS).filter(|seed| !recorded.contains(seed)));
+    let found = switch.find(seeds).unwrap_or_else(|| panic!("{switch} is not found within {SEEDS} seeds"));
     let named = found.violation.invariant;
     assert!(switch.breaks().contains(&named), "{switch} at seed {} is named wrongly: {}", found.seed, found.violation);
 
@@ -18,13 +20,13 @@ fn assert_found(switch: Switch) {
     assert!(sound.is_sound(), "seed {} without {switch}: {:?}", found.seed, sound.checker.violations);
 }
 
-/// A test for each switch, so that they run side by side, and one that none is missing.
+/// A test for each switch, so that they run side by side, and one that none is missing. `sim sabotage` prints the seeds.
 macro_rules! each_is_found {
-    ($($test:ident: $switch:ident,)*) => {
+    ($($test:ident: $switch:ident $(at $seed:literal)?,)*) => {
         $(
             #[test]
             fn $test() {
-                assert_found(Switch::$switch);
+                assert_found(Switch::$switch, &[$($seed)?]);
             }
         )*
 
@@ -37,7 +39,7 @@ macro_rules! each_is_found {
 
 each_is_found! {
     acknowledge_before_persist: AcknowledgeBeforePersist,
-    lower_epoch_accepted: LowerEpochAccepted,
+    lower_epoch_accepted: LowerEpochAccepted at 29,
     offer_used_twice: OfferUsedTwice,
     rescind_lost: RescindLost,
     launch_record_forgotten: LaunchRecordForgotten,
@@ -45,7 +47,7 @@ each_is_found! {
     launch_unchecked: LaunchUnchecked,
     successor_starts_early: SuccessorStartsEarly,
     end_not_sent_again: EndNotSentAgain,
-    acknowledgement_skips_one: AcknowledgementSkipsOne,
+    acknowledgement_skips_one: AcknowledgementSkipsOne at 11,
     registry_change_forgotten: RegistryChangeForgotten,
     removed_framework_lives_on: RemovedFrameworkLivesOn,
     decline_leaks: DeclineLeaks,
@@ -58,8 +60,8 @@ each_is_found! {
     superseded_let_in: SupersededLetIn,
     kill_forgotten: KillForgotten,
     wiped_before_persist: WipedBeforePersist,
-    gone_forgotten: GoneForgotten,
-    offered_while_draining: OfferedWhileDraining,
+    gone_forgotten: GoneForgotten at 9,
+    offered_while_draining: OfferedWhileDraining at 5,
     created_unchecked: CreatedUnchecked,
     higher_epoch_ignored: HigherEpochIgnored,
     log_trusted_too_soon: LogTrustedTooSoon,
@@ -67,25 +69,29 @@ each_is_found! {
     lease_ignored: LeaseIgnored,
     lost_answer_taken_for_no: LostAnswerTakenForNo,
     watch_not_set_again: WatchNotSetAgain,
-    app_acknowledged_before_persist: AppAcknowledgedBeforePersist,
-    instance_ids_repeat: InstanceIdsRepeat,
+    app_acknowledged_before_persist: AppAcknowledgedBeforePersist at 2,
+    instance_ids_repeat: InstanceIdsRepeat at 2,
     minimum_health_ignored: MinimumHealthIgnored,
     instance_end_ignored: InstanceEndIgnored,
     drain_policy_ignored: DrainPolicyIgnored,
     drain_hurried: DrainHurried,
-    new_address_ignored: NewAddressIgnored,
-    job_acknowledged_before_persist: JobAcknowledgedBeforePersist,
-    job_launched_before_persist: JobLaunchedBeforePersist,
+    new_address_ignored: NewAddressIgnored at 2,
+    job_acknowledged_before_persist: JobAcknowledgedBeforePersist at 2,
+    job_launched_before_persist: JobLaunchedBeforePersist at 3,
     job_number_forgotten: JobNumberForgotten,
     finished_taken_for_lost: FinishedTakenForLost,
     job_end_ignored: JobEndIgnored,
-    restore_unnoticed: RestoreUnnoticed,
-    restore_evidence_lost: RestoreEvidenceLost,
-    job_limits_forgotten: JobLimitsForgotten,
+    restore_unnoticed: RestoreUnnoticed at 2,
+    restore_evidence_lost: RestoreEvidenceLost at 2,
+    job_limits_forgotten: JobLimitsForgotten at 2,
     licences_miscounted: LicencesMiscounted,
     wide_jobs_overlooked: WideJobsOverlooked,
     unhealthy_instance_served: UnhealthyInstanceServed,
     instance_released_in_use: InstanceReleasedInUse,
     server_not_removed: ServerNotRemoved,
     port_owner_forgotten: PortOwnerForgotten,
+    place_not_kept: PlaceNotKept at 2,
+    victims_not_named: VictimsNotNamed,
+    demands_ignored: DemandsIgnored at 6,
+    place_never_freed: PlaceNeverFreed,
 }

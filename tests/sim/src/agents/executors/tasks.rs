@@ -48,6 +48,12 @@ impl World {
         }
     }
 
+    /// A task's process exits earlier than planned.
+    pub(crate) fn exit_task(&mut self, index: AgentIndex, key: &TaskKey) {
+        let Some(number) = self.machine(index).runs.get(key).map(|run| run.number) else { return };
+        self.on_task_ends(index, key, number);
+    }
+
     /// A task's process ends by itself.
     pub(crate) fn on_task_ends(&mut self, index: AgentIndex, key: &TaskKey, number: u64) {
         let machine = self.machine(index);
@@ -79,7 +85,8 @@ impl World {
         let owner = self.checker.evidence.frameworks.get(&key.framework);
         let is_durable = owner.is_some_and(|owner| self.framework(*owner).behaviour.is_durable());
         let is_wanted = self.checker.evidence.tasks.get(&key).is_some_and(|record| record.runs() && !record.killed);
-        if is_durable && is_wanted && self.settings.loses_no_tasks() {
+        let is_reclaimable = self.settings.guarantee_of_services().is_some() && !self.checker.apps.can_serve(task);
+        if is_durable && is_wanted && !is_reclaimable && self.settings.loses_no_tasks() {
             self.checker.violate(Invariant::DrainsLeaveTasksToTheirFrameworks, format!("{index} kills {key}"));
         }
     }

@@ -3,17 +3,20 @@
 mod apps;
 mod jobs;
 pub(crate) mod policy;
+mod sharing;
 
 pub use apps::Definition;
 
 use crate::{kernel::Event, schedulers::behaviour::Behaviour, world::World};
 
 impl World {
-    /// A new framework gets its user, and marathon-lite also its load balancer.
+    /// A new framework gets its user, and marathon-lite also its load balancer unless the world tests sharing.
     pub(crate) fn add_clients(&mut self, behaviour: &Behaviour) {
         if *behaviour == Behaviour::Marathon {
             self.plan_request(Event::AppUserActs);
-            self.add_balancer();
+            if !self.settings.sharing {
+                self.add_balancer();
+            }
         } else if *behaviour == Behaviour::Jobs {
             self.plan_request(Event::JobUserActs);
         }

@@ -1,7 +1,9 @@
 //! The decisions of the simple frameworks: what they launch, decline and kill.
 
+mod sharing;
 mod tasks;
 
+pub(crate) use sharing::FILLER_MILLI_CPUS;
 pub use tasks::{custom_executor, task_info};
 
 use crate::{
@@ -77,6 +79,10 @@ pub enum Behaviour {
     },
     /// Launches some tasks and after a while tears itself down.
     Quitting { after: Duration },
+    /// Fills every offer with short tasks and sets no demands, like a scheduler of an earlier release.
+    Filling,
+    /// Demands everything, keeps changing its demands, and launches nothing.
+    Demanding,
     /// Runs the core of marathon-lite.
     Marathon,
     /// Runs the core of the batch framework.
@@ -109,7 +115,7 @@ impl Behaviour {
     /// Whether it does things without being told anything.
     #[must_use]
     pub fn acts_by_itself(&self) -> bool {
-        !matches!(self, Self::Scripted(_) | Self::Declining)
+        !matches!(self, Self::Scripted(_) | Self::Declining | Self::Filling)
     }
 
     /// What a framework's scheduler asks for now, through its session and past it.
@@ -130,6 +136,8 @@ impl Behaviour {
             Self::Declining => decision.decline_all(Duration::ZERO, Duration::from_secs(8)),
             _ if faults_over => decision.decline_all(Duration::from_secs(1), Duration::from_secs(5)),
             Self::Greedy { tasks } => decision.launch_single(tasks, MIXED, None),
+            Self::Filling => decision.fill_offers(),
+            Self::Demanding => decision.demand_everything(),
             Self::Careless { tasks } => decision.be_careless(tasks),
             Self::Bringing { tasks } => decision.launch_single(tasks, MIXED, Some(custom_executor())),
             Self::Grouping { tasks } => decision.launch_groups(tasks),

@@ -1,0 +1,76 @@
+//! The invariants of a shared cluster. Only CPUs are scarce there, so all amounts are thousandths of a CPU.
+
+mod claims;
+mod waits;
+
+use super::Checker;
+use crate::kernel::{hosts::AgentIndex, time::Time};
+use claims::Claim;
+use proto_types::{
+    AgentInfo, FrameworkId, ResourceName, TaskKey,
+    demand::{Demand, SetDemands},
+    resources::Quantities,
+};
+use std::{collections::BTreeMap, time::Duration};
+
+/// What frameworks wait for, and the room that is owed to them.
+#[derive(Debug, Default)]
+pub struct SharingHistory {
+    /// How many instances were replaced.
+    pub replacements: u64,
+    /// How many demands started after tasks were stopped for them.
+    pub preemptions: u64,
+    pub(crate) is_checked: bool,
+    accounts: BTreeMap<FrameworkId, Account>,
+    claims: Vec<Claim>,
+}
+
+#[derive(Debug, Default)]
+struct Account {
+    subscribed: Time,
+    declared: SetDemands,
+    /// How long it has waited within its share, by the size of the task.
+    waits: BTreeMap<u64, Duration>,
+    /// How long the master has kept room for it without a launch, and how long more room than it demands.
+    kept_unused: Duration,
+    kept_unwanted: Duration,
+}
+
+fn cpus(amounts: &Quantities) -> u64 {
+    amounts.get(&ResourceName::Cpus).milli()
+}
+
+impl SharingHistory {
+    pub(super) fn subscribed(&mut self, now: Time, framework: &FrameworkId) {
+        let account = self.accounts.entry(framework.clone()).or_default();
+        (account.subscribed, account.declared.version) = (now, 0);
+    }
+
+    pub(super) fn demands_set(&mut self, framework: &FrameworkId, call: &SetDemands) {
+        let account = self.accounts.entry(framework.clone()).or_default();
+        if self.is_checked && account.declared.version <= call.version {
+            account.declared = call.clone();
+            self.drop_withdrawn_claims(framework, &call.demands);
+        }
+    }
+
+    fn demands(&self) -> impl Iterator<Item = (&FrameworkId, &Demand)> {
+        self.accounts.iter().flat_map(|(id, account)| account.declared.demands.iter().map(move |demand| (id, demand)))
+    }
+}
+
+impl Checker {
+    fn cpus_of(&self, key: &TaskKey) -> u64 {
+        cpus(&self.evidence.resources(key).quantities())
+    }
+
+    pub(super) fn shared_task_started(&mut self, agent: AgentIndex, key: &TaskKey, info: &AgentInfo) {
+        let size = self.cpus_of(key);
+        if let Some(account) = self.sharing.accounts.get_mut(&key.framework) {
+            account.waits.remove(&size);
+            account.kept_unused = Duration::ZERO;
+        }
+        self.sharing.settle_claims(&key.framework, size);
+        self.check_claims(agent, key, info);
+    }
+}
