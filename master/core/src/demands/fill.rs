@@ -71,7 +71,12 @@ impl Master {
         }
         let (room, has) = (self.room(&earmark.role), earmark.kept.unreserved());
         let yields = id.priority == Priority::FairShare;
-        let bounds = room.limit.iter().chain(room.spare.iter().filter(|_| yields));
+        // Only a guarantee of the same resource comes before the guarantees of other roles.
+        let is_guaranteed = |name| {
+            let mut nodes = crate::roles::ancestors(&earmark.role).filter_map(|role| self.roles.get(&role));
+            id.priority == Priority::Guarantee && nodes.any(|node| node.guarantee.get(name).milli() > 0)
+        };
+        let bounds = room.limit.iter().chain(room.spare.iter().filter(|(name, _)| !is_guaranteed(name)));
         let usable = match yields && !room.borrows && !earmark.moves_guarantees {
             true => agent.without_guarantees(usable.clone(), &earmark.role),
             false => usable.clone(),

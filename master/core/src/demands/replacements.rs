@@ -3,7 +3,7 @@
 use super::{
     PendingDemand,
     earmarks::{Earmark, EarmarkId, Priority, need_of},
-    placement::{Choice, need_on, per_agent, tasks_in},
+    placement::{Choice, EARMARKS_MAX, need_on, per_agent, tasks_in},
 };
 use crate::Master;
 use proto_types::{AgentId, FrameworkId, Role, TaskId, resources::Quantities};
@@ -90,7 +90,8 @@ impl Master {
                 .filter(|id| id.priority == Priority::Replacement)
                 .count();
             let need = need_on(demand, agent);
-            let most = per_agent(demand);
+            let vacant = EARMARKS_MAX.saturating_sub(agent.earmarks.len() as u32);
+            let most = if demand.all_at_once { per_agent(demand) } else { per_agent(demand).min(here as u32 + vacant) };
             let tasks = tasks_in(&need, &room.minus(&self.not_for_replacement(id, framework)))
                 .min(missing)
                 .min(most.saturating_sub(here as u32));

@@ -263,7 +263,7 @@ fn what_is_guaranteed_to_a_role_is_kept_free_for_it() {
     assert!(why.contains("cpus:5, which is guaranteed to other roles"), "{why}");
     let owner = world.scheduler("owner", &["a"]);
     world.allocate();
-    assert_eq!(world.offered(&owner), ["cpus:1", "cpus:4"]);
+    assert_eq!(world.offered(&owner), ["cpus:4", "cpus:1"]);
     // What it does not want at the moment stays free all the same.
     world.run(&owner, "t", "cpus:1");
     let offers = world.offers(&owner);
