@@ -8,7 +8,7 @@ use crate::{
 };
 use anyhow::{Context, Result};
 use nix::sys::{
-    signal::Signal,
+    signal::{SigHandler, Signal, signal},
     stat::{Mode, umask},
 };
 use std::{
@@ -53,6 +53,11 @@ pub fn supervise(module: &str, name: &str, body: fn() -> Result<()>) {
 fn run_body(directory: &Path, body: fn() -> Result<()>) -> ! {
     // Tasks of other Unix users read the test's files.
     umask(Mode::from_bits_truncate(0o022));
+    // `nohup` and a shell's `&` ignore these signals, and the programs that tests send them to would inherit that.
+    for ignored in [Signal::SIGHUP, Signal::SIGINT, Signal::SIGQUIT] {
+        // SAFETY: the default action runs no handler.
+        unsafe { signal(ignored, SigHandler::SigDfl) }.expect("restore a signal's default action");
+    }
     let outcome = match catch_unwind(body) {
         Ok(Ok(())) => String::new(),
         Ok(Err(error)) => fail(&error),
