@@ -95,18 +95,22 @@ async fn outcome(api: &Api) -> Result<String> {
 }
 
 /// An example as it is sent. The pod with a volume has no health check, so without DC/OS's Python, its deployment would race
-/// with its failure.
-fn runnable(name: &str, text: &[u8]) -> Vec<u8> {
-    if !name.ends_with("/persistent-volume-pod.json") {
-        return text.to_vec();
+/// with its failure. Agents create missing host directories, so these move below the test's own.
+fn runnable(name: &str, text: &[u8], directory: &Path) -> Vec<u8> {
+    let mut text = String::from_utf8_lossy(text).into_owned();
+    for path in ["/var/lib/docker", "/var/data/", "/hdd/"] {
+        text = text.replace(&format!("\"{path}"), &format!("\"{}{path}", directory.display()));
     }
-    String::from_utf8_lossy(text).replace("/opt/mesosphere/bin/python", "python").into_bytes()
+    if name.ends_with("/persistent-volume-pod.json") {
+        text = text.replace("/opt/mesosphere/bin/python", "python");
+    }
+    text.into_bytes()
 }
 
-async fn send(api: &Api, name: &str, text: &[u8]) -> Result<Option<String>> {
+async fn send(api: &Api, name: &str, text: &[u8], directory: &Path) -> Result<Option<String>> {
     let body = serde_json::from_slice(text).unwrap_or_default();
     let Some((method, path)) = request(name, &body) else { return Ok(None) };
-    let (status, answer) = api.send(method, path, Some(runnable(name, text))).await?;
+    let (status, answer) = api.send(method, path, Some(runnable(name, text, directory))).await?;
     if !status.is_success() {
         return Ok(Some(refused(status, &answer)));
     }
@@ -130,7 +134,7 @@ async fn published_examples_are_deployed_or_refused_for_a_reason() -> Result<()>
     .await?;
     let mut table = String::new();
     for (name, text) in examples(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../fixtures/marathon")) {
-        if let Some(outcome) = send(&marathon.api, &name, &text).await? {
+        if let Some(outcome) = send(&marathon.api, &name, &text, programs.path()).await? {
             writeln!(table, "{name}\n    {outcome}")?;
         }
     }
