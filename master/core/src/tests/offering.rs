@@ -266,13 +266,14 @@ fn what_is_guaranteed_to_a_role_is_kept_free_for_it() {
     assert_eq!(world.offered(&owner), ["cpus:4", "cpus:1"]);
     // What it does not want at the moment stays free all the same.
     world.run(&owner, "t", "cpus:1");
+    world.allocate();
     let offers = world.offers(&owner);
     world.decline(&owner, &offers, Duration::from_secs(3600));
     world.allocate();
     assert_eq!(world.offered(&greedy), ["cpus:3"]);
     guarantee(&mut world, "a", "cpus:2", false).unwrap();
     world.allocate();
-    assert_eq!(world.offered(&greedy), ["cpus:3", "cpus:3"]);
+    assert_eq!(world.offered(&greedy), ["cpus:3", "cpus:2", "cpus:1"]);
 }
 
 #[test]
