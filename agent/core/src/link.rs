@@ -92,7 +92,10 @@ impl Agent {
             // Both are handled before the agent is admitted.
             ToAgent::Registered { .. } | ToAgent::Refused { .. } => {}
             ToAgent::Launch(launch) => self.on_launch(*launch),
-            ToAgent::Kill { framework, tasks, policy, max_grace } => {
+            ToAgent::Kill { framework, tasks, policy, max_grace, reclaims } => {
+                if reclaims {
+                    self.mark_reclaimed(&framework, &tasks);
+                }
                 self.on_kill(&framework, tasks, policy, max_grace);
             }
             ToAgent::Acknowledge(acknowledgements) => self.on_acknowledge(acknowledgements),

@@ -41,8 +41,10 @@ impl LinkMessage {
             Self::Control(ToAgent::Acknowledge(known)) if known.len() > ITEMS_MAX => {
                 known.chunks(ITEMS_MAX).map(|part| Self::Control(ToAgent::Acknowledge(part.to_vec()))).collect()
             }
-            Self::Control(ToAgent::Kill { framework, tasks, policy, max_grace }) if tasks.len() > ITEMS_MAX => {
-                let kill = |tasks| ToAgent::Kill { framework: framework.clone(), tasks, policy, max_grace };
+            Self::Control(ToAgent::Kill { framework, tasks, policy, max_grace, reclaims })
+                if tasks.len() > ITEMS_MAX =>
+            {
+                let kill = |tasks| ToAgent::Kill { framework: framework.clone(), tasks, policy, max_grace, reclaims };
                 tasks.chunks(ITEMS_MAX).map(|part| Self::Control(kill(part.to_vec()))).collect()
             }
             other => vec![other],

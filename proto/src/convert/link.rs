@@ -196,6 +196,7 @@ fn from_master_message(wire: v1::MasterMessage, at: &FieldPath<'_>) -> Result<(E
                 tasks: ids(wire.task_ids, &at.field("task_ids"))?,
                 policy: kill_policy(wire.drain_ms, wire.grace_ms),
                 max_grace: wire.max_grace_ms.map(millis),
+                reclaims: wire.reclaims,
             }
         }
         WireFromMaster::Acknowledge(wire) => {
@@ -381,11 +382,12 @@ impl From<(Epoch, ToAgent)> for v1::MasterMessage {
                 WireFromMaster::Refused(v1::Refused { reason: v1::RefusedReason::from(reason).into(), message })
             }
             ToAgent::Launch(launch) => WireFromMaster::Launch((*launch).into()),
-            ToAgent::Kill { framework, tasks, policy, max_grace } => WireFromMaster::Kill(v1::AgentKill {
+            ToAgent::Kill { framework, tasks, policy, max_grace, reclaims } => WireFromMaster::Kill(v1::AgentKill {
                 framework_id: framework.to_string(),
                 task_ids: texts(tasks),
                 grace_ms: policy.grace.map(to_millis),
                 max_grace_ms: max_grace.map(to_millis),
+                reclaims: *reclaims,
                 drain_ms: policy.drain.map(to_millis),
             }),
             ToAgent::Acknowledge(acknowledgements) => {

@@ -41,6 +41,17 @@ impl Agent {
         }
     }
 
+    /// The agent reports why these tasks end, because a new leader would not know.
+    pub(crate) fn mark_reclaimed(&mut self, framework: &FrameworkId, tasks: &[TaskId]) {
+        for task in tasks {
+            if let Some(task) =
+                self.frameworks.change_task(&TaskKey { framework: framework.clone(), task: task.clone() })
+            {
+                task.is_reclaimed = true;
+            }
+        }
+    }
+
     /// How long a task gets, whoever says so, but no more than `most` in all: what is too much is taken from its drain, and
     /// only then from its own time to end.
     fn limit_kill_policy(&self, key: &TaskKey, given: KillPolicy, most: Duration) -> KillPolicy {

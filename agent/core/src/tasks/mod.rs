@@ -53,6 +53,8 @@ pub(crate) struct Task {
     pub(crate) kill: Option<KillPolicy>,
     /// By when a custom executor must have ended it; stays when that has come.
     pub(crate) kill_limit: Option<TimerKey>,
+    /// Whether the master takes its room back for a guarantee.
+    pub(crate) is_reclaimed: bool,
     pub(crate) retry: Option<TimerKey>,
     pub(crate) retries: u32,
 }
@@ -75,6 +77,7 @@ impl Task {
             written: None,
             kill: None,
             kill_limit: None,
+            is_reclaimed: false,
             retry: None,
             retries: 0,
         }

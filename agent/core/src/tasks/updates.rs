@@ -106,6 +106,9 @@ impl Agent {
         }
         let id = self.id.clone();
         let Some(task) = self.frameworks.task(key) else { return status };
+        if task.is_reclaimed {
+            status.mark_reclaimed();
+        }
         status.sequence = task.sequence + 1;
         status.agent = id;
         status.executor = Some(task.executor.clone());
@@ -131,7 +134,7 @@ impl Agent {
     fn remember_place(&mut self, key: &TaskKey) {
         let framework = self.frameworks.all.get(&key.framework).filter(|known| known.state == FrameworkState::Active);
         let Some(task) = framework.and_then(|framework| framework.tasks.get(&key.task)) else { return };
-        if let Some(info) = &task.info {
+        if let Some(info) = task.info.as_ref().filter(|_| !task.is_reclaimed) {
             self.places.on_ended(key, &task.role, info, self.now.monotonic);
         }
     }

@@ -1,6 +1,6 @@
 use super::world::{World, framework, key, status, task};
 use crate::tasks::places::Places;
-use proto_types::{FrameworkId, Role, TaskInfo, TaskState, time::Monotonic};
+use proto_types::{FrameworkId, KillPolicy, Role, TaskInfo, TaskState, link::ToAgent, time::Monotonic};
 use std::{sync::Arc, time::Duration};
 
 fn keeping(name: &str, needs: &str, seconds: u64) -> Arc<TaskInfo> {
@@ -59,4 +59,16 @@ fn places_are_bounded_and_launches_of_others_take_none() {
     places.on_launched(&framework(), &Role::new("other").unwrap(), &task, now);
     let left = places.report(now);
     assert_eq!((left.len(), &left[0].key), (1024, &key("t1")));
+}
+
+#[test]
+fn a_reclaimed_task_says_so_and_keeps_no_place() {
+    let mut world = World::new();
+    world.launch(&[keeping("a", "cpus:1", 5)]);
+    let connection = world.attach("built-in", &[], vec![]);
+    let (tasks, policy) = (vec![key("a").task], KillPolicy::default());
+    world.master(ToAgent::Kill { framework: framework(), tasks, policy, max_grace: None, reclaims: true });
+    world.report(connection, 1, status("a", TaskState::Killed));
+    assert!(world.done().iter().any(|line| line.ends_with("ContainerPreempted")));
+    assert!(reported(&mut world).is_empty());
 }

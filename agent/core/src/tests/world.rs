@@ -223,7 +223,13 @@ impl World {
     /// The master has the task killed, and limits what it gets.
     pub(crate) fn kill_within(&mut self, task: &str, max_grace: Option<Duration>) {
         let policy = KillPolicy::default();
-        self.master(ToAgent::Kill { framework: framework(), tasks: vec![id(task)], policy, max_grace });
+        self.master(ToAgent::Kill {
+            framework: framework(),
+            tasks: vec![id(task)],
+            policy,
+            max_grace,
+            reclaims: false,
+        });
     }
 
     pub(crate) fn acknowledge(&mut self, task: &str, sequence: u64) {

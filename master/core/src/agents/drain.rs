@@ -149,7 +149,7 @@ impl Master {
             kills.entry(key.framework).or_default().push(key.task);
         }
         for (framework, tasks) in kills {
-            let kill = ToAgent::Kill { framework, tasks, policy, max_grace };
+            let kill = ToAgent::Kill { framework, tasks, policy, max_grace, reclaims: false };
             self.out.send_agent(after, link, kill);
         }
     }

@@ -356,12 +356,13 @@ impl Master {
 
     fn resend_kills(&mut self, id: &AgentId, link: LinkId) {
         let Some(agent) = self.agents.get(id) else { return };
-        let mut kills: BTreeMap<(FrameworkId, KillPolicy), Vec<_>> = BTreeMap::new();
+        let mut kills: BTreeMap<(FrameworkId, KillPolicy, bool), Vec<_>> = BTreeMap::new();
         for (key, policy) in &agent.kills {
-            kills.entry((key.framework.clone(), *policy)).or_default().push(key.task.clone());
+            let reclaims = self.demands.reclaimed.contains_key(key);
+            kills.entry((key.framework.clone(), *policy, reclaims)).or_default().push(key.task.clone());
         }
-        for ((framework, policy), tasks) in kills {
-            self.out.send_agent(None, link, ToAgent::Kill { framework, tasks, policy, max_grace: None });
+        for ((framework, policy, reclaims), tasks) in kills {
+            self.out.send_agent(None, link, ToAgent::Kill { framework, tasks, policy, max_grace: None, reclaims });
         }
     }
 

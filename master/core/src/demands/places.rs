@@ -8,7 +8,7 @@ use super::{
     earmarks::{Earmark, EarmarkId, Priority},
 };
 use crate::Master;
-use proto_types::{AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlace};
+use proto_types::{AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlace, status::Reason};
 use std::time::Duration;
 
 /// How long a place stays after its scheduler has acknowledged the task's end, or has withdrawn its demand.
@@ -28,7 +28,9 @@ impl Master {
     /// The task's resources are about to be freed.
     pub(crate) fn keep_place_of(&mut self, key: &TaskKey) {
         let Some(task) = self.frameworks.task(key).filter(|task| task.state().is_terminal()) else { return };
-        let Some(remaining) = task.keep_place().filter(|_| !self.demands.reclaimed.contains_key(key)) else { return };
+        let is_reclaimed =
+            self.demands.reclaimed.contains_key(key) || task.latest.reason == Some(Reason::ContainerPreempted);
+        let Some(remaining) = task.keep_place().filter(|_| !is_reclaimed) else { return };
         let place = KeptPlace { key: key.clone(), role: task.role.clone(), resources: task.resources(), remaining };
         self.keep_place(&task.agent.clone(), place);
     }

@@ -2,9 +2,7 @@
 
 use super::{earmarks::Priority, fair_shares::FairShares};
 use crate::Master;
-use proto_types::{
-    FrameworkId, KillPolicy, TaskKey, TaskState, TaskStatus, demand::ReleaseRequest, scheduling::Event, status::Reason,
-};
+use proto_types::{FrameworkId, KillPolicy, TaskKey, TaskStatus, demand::ReleaseRequest, scheduling::Event};
 use std::{
     collections::{BTreeMap, BTreeSet},
     time::Duration,
@@ -67,11 +65,10 @@ impl Master {
         }
     }
 
-    /// Tells the scheduler that a reclaimed task has done nothing wrong.
+    /// An agent of 0.3, or one that has restarted, does not report that a task was reclaimed.
     pub(crate) fn note_reclaim(&self, key: &TaskKey, status: &mut TaskStatus) {
-        if matches!(status.state, TaskState::Killing | TaskState::Killed) && self.demands.reclaimed.contains_key(key) {
-            status.reason = Some(Reason::ContainerPreempted);
-            status.message = "its role is reclaimable, and another role needs the room for its guarantee".to_owned();
+        if self.demands.reclaimed.contains_key(key) {
+            status.mark_reclaimed();
         }
     }
 }

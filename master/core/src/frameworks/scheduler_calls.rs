@@ -262,7 +262,7 @@ impl Master {
 
     /// Has tasks killed. An agent that is away is told when it comes back.
     pub(crate) fn kill(&mut self, keys: Vec<TaskKey>, policy: KillPolicy) {
-        let mut by_agent: BTreeMap<(AgentId, FrameworkId), Vec<TaskId>> = BTreeMap::new();
+        let mut by_agent: BTreeMap<(AgentId, FrameworkId, bool), Vec<TaskId>> = BTreeMap::new();
         for key in keys {
             let Some(task) = self.frameworks.task(&key).filter(|task| !task.state().is_terminal()) else { continue };
             let agent_id = task.agent.clone();
@@ -270,14 +270,19 @@ impl Master {
                 let kill = agent.kills.entry(key.clone()).or_default();
                 *kill = kill.and(policy);
                 self.frameworks.touched_tasks.insert(key.clone());
-                by_agent.entry((agent_id, key.framework)).or_default().push(key.task);
+                let reclaims = self.demands.reclaimed.contains_key(&key);
+                by_agent.entry((agent_id, key.framework, reclaims)).or_default().push(key.task);
             }
         }
-        for ((agent_id, framework), tasks) in by_agent {
+        for ((agent_id, framework, reclaims), tasks) in by_agent {
             let Some(agent) = self.agents.get(&agent_id) else { continue };
             if let Some(link) = agent.link {
                 let max_grace = agent.duty.drain().and_then(|drain| drain.max_grace);
-                self.out.send_agent(agent.written, link, ToAgent::Kill { framework, tasks, policy, max_grace });
+                self.out.send_agent(
+                    agent.written,
+                    link,
+                    ToAgent::Kill { framework, tasks, policy, max_grace, reclaims },
+                );
             }
         }
     }

@@ -28,7 +28,11 @@ impl Master {
         };
         let (framework, tasks) = (key.framework.clone(), vec![key.task.clone()]);
         let policy = KillPolicy::UNDRAINED;
-        self.out.send_agent(self.last_removal, link, ToAgent::Kill { framework, tasks, policy, max_grace: None });
+        self.out.send_agent(
+            self.last_removal,
+            link,
+            ToAgent::Kill { framework, tasks, policy, max_grace: None, reclaims: false },
+        );
     }
 
     /// Accounts what the task uses to it, if it still runs.

@@ -154,7 +154,7 @@ fn a_kill_waits_for_an_agent_that_is_unreachable() {
     let held = world.held(&key, "cpus:1", TaskState::Running, &[]);
     let again = world.register(Some(&agent.id), "cpus:4", vec![held]);
     let (framework, tasks) = (scheduler.id.clone(), vec![key.task.clone()]);
-    let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None };
+    let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None, reclaims: false };
     assert!(world.to_agents[&again.link].contains(&kill));
     world.update(&again, &key, TaskState::Killed, 2);
     assert!(world.master.agents.get(&agent.id).unwrap().kills.is_empty());
@@ -174,7 +174,7 @@ fn an_older_task_with_the_id_of_one_elsewhere_is_ended() {
     let held = world.held(&key, "cpus:1", TaskState::Running, &[1]);
     let again = world.register(Some(&old.id), "cpus:4", vec![held]);
     let (framework, tasks) = (key.framework.clone(), vec![key.task.clone()]);
-    let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None };
+    let kill = ToAgent::Kill { framework, tasks, policy: KillPolicy::UNDRAINED, max_grace: None, reclaims: false };
     assert!(world.to_agents[&again.link].contains(&kill));
     world.update(&again, &key, TaskState::Killed, 2);
     let task = world.master.frameworks.task(&key).unwrap();

@@ -371,8 +371,15 @@ pub(crate) fn to_agent() -> impl Strategy<Value = ToAgent> {
         ),
         (reason, text()).prop_map(|(reason, message)| ToAgent::Refused { reason, message }),
         launch.prop_map(|launch| ToAgent::Launch(Box::new(launch))),
-        (id(), vec(id(), 0..3), kill_policy(), option::of(duration()))
-            .prop_map(|(framework, tasks, policy, max_grace)| ToAgent::Kill { framework, tasks, policy, max_grace }),
+        (id(), vec(id(), 0..3), kill_policy(), option::of(duration()), any::<bool>()).prop_map(
+            |(framework, tasks, policy, max_grace, reclaims)| ToAgent::Kill {
+                framework,
+                tasks,
+                policy,
+                max_grace,
+                reclaims
+            }
+        ),
         vec((key(), any::<u64>()), 0..3).prop_map(ToAgent::Acknowledge),
         any::<u64>().prop_map(ToAgent::Ping),
         id().prop_map(ToAgent::ShutdownFramework),

@@ -201,6 +201,8 @@ pub enum ToAgent {
         /// The longest that any of them gets in all, whatever it or its agent says; a custom executor that does not end them
         /// then is killed with all that it holds. None: no limit.
         max_grace: Option<Duration>,
+        /// Whether the master takes their room back for a guarantee.
+        reclaims: bool,
     },
     /// Updates up to these numbers need not be sent again.
     Acknowledge(Vec<(TaskKey, u64)>),

@@ -142,4 +142,13 @@ impl TaskStatus {
         self.message = message.into();
         self
     }
+
+    /// If the update reports a kill, names the reason: the master has taken the task's room back.
+    #[doc(hidden)]
+    pub fn mark_reclaimed(&mut self) {
+        if matches!(self.state, TaskState::Killing | TaskState::Killed) {
+            self.reason = Some(Reason::ContainerPreempted);
+            self.message = String::from("its role is reclaimable, and another role needs the room for its guarantee");
+        }
+    }
 }

@@ -67,7 +67,13 @@ fn kill_groups(groups: usize) -> Result<Cost> {
     let cost = Cost::time(|| {
         for task in tasks.iter().step_by(2) {
             let (framework, tasks) = (world.framework.clone(), vec![task.id.clone()]);
-            world.order(ToAgent::Kill { framework, tasks, policy: KillPolicy::default(), max_grace: None });
+            world.order(ToAgent::Kill {
+                framework,
+                tasks,
+                policy: KillPolicy::default(),
+                max_grace: None,
+                reclaims: false,
+            });
         }
     });
     ensure!(world.agent.view().used.is_empty(), "tasks are left");
