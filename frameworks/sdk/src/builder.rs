@@ -46,6 +46,7 @@ pub struct Builder {
     suppressed: Vec<String>,
     constraints: BTreeMap<String, OfferConstraints>,
     credit: Credit,
+    small_offers: bool,
     drain_policy: DrainPolicy,
     id_file: Option<PathBuf>,
     #[cfg(feature = "zookeeper")]
@@ -70,6 +71,7 @@ impl Framework {
             suppressed: Vec::new(),
             constraints: BTreeMap::new(),
             credit: Credit::default(),
+            small_offers: false,
             drain_policy: DrainPolicy::default(),
             id_file: None,
             #[cfg(feature = "zookeeper")]
@@ -170,6 +172,14 @@ impl Builder {
     #[must_use]
     pub fn constraints(mut self, role: impl Into<String>, constraints: OfferConstraints) -> Self {
         self.constraints.insert(role.into(), constraints);
+        self
+    }
+
+    /// Also asks for offers without CPUs and memory, such as the ports of a full agent. Use this to start an executor on
+    /// every agent.
+    #[must_use]
+    pub fn small_offers(mut self) -> Self {
+        self.small_offers = true;
         self
     }
 
@@ -276,7 +286,7 @@ impl Builder {
             cluster,
             // A wall clock that was set back must not make the next scheduler the older one.
             incarnation: self.incarnation.unwrap_or(now.max(last + 1)),
-            wants: Wants { suppressed, constraints, credit: self.credit },
+            wants: Wants { suppressed, constraints, credit: self.credit, small_offers: self.small_offers },
             drain_policy: self.drain_policy,
             masters,
             request_prefix: format!("{now:x}-{:x}", u64::from_be_bytes(proffer_client::secrets::random())),

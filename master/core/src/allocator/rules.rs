@@ -1,10 +1,7 @@
 //! What one framework may be offered of one agent.
 
 use crate::{Master, agents::Agent, frameworks::Framework};
-use proto_types::{
-    FrameworkId, ResourceName, Resources, Role, Scalar, constraints::OfferConstraints, resources::Limits,
-    time::Monotonic,
-};
+use proto_types::{FrameworkId, ResourceName, Resources, Role, Scalar, resources::Limits, time::Monotonic};
 
 /// Less than both of these is not worth an offer (Mesos's `--min_allocatable_resources`).
 const CPUS_MIN: Scalar = Scalar::from_milli(10);
@@ -89,15 +86,16 @@ impl Master {
 
     /// Whether the role's room is too small for an offer to the framework, whatever is free on an agent.
     pub(super) fn is_starved(&self, framework: &Framework, role: &Role, room: &Headroom) -> bool {
-        !is_enough(framework.wants.constraints.get(role), |name| room.get(name).unwrap_or(Scalar::MAX))
+        !is_enough(framework, role, |name| room.get(name).unwrap_or(Scalar::MAX))
             && !self.roles.may_have_reservations(role)
     }
 }
 
 /// Whether the amounts reach the framework's minimum, or the master's if the framework has none.
-fn is_enough(constraints: Option<&OfferConstraints>, amount: impl Fn(&ResourceName) -> Scalar) -> bool {
-    match constraints.filter(|constraints| !constraints.minimum.is_empty()) {
+fn is_enough(framework: &Framework, role: &Role, amount: impl Fn(&ResourceName) -> Scalar) -> bool {
+    match framework.wants.constraints.get(role).filter(|constraints| !constraints.minimum.is_empty()) {
         Some(constraints) => constraints.minimum.iter().all(|(name, minimum)| amount(name) >= *minimum),
+        None if framework.wants.small_offers => true,
         None => amount(&ResourceName::Cpus) >= CPUS_MIN || amount(&ResourceName::Mem) >= MEM_MIN,
     }
 }
@@ -124,7 +122,8 @@ pub(crate) fn offerable(
         return Err(WhyNot::Reserved);
     }
     let usable = agent.free.usable_by(role);
-    let enough = |resources: &Resources| is_enough(constraints, |name| resources.scalar(name));
+    let enough =
+        |resources: &Resources| !resources.is_empty() && is_enough(framework, role, |name| resources.scalar(name));
     if !enough(&usable) {
         return Err(WhyNot::TooLittle);
     }

@@ -357,6 +357,20 @@ fn constraints_choose_agents_and_amounts() {
 }
 
 #[test]
+fn the_ports_of_a_full_agent_are_offered_only_on_request() {
+    let mut world = World::new();
+    let usual = world.scheduler("usual", &["*"]);
+    world.agent("cpus:1;ports:[7-8]");
+    world.run(&usual, "t", "cpus:1");
+    world.call(&usual, Call::Revive(Vec::new())).unwrap();
+    world.allocate();
+    assert!(world.offered(&usual).is_empty());
+    let small = world.subscribe(framework("small", &["*"]), 1, Wants { small_offers: true, ..Wants::default() }, None);
+    world.allocate();
+    assert_eq!(world.offered(&small), ["ports:[7-8]"]);
+}
+
+#[test]
 fn credit_bounds_the_offers_held() {
     let mut world = World::new();
     let wants = Wants { credit: Credit { offers: 2, updates: 10 }, ..Wants::default() };

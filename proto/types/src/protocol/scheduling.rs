@@ -47,6 +47,8 @@ pub struct Wants {
     pub constraints: BTreeMap<Role, OfferConstraints>,
     /// How much at once.
     pub credit: Credit,
+    /// Whether it takes offers below the master's minimum.
+    pub small_offers: bool,
 }
 
 /// How much a scheduler can take at once.
