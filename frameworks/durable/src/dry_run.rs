@@ -3,7 +3,7 @@
 //! A client asks the frameworks one after the other, and tells each what the earlier ones have taken. The framework asks
 //! the master what is free, and its core decides.
 
-use durable_core::dry_run::{FreeResources, Scenario, TaskOutcome, TaskOutcomes};
+use durable_core::dry_run::{DemandProgress, FreeResources, Scenario, TaskOutcome, TaskOutcomes};
 use http::StatusCode;
 use proffer_framework::operator::{Operator, OperatorError};
 use proffer_proto::{
@@ -147,11 +147,16 @@ pub async fn cluster_without(
     };
     let agent =
         |wire: v1::Vacancy| Ok((wire.agent_id.parse().map_err(of_master)?, free_resources(wire).map_err(of_master)?));
+    let demand = |wire: v1::DemandProgress| {
+        let key = (wire.framework_id.parse().map_err(of_master)?, wire.demand_id);
+        Ok((key, DemandProgress { is_stalled: wire.stalled }))
+    };
     Ok(Scenario {
         without,
         agents: listed.vacancies.into_iter().map(agent).collect::<Result<_, Error>>()?,
         headrooms: listed.headrooms.into_iter().map(headroom).collect::<Result<_, Error>>()?,
         let_jobs_finish: false,
+        demands: listed.demands.into_iter().map(demand).collect::<Result<_, Error>>()?,
     })
 }
 

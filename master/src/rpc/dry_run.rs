@@ -115,7 +115,15 @@ fn free_resources(
     };
     let headroom =
         |role: &Role| v1::Headroom { role: role.to_string(), most: limits_to_wire(&imagined.headroom(role)) };
+    let demands = snapshot.frameworks.iter().filter(|(_, view)| !view.removed).flat_map(|(id, view)| {
+        view.progress.iter().map(move |demand| v1::DemandProgress {
+            framework_id: id.to_string(),
+            demand_id: demand.id.clone(),
+            stalled: demand.is_stalled,
+        })
+    });
     Ok(v1::ListFreeResourcesResponse {
+        demands: demands.collect(),
         agents: imagined.free().iter().filter_map(vacancy).collect(),
         headrooms: roles.iter().map(headroom).filter(|headroom| !headroom.most.is_empty()).collect(),
     })

@@ -18,6 +18,14 @@ pub struct Scenario {
     pub headrooms: BTreeMap<Role, Limits>,
     /// Whether running jobs may finish on the agents that are taken away.
     pub let_jobs_finish: bool,
+    /// The demands of services for which the master is collecting room, by framework and id.
+    pub demands: BTreeMap<(FrameworkId, String), DemandProgress>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DemandProgress {
+    /// Whether the tasks in its way have not ended for a while, and the master stops none of them.
+    pub is_stalled: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -16,6 +16,7 @@ mod pass;
 mod periods;
 pub(crate) mod placement;
 mod places;
+mod progress;
 mod release;
 mod replacements;
 pub(crate) mod unanswered;

@@ -50,6 +50,7 @@ impl Master {
         self.lapse_earmarks(&pass.shares);
         self.plan_backfill();
         self.show_blocked_demands(&pass.shares);
+        self.show_progress();
         self.retry_earmarks();
     }
 

@@ -178,6 +178,15 @@ pub struct FrameworkView {
     pub registered: Wall,
     pub removed: bool,
     pub blocked: Arc<[BlockedDemand]>,
+    pub progress: Arc<[DemandProgress]>,
+}
+
+/// A demand of a service for which the master is collecting room.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DemandProgress {
+    pub id: String,
+    /// Whether the tasks in its way have not ended for a while, and the master stops none of them.
+    pub is_stalled: bool,
 }
 
 /// A demand of a service, or within a guarantee, that has waited long for the room of another framework.

@@ -9,7 +9,7 @@ pub(crate) mod teardown;
 use crate::{
     allocator::Batch,
     demands::unanswered::Slowness,
-    effect::{BlockedDemand, FrameworkView, LogIndex, TaskView},
+    effect::{BlockedDemand, DemandProgress, FrameworkView, LogIndex, TaskView},
     input::ConnectionId,
     offers::{expiry_backoff::ExpiryBackoff, verdicts::VerdictCache},
     state::{
@@ -72,6 +72,7 @@ pub(crate) struct Framework {
     /// Its demands with a period.
     pub(crate) periods: Vec<Demand>,
     pub(crate) blocked: Arc<[BlockedDemand]>,
+    pub(crate) progress: Arc<[DemandProgress]>,
     /// Acceptances in a row of which every task was refused.
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
@@ -157,6 +158,7 @@ impl Framework {
             slowness: Slowness::default(),
             periods: Vec::new(),
             blocked: Arc::default(),
+            progress: Arc::default(),
             rejections: 0,
             wants: Wants::default(),
             drain_policy: DrainPolicy::default(),
@@ -225,6 +227,7 @@ impl Framework {
             registered: self.registered,
             removed: self.removed,
             blocked: Arc::clone(&self.blocked),
+            progress: Arc::clone(&self.progress),
             drain_policy: self.drain_policy,
         }
     }

@@ -8,7 +8,7 @@ use crate::{
 };
 use durable_core::{
     Machine,
-    dry_run::{FreeResources, Scenario},
+    dry_run::{DemandProgress, FreeResources, Scenario},
 };
 use framework_core::UserCall;
 use marathon_lite_core::{
@@ -88,7 +88,13 @@ impl World {
             let info = Arc::clone(&agent.info);
             (id.clone(), FreeResources { info, free: free.clone(), unavailability: agent.unavailability })
         };
+        let demands = model.frameworks.iter().flat_map(|(id, view)| {
+            view.progress
+                .iter()
+                .map(move |one| ((id.clone(), one.id.clone()), DemandProgress { is_stalled: one.is_stalled }))
+        });
         Some(Scenario {
+            demands: demands.collect(),
             agents: simulated.free().iter().map(free_on).collect(),
             headrooms: roles.iter().map(|role| (role.clone(), simulated.headroom(role))).collect(),
             ..Scenario::default()

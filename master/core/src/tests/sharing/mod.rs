@@ -2,6 +2,7 @@
 
 mod bounds;
 mod keeping;
+mod progress;
 mod taking_back;
 
 use super::harness::{AgentHandle, Scheduler, World, framework, launch, role, task};

@@ -1,0 +1,32 @@
+//! The master shows how it gets on with the demands of services.
+
+use super::*;
+
+/// Whether each shown demand is stalled.
+fn stalled(cluster: &Cluster) -> Vec<bool> {
+    let master = &cluster.world.master;
+    let views = master.demands.lists.keys().filter_map(|id| Some(master.frameworks.get(id)?.view()));
+    views.flat_map(|view| view.progress.to_vec()).map(|demand| demand.is_stalled).collect()
+}
+
+#[test]
+fn a_demand_stalls_unless_the_master_reclaims_its_room() {
+    for is_reclaimable in [false, true] {
+        let mut cluster = Cluster::new(1);
+        let jobs = cluster.add("jobs", 1000, "cpus:1", FOREVER);
+        (jobs.releases, jobs.ignores_requests) = (true, true);
+        cluster.run(2);
+        if is_reclaimable {
+            cluster.guarantee("web", "cpus:1");
+            cluster.reclaimable("jobs", 120);
+        }
+        cluster.add("web", 1, "cpus:1", FOREVER).demand.service = true;
+        cluster.run(2);
+        assert_eq!(stalled(&cluster), [false]);
+        cluster.run(60);
+        assert_eq!(stalled(&cluster), [!is_reclaimable]);
+        cluster.get("web").demand.count = 0;
+        cluster.run(1);
+        assert!(stalled(&cluster).is_empty());
+    }
+}
