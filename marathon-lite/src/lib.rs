@@ -81,7 +81,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
         counts: Arc::clone(&metrics),
         proxy: instance.proxy(),
         cipher,
-        dry_runs: api::DryRunContext::new(&options, secrets.clone()),
+        dry_runs: api::DryRunContext::new(&options),
     };
     let cluster = Cluster::new(instance.member.clone());
     let console = Console {

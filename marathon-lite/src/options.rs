@@ -2,7 +2,7 @@
 
 use crate::api::ServerSettings;
 use clap::{Args, ValueEnum, builder::NonEmptyStringValueParser};
-use framework_durable::Defaults;
+use framework_durable::{Defaults, Error, Fallback, StoredSettings};
 use ipnet::Ipv4Net;
 use marathon_lite_core::{
     capabilities::Capabilities,
@@ -15,15 +15,20 @@ use proffer_framework::MasterAddress;
 use serde_json::{Value, json};
 use std::{net::SocketAddr, path::PathBuf, time::Duration};
 
+const DEFAULT_ROLE: &str = "services";
+
 /// How marathon-lite runs.
 #[derive(Debug, Clone, Args)]
 pub struct Options {
     /// The settings that every framework with stored state has.
     #[command(flatten)]
     pub instance: framework_durable::Options<MarathonDefaults>,
-    /// Default role of apps.
-    #[arg(long, env = "PROFFER_MARATHON_ROLE", default_value = "*", value_name = "ROLE")]
-    pub role: String,
+    /// Default role of apps. marathon-lite stores it. Default: the stored role, or "services" at the first start.
+    #[arg(long, env = "PROFFER_MARATHON_ROLE", value_name = "ROLE")]
+    pub role: Option<String>,
+    /// The role of state from a release that stored none.
+    #[arg(long, hide = true, default_value = "*", value_name = "ROLE")]
+    pub earlier_role: String,
     /// Default user of apps that were submitted without a credential. Default: the agent's user.
     #[arg(long, env = "PROFFER_MARATHON_USER", value_name = "USER")]
     pub user: Option<String>,
@@ -105,9 +110,15 @@ pub enum EventSubscriber {
 
 impl Options {
     /// What the core is told. `secrets` is where apps may look them up.
-    pub(crate) fn core(&self, secrets: SecretStore) -> Config {
+    pub(crate) fn core(&self, secrets: SecretStore, stored: &mut StoredSettings) -> Result<Config, Error> {
+        let fallback = Fallback { new: DEFAULT_ROLE, earlier: self.earlier_role.as_str() };
+        let role = stored.role(self.role.as_deref(), fallback)?.to_string();
+        // In earlier state, apps may really run in the roles that are aliases now.
+        let has_role_aliases =
+            stored.resolve("role-aliases", None, Fallback { new: role == DEFAULT_ROLE, earlier: false })?;
         let capabilities = Capabilities {
-            role: self.role.clone(),
+            role: role.clone(),
+            has_role_aliases,
             default_network_name: self.default_network_name.clone(),
             local_port_min: self.local_port_min,
             local_port_max: self.local_port_max.max(self.local_port_min),
@@ -115,16 +126,17 @@ impl Options {
             drain: self.drain,
             secrets: self.secrets_dir.is_some() || self.secrets_env.is_some(),
             acme: self.acme.acme_server.is_some(),
-            persistent_volumes: self.role != "*",
+            persistent_volumes: role != "*",
             ..Capabilities::default()
         };
         let launch = Settings {
-            role: self.role.clone(),
+            role,
+            has_role_aliases,
             environment_prefix: self.env_vars_prefix.clone().unwrap_or_default(),
             ..Settings::default()
         };
         let deployments_max = self.max_running_deployments as usize;
-        Config { capabilities, launch, deployments_max, master: self.masters(), secrets, ..Config::default() }
+        Ok(Config { capabilities, launch, deployments_max, master: self.masters(), secrets, ..Config::default() })
     }
 
     /// Where the masters are, for people.
@@ -136,7 +148,6 @@ impl Options {
     pub(crate) fn shown(&self, bound: SocketAddr, address: &str) -> ServerSettings {
         ServerSettings {
             framework_name: self.instance.framework_name.clone(),
-            role: self.role.clone(),
             http_port: bound.port(),
             marathon_config: self.marathon_config(address),
             zookeeper_config: self.zookeeper_config(),
@@ -162,7 +173,6 @@ impl Options {
             "local_port_min": self.local_port_min,
             "local_port_max": self.local_port_max,
             "master": self.masters(),
-            "mesos_role": self.role,
             "task_lost_expunge_initial_delay": 0,
             "task_lost_expunge_interval": 0,
         });

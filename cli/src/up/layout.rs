@@ -217,8 +217,7 @@ impl Layout {
             }
             Role::Marathon => {
                 let drain: &[&str] = if self.http.is_some() { &["--drain", DRAIN] } else { &[] };
-                // With a role of its own its apps can have persistent volumes.
-                let own = ["marathon", "--listen", marathon, "--dir", &home, "--role", "marathon"];
+                let own = ["marathon", "--listen", marathon, "--dir", &home, "--earlier-role", "marathon"];
                 words(&[&own, drain, &["--stable-addresses", &stable_addresses()]].concat())
             }
             Role::Batch => words(&["batch", "--listen", &self.batch, "--dir", &home]),

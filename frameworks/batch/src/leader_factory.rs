@@ -3,9 +3,8 @@
 use crate::{Options, accounting::Accounting, agents::Agents, driver::BatchShell, metrics::Metrics, term::Term};
 use batch_core::{Batch, Input, RestoreCheck};
 use coordination::Objects;
-use framework_durable::{DurableCore, Error, Instance, LeaderFactory, NewTerm};
+use framework_durable::{DurableCore, Error, Fallback, Instance, LeaderFactory, NewTerm, StoredSettings};
 use proffer_framework::{Framework, MasterAddress, operator::Operator};
-use proto_types::Role;
 use std::{sync::Arc, time::Duration};
 
 /// How long an answer may take, including the time to store it.
@@ -28,7 +27,9 @@ impl LeaderFactory for BatchLeaderFactory {
     ) -> Result<(NewTerm<BatchShell>, Framework), Error> {
         self.metrics.terms.inc();
         let options = &self.options;
-        let builder = instance.framework(&options.instance, objects.epoch().0).roles([&options.role]);
+        let mut settings = StoredSettings::of(&objects);
+        let role = settings.role(options.role.as_deref(), Fallback { new: "jobs", earlier: "*" })?;
+        let builder = instance.framework(&options.instance, objects.epoch().0).roles([role.as_str()]);
         let framework =
             builder.drain_policy(proffer_framework::DrainPolicy::FinishJobs).build().map_err(Error::Framework)?;
         let stored: Vec<(String, Vec<u8>)> =
@@ -39,10 +40,10 @@ impl LeaderFactory for BatchLeaderFactory {
             Batch::recover(config, stored, framework_durable::now()).map_err(|error| Error::Stored(error.into()))?;
         let masters = MasterAddress::list(&options.instance.master).map_err(Error::Framework)?;
         let mut durable = DurableCore::new(core, objects, framework.handle());
+        durable.change(settings.into_objects().into_iter().map(|(key, value)| (key, Some(value))).collect());
         let view = Arc::unwrap_or_clone(durable.handle(Input::RestoreCheck(RestoreCheck::Begin)));
         let (common, messages) = framework_durable::Term::new(view, framework.handle(), TIMEOUT);
         let operator = Operator::of(masters);
-        let role = Role::new(&options.role).map_err(|error| Error::Framework(proffer_framework::Error::Role(error)))?;
         let accounting = self.accounting.clone();
         let secrets = crate::secrets::SecretStore::of(&instance.member);
         let term = Arc::new(Term {

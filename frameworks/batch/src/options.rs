@@ -13,9 +13,9 @@ pub struct Options {
     /// The settings that every framework with stored state has.
     #[command(flatten)]
     pub instance: framework_durable::Options<BatchDefaults>,
-    /// Role of all jobs.
-    #[arg(long, env = "PROFFER_BATCH_ROLE", default_value = "*", value_name = "ROLE")]
-    pub role: String,
+    /// Role of all jobs. The framework stores it. Default: the stored role, or "jobs" at the first start.
+    #[arg(long, env = "PROFFER_BATCH_ROLE", value_name = "ROLE")]
+    pub role: Option<String>,
     /// Time after which jobs on an unreachable agent run again elsewhere.
     #[arg(long, env = "PROFFER_BATCH_LOST_AFTER", default_value = "5min", value_name = "TIME", value_parser = humantime::parse_duration)]
     pub lost_after: Duration,

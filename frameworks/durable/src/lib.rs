@@ -23,6 +23,7 @@ mod leadership;
 pub mod openapi;
 mod options;
 pub mod proxy;
+mod settings;
 
 pub use announce::Problems;
 pub use backup::restore::{FrameworkRestore, RestoreError};
@@ -41,3 +42,4 @@ pub use leadership::{
     term::Term,
 };
 pub use options::{Defaults, Options, time_of_at_least};
+pub use settings::{Fallback, StoredSettings};

@@ -1,6 +1,6 @@
 //! The features that apps can use on this server. They depend on its configuration and on the master.
 
-use crate::{app::PathId, group::Root, secrets::Catalog};
+use crate::{app::PathId, group::Root, role_aliases::is_alias, secrets::Catalog};
 use imbl::OrdSet;
 use std::time::Duration;
 
@@ -8,6 +8,8 @@ use std::time::Duration;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Capabilities {
     pub role: String,
+    /// Whether the default roles of earlier releases mean that role too.
+    pub has_role_aliases: bool,
     /// The network of apps that name none (`--default_network_name`).
     pub default_network_name: Option<String>,
     /// Whether persistent volumes can be made, which needs a role of the framework's own.
@@ -41,6 +43,11 @@ impl Capabilities {
         Self { enforcing: root.enforcing().clone(), ..self.clone() }
     }
 
+    /// Whether this is the framework's role, or an alias of it.
+    pub(crate) fn is_own_role(&self, role: &str) -> bool {
+        role == self.role || (self.has_role_aliases && is_alias(role))
+    }
+
     /// The role that an app or pod has to have because of its group, if it names none.
     #[must_use]
     pub fn enforced_role<'a>(&self, id: &'a PathId) -> Option<&'a str> {
@@ -52,6 +59,7 @@ impl Default for Capabilities {
     fn default() -> Self {
         Self {
             role: "*".into(),
+            has_role_aliases: false,
             default_network_name: None,
             persistent_volumes: false,
             gpus: true,

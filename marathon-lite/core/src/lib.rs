@@ -28,6 +28,7 @@ pub mod launch;
 pub mod pods;
 mod problems;
 pub mod reservations;
+mod role_aliases;
 pub mod run_spec;
 pub mod scheduler;
 pub mod scope;

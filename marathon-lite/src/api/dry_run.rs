@@ -11,24 +11,23 @@ use crate::{Options, clock};
 use framework_durable::dry_run::{self, Permit};
 use marathon_lite_core::{
     deployment::Deployment,
-    scheduler::{Config, DryRun, Placement, SecretStore},
+    scheduler::{DryRun, Placement},
 };
 use proffer_framework::{MasterAddress, operator::Operator};
 use serde_json::{Value, json};
 use std::{collections::BTreeSet, sync::Arc};
 
-/// What dry runs need besides the view. Cheap to clone.
+/// What dry runs need besides the term. Cheap to clone.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DryRunContext {
-    pub(super) config: Arc<Config>,
     masters: Arc<[MasterAddress]>,
 }
 
 impl DryRunContext {
-    pub(crate) fn new(options: &Options, secrets: SecretStore) -> Self {
+    pub(crate) fn new(options: &Options) -> Self {
         // The framework says what is wrong with the address.
         let masters = MasterAddress::list(&options.instance.master).unwrap_or_default();
-        Self { config: Arc::new(options.core(secrets)), masters: masters.into() }
+        Self { masters: masters.into() }
     }
 
     pub(super) fn operator(&self) -> Operator {
@@ -38,7 +37,7 @@ impl DryRunContext {
     /// Where the new instances of a plan would run, or why the master cannot tell.
     pub(crate) async fn placements(&self, term: &Term, plan: Box<Deployment>) -> Result<Vec<Placement>, String> {
         let permit = Permit::acquire().await;
-        let (view, config, now) = (term.view(), Arc::clone(&self.config), clock::timestamp());
+        let (view, config, now) = (term.view(), Arc::clone(&term.config), clock::timestamp());
         let roles = DryRun { view: &view, config: &config, now }.roles(&plan);
         let scenario = dry_run::cluster_without(&mut self.operator(), BTreeSet::new(), &roles).await;
         let scenario = scenario.map_err(|why| why.to_string())?;
@@ -55,7 +54,7 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     let permit = Permit::acquire().await;
     let scenario = dry_run::scenario(&mut api.dry_runs.operator(), &call.body).await;
     let scenario = scenario.map_err(|why| Failure::new(why.status(), why.to_string()))?;
-    let (view, config) = (term.view(), Arc::clone(&api.dry_runs.config));
+    let (view, config) = (term.view(), Arc::clone(&term.config));
     api.write(move || {
         let task_outcomes =
             permit.run(|| DryRun { view: &view, config: &config, now: clock::timestamp() }.drain(scenario));

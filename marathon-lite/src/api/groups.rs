@@ -35,7 +35,7 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
     let below = &parts[2..];
     let readable = |group: &[&str]| call.readable_group(term, path_id(group)?);
     match (call.method.as_str(), below) {
-        ("GET", [group @ .., "apps"]) => apps(api, &call.view(term), call, &readable(group)?),
+        ("GET", [group @ .., "apps"]) => apps(&call.view(term), call, &readable(group)?),
         ("GET", [group @ .., "versions"]) => versions(&call.view(term), &readable(group)?),
         ("GET", [group @ .., "versions", version]) => {
             let (id, version) = (readable(group)?, timestamp(version)?);
@@ -45,13 +45,12 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
             let missing = || Failure::not_found(format!("Group '{id}' does not exist in version {version}"));
             let root = root.ok_or_else(missing)?;
             let part = view.visibility.shown.as_ref().map(|shown| root.within(shown));
-            shown(api, &view, part.as_ref().unwrap_or(root), call, &id).map_err(|_| missing())
+            shown(&view, part.as_ref().unwrap_or(root), call, &id).map_err(|_| missing())
         }
         ("GET", _) => {
-            let (id, view, api) = (readable(below)?, call.view(term), api.clone());
+            let (id, view) = (readable(below)?, call.view(term));
             let query = call.query.clone();
-            let writer = api.clone();
-            writer.write(move || render(&api, &view, &view.root, embeds::group(&query), &id)).await
+            api.write(move || render(&view, &view.root, embeds::group(&query), &id)).await
         }
         // Marathon goes back to a version only by a body that names it; its Python client names it so.
         ("PUT", [group @ .., "versions", version]) => {
@@ -74,13 +73,12 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
 struct Shown<'a> {
     view: &'a VisibleView,
     embed: AppEmbed,
-    role: &'a str,
 }
 
 impl Extras for Shown<'_> {
     fn app(&mut self, app: &AppDefinition) -> Option<Value> {
-        let Self { view, embed, role } = self;
-        serde_json::to_value(AppInfo { app, view, embed: *embed, role }).ok()
+        let Self { view, embed } = self;
+        serde_json::to_value(AppInfo { app, view, embed: *embed }).ok()
     }
 
     fn pod(&mut self, pod: &PodDefinition) -> Option<Value> {
@@ -88,21 +86,21 @@ impl Extras for Shown<'_> {
     }
 }
 
-fn shown(api: &Api, view: &VisibleView, root: &Root, call: &Call, id: &PathId) -> Answered {
-    render(api, view, root, embeds::group(&call.query), id)
+fn shown(view: &VisibleView, root: &Root, call: &Call, id: &PathId) -> Answered {
+    render(view, root, embeds::group(&call.query), id)
 }
 
-fn render(api: &Api, view: &VisibleView, root: &Root, embed: (group::Embed, AppEmbed), id: &PathId) -> Answered {
+fn render(view: &VisibleView, root: &Root, embed: (group::Embed, AppEmbed), id: &PathId) -> Answered {
     let (parts, apps) = embed;
-    let mut extras = Shown { view, embed: apps, role: &api.shown.role };
+    let mut extras = Shown { view, embed: apps };
     let group = root.render_group(id, parts, &mut extras).ok_or_else(|| Failure::no_group(id))?;
     ok(&group)
 }
 
-fn apps(api: &Api, view: &VisibleView, call: &Call, id: &PathId) -> Answered {
+fn apps(view: &VisibleView, call: &Call, id: &PathId) -> Answered {
     view.root.group(id).ok_or_else(|| Failure::no_group(id))?;
     let embed = AppEmbed::LIST.asked(&call.query);
-    let mut extras = Shown { view, embed, role: &api.shown.role };
+    let mut extras = Shown { view, embed };
     let apps: Vec<Value> = view.root.apps_below(id).filter_map(|app| extras.app(app)).collect();
     ok(&apps)
 }

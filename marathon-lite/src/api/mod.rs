@@ -64,7 +64,6 @@ pub(crate) const LEADER: HeaderName = HeaderName::from_static("x-marathon-leader
 #[derive(Debug, Clone, Default)]
 pub(crate) struct ServerSettings {
     pub(crate) framework_name: String,
-    pub(crate) role: String,
     pub(crate) http_port: u16,
     /// `marathon_config` of `/v2/info`.
     pub(crate) marathon_config: Value,

@@ -171,6 +171,7 @@ fn view() -> View {
         scaling: Default::default(),
         rebalancing: Default::default(),
         failed_moves: Default::default(),
+        settings: Default::default(),
         framework: Some(FrameworkId::new("F-1").unwrap()),
         instances: [
             (path("/shop/web"), by_id(vec![healthy, unknown, staged])),
@@ -229,12 +230,11 @@ impl World {
         let events = Arc::new(Events::new(3, LogLimits { events: 100, ..LogLimits::DEFAULT }));
         let callbacks =
             Callbacks::new(reqwest::Client::builder().tls_certs_only([]).build().unwrap(), Arc::clone(&events), &[]);
-        let term = Arc::new(Term::new(common, events, callbacks));
+        let term = Arc::new(Term::new(common, Default::default(), events, callbacks));
         let leadership = Arc::new(Leadership::new("h0:8080".into(), None));
         leadership.begin(Arc::clone(&term));
         let shown = ServerSettings {
             framework_name: "marathon".into(),
-            role: "*".into(),
             http_port: 8080,
             callbacks: true,
             body_bytes_max: 10_000,

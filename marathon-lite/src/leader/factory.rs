@@ -14,7 +14,7 @@ use crate::{
 };
 use coordination::Objects;
 use durable_core::Machine;
-use framework_durable::{DurableCore, Error, Instance, LeaderFactory, NewTerm};
+use framework_durable::{DurableCore, Error, Instance, LeaderFactory, NewTerm, StoredSettings};
 use marathon_lite_core::{
     events::LogLimits,
     scheduler::{Marathon, SecretStore},
@@ -43,11 +43,14 @@ impl LeaderFactory for MarathonLeaderFactory {
         let epoch = objects.epoch().0;
         let mut urls: Vec<String> = Vec::new();
         let mut stored = Vec::new();
-        let settings = || self.options.core(self.secrets.clone());
         let mut after = backup::carry_out(&objects, |stored| {
-            let core = Marathon::recover(settings(), stored, 0, framework_durable::now());
+            let config = self.options.core(self.secrets.clone(), &mut StoredSettings::of(&objects).with(stored));
+            let core = Marathon::recover(config.map_err(std::io::Error::other)?, stored, 0, framework_durable::now());
             core.map(drop).map_err(std::io::Error::other)
         });
+        let mut settings = StoredSettings::of(&objects).with(&after);
+        let config = self.options.core(self.secrets.clone(), &mut settings)?;
+        after.extend(settings.into_objects());
         let cipher = crate::cipher::Cipher::of(instance.member.clone());
         crate::secrets::encrypt_stored(&cipher, &mut after);
         let certificates = crate::acme::select(&cipher, &mut after);
@@ -63,7 +66,7 @@ impl LeaderFactory for MarathonLeaderFactory {
         if self.options.event_subscriber == EventSubscriber::None {
             urls.clear();
         }
-        let core = Marathon::recover(settings(), stored, rand::random(), framework_durable::now())
+        let core = Marathon::recover(config.clone(), stored, rand::random(), framework_durable::now())
             .map_err(|error| Error::Stored(error.into()))?;
         let mut builder =
             instance.framework(&self.options.instance, epoch).roles(core.roles().iter().map(Role::as_str));
@@ -80,7 +83,7 @@ impl LeaderFactory for MarathonLeaderFactory {
         let client =
             proffer_client::framework_api::client(|| reqwest::Client::builder().no_proxy()).map_err(Error::Http)?;
         let callbacks = Callbacks::new(client, Arc::clone(&events), &urls);
-        let term = Arc::new(Term::new(common, events, callbacks));
+        let term = Arc::new(Term::new(common, config, events, callbacks));
         let mut durable = DurableCore::new(core, objects, framework.handle());
         durable.change(changes);
         crate::acme::start(&term, self.acme.clone(), cipher, &certificates);

@@ -16,7 +16,7 @@ use access::Identity;
 use framework_durable::{backup::Release, proxy::RequestError};
 use marathon_lite_core::{
     app::Timestamp,
-    scheduler::{Answer, Command, Refused, View},
+    scheduler::{Answer, Command, Config, Refused, View},
 };
 use proto_types::problem::Problem;
 use serde_json::Value;
@@ -24,6 +24,8 @@ use std::{ops::Deref, sync::Arc};
 
 pub(crate) struct Term {
     common: framework_durable::Term<View, Message>,
+    /// The flags together with the stored settings.
+    pub(crate) config: Arc<Config>,
     events: Arc<Events>,
     callbacks: Callbacks,
     pub(crate) balancers: Balancers,
@@ -44,11 +46,13 @@ impl Term {
     /// Adds events and callbacks to a term.
     pub(crate) fn new(
         common: framework_durable::Term<View, Message>,
+        config: Config,
         events: Arc<Events>,
         callbacks: Callbacks,
     ) -> Self {
         Self {
             common,
+            config: Arc::new(config),
             events,
             callbacks,
             balancers: Balancers::new(crate::clock::timestamp()),

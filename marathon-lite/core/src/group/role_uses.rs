@@ -13,21 +13,22 @@ impl RoleUses {
     }
 
     /// Counts one use more.
-    pub(super) fn add(&mut self, role: Option<&String>) {
-        if let Some(role) = role {
+    pub(super) fn add<'a>(&mut self, roles: impl IntoIterator<Item = &'a String>) {
+        for role in roles {
             *self.0.entry(role.clone()).or_insert(0) += 1;
         }
     }
 
     /// Counts one use less.
-    pub(super) fn remove(&mut self, role: Option<&String>) {
-        let Some(role) = role else { return };
-        let uses = self.0.get(role).copied().unwrap_or(0);
-        if uses > 1 {
-            self.0.insert(role.clone(), uses - 1)
-        } else {
-            self.0.remove(role)
-        };
+    pub(super) fn remove<'a>(&mut self, roles: impl IntoIterator<Item = &'a String>) {
+        for role in roles {
+            let uses = self.0.get(role).copied().unwrap_or(0);
+            if uses > 1 {
+                self.0.insert(role.clone(), uses - 1)
+            } else {
+                self.0.remove(role)
+            };
+        }
     }
 }
 

@@ -4,6 +4,7 @@ use super::{Changed, Group, changed::changes, host_names::HostNames, port_uses::
 use crate::{
     app::{AppDefinition, PathId, Timestamp},
     pods::PodDefinition,
+    role_aliases::reserved_alias,
     scope::Scope,
 };
 use imbl::{OrdMap, OrdSet};
@@ -196,10 +197,10 @@ impl Root {
     /// Puts a pod in its place, instead of the one that was there. Its group is made if there is none.
     pub fn put_pod(&mut self, pod: Arc<PodDefinition>, version: Timestamp) -> Option<Arc<PodDefinition>> {
         self.touch(&pod.id, version);
-        self.roles.add(pod.role.as_ref());
+        self.roles.add(pod.role.iter().chain(reserved_alias(&pod.accepted_resource_roles)));
         let old = self.pods.insert(pod.id.clone(), pod);
         if let Some(old) = &old {
-            self.roles.remove(old.role.as_ref());
+            self.roles.remove(old.role.iter().chain(reserved_alias(&old.accepted_resource_roles)));
         }
         old
     }
@@ -207,7 +208,7 @@ impl Root {
     /// Takes a pod away; its group stays.
     pub fn remove_pod(&mut self, id: &PathId, version: Timestamp) -> Option<Arc<PodDefinition>> {
         let pod = self.pods.remove(id)?;
-        self.roles.remove(pod.role.as_ref());
+        self.roles.remove(pod.role.iter().chain(reserved_alias(&pod.accepted_resource_roles)));
         self.touch(id, version);
         Some(pod)
     }
@@ -237,7 +238,7 @@ impl Root {
         }
         for pod in &pods {
             if let Some(pod) = self.pods.remove(pod) {
-                self.roles.remove(pod.role.as_ref());
+                self.roles.remove(pod.role.iter().chain(reserved_alias(&pod.accepted_resource_roles)));
             }
         }
         for group in groups.iter().chain([id]) {
@@ -271,9 +272,9 @@ impl Root {
             self.run_once_apps = if added { self.run_once_apps + 1 } else { self.run_once_apps - 1 };
         }
         if added {
-            self.roles.add(app.role.as_ref())
+            self.roles.add(app.role.iter().chain(reserved_alias(&app.accepted_resource_roles)))
         } else {
-            self.roles.remove(app.role.as_ref())
+            self.roles.remove(app.role.iter().chain(reserved_alias(&app.accepted_resource_roles)))
         }
         for port in app.service_ports().into_iter().filter(|port| *port != 0) {
             if added { self.service_ports.add(port) } else { self.service_ports.remove(port) }

@@ -1,12 +1,14 @@
 //! How launches are made, where apps say nothing.
 
-use crate::{app::Timestamp, run_spec::RunSpec};
+use crate::{app::Timestamp, role_aliases::RoleFields, run_spec::RunSpec};
 use proto_types::{Role, agent::Unavailability};
 use std::{collections::BTreeSet, time::Duration};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Settings {
     pub role: String,
+    /// Whether the default roles of earlier releases mean that role too.
+    pub has_role_aliases: bool,
     /// Whose resources are used by apps that say nothing (`--default_accepted_resource_roles`); empty: everybody's and
     /// those of the framework's role.
     pub default_accepted_roles: BTreeSet<String>,
@@ -29,6 +31,7 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             role: "*".to_owned(),
+            has_role_aliases: false,
             default_accepted_roles: BTreeSet::new(),
             environment_prefix: String::new(),
             refuse_unused: Duration::from_secs(120),
@@ -48,7 +51,13 @@ impl Settings {
     /// The role whose offers an app or pod uses.
     pub(crate) fn role_of(&self, spec: &RunSpec) -> Role {
         // Both were validated.
-        Role::new(spec.role().unwrap_or(&self.role)).unwrap_or_else(|_| Role::any())
+        Role::new(self.role_name(spec)).unwrap_or_else(|_| Role::any())
+    }
+
+    pub(crate) fn role_name<'a>(&'a self, spec: &'a RunSpec) -> &'a str {
+        let (accepted, is_resident) = (spec.accepted_resource_roles(), spec.is_resident());
+        RoleFields { id: spec.id(), role: spec.role(), accepted, is_resident }
+            .resolve(&self.role, self.has_role_aliases)
     }
 
     /// When maintenance begins, if it is on or so near that nothing is launched any more.

@@ -20,7 +20,13 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, capabilities: &Ca
     identifier(&pod.id, "", report);
     let own = pod.role.as_deref().unwrap_or(&capabilities.role);
     role(&pod.id, own, previous, "/role", capabilities, report);
-    accepted_roles(&pod.accepted_resource_roles, own, "/scheduling/placement/acceptedResourceRoles", report);
+    accepted_roles(
+        &pod.accepted_resource_roles,
+        own,
+        "/scheduling/placement/acceptedResourceRoles",
+        capabilities,
+        report,
+    );
     patterns(&pod.constraints, "/scheduling/placement/constraints", report);
     unreachable(&pod.unreachable_strategy, "/scheduling/unreachableStrategy", report);
     drain(&pod.labels, "", report);

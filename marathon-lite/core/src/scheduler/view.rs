@@ -5,10 +5,11 @@ use crate::{
     deployment::{Deployment, DeploymentId, Ended, Lock, Step},
     group::Root,
     instances::{Instance, Restarts, RunProgress, TaskFailure},
-    launch::QueueItem,
+    launch::{QueueItem, Settings},
     pods::PodDefinition,
     problems::Restore,
     reservations::Reservations,
+    role_aliases::RoleFields,
     run_spec::RunSpec,
     scope::Scope,
     secrets::Catalog,
@@ -23,6 +24,7 @@ pub struct View {
     /// What is wanted.
     pub root: Root,
     pub framework: Option<FrameworkId>,
+    pub settings: Arc<Settings>,
     /// The instances of each app and pod that has any.
     pub instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
     /// The reservations, for dry runs. Empty in a part of the view.
@@ -71,6 +73,7 @@ impl View {
         Self {
             root: self.root.within(scope),
             framework: self.framework.clone(),
+            settings: Arc::clone(&self.settings),
             instances: scope.select(&self.instances),
             reservations: Reservations::default(),
             deployments: deployments.collect(),
@@ -90,6 +93,15 @@ impl View {
             restore: Restore::default(),
             secrets: Catalog::default(),
         }
+    }
+
+    /// The role in which an app's tasks run.
+    #[must_use]
+    pub fn role_of(&self, id: &PathId) -> &str {
+        let Some(app) = self.root.app(id) else { return &self.settings.role };
+        let (accepted, is_resident) = (&app.accepted_resource_roles, app.is_resident());
+        RoleFields { id: &app.id, role: app.role.as_deref(), accepted, is_resident }
+            .resolve(&self.settings.role, self.settings.has_role_aliases)
     }
 
     /// The deployment that is changing an app or pod, if any.

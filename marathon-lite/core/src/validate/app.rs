@@ -27,7 +27,7 @@ pub fn app(app: &AppDefinition, previous: Option<&str>, at: &str, capabilities: 
     resource_limits::check_app(app, at, report);
     patterns(&app.constraints, &format!("{at}/constraints"), report);
     let own = app.role.as_deref().unwrap_or(&capabilities.role);
-    accepted_roles(&app.accepted_resource_roles, own, &format!("{at}/acceptedResourceRoles"), report);
+    accepted_roles(&app.accepted_resource_roles, own, &format!("{at}/acceptedResourceRoles"), capabilities, report);
     role(&app.id, own, previous, &format!("{at}/role"), capabilities, report);
     if app.is_resident() {
         storage::resident_role(own, &format!("{at}/role"), capabilities, report);
@@ -85,8 +85,15 @@ pub(crate) fn patterns(constraints: &[Constraint], path: &str, report: &Report) 
 }
 
 /// Checks that only resources are accepted that are offered for the role `own`.
-pub(crate) fn accepted_roles(roles: &BTreeSet<String>, own: &str, path: &str, report: &Report) {
-    if roles.iter().any(|role| role != "*" && role != own) {
+pub(crate) fn accepted_roles(
+    roles: &BTreeSet<String>,
+    own: &str,
+    path: &str,
+    capabilities: &Capabilities,
+    report: &Report,
+) {
+    let is_same = |role: &str| role == own || (capabilities.is_own_role(own) && capabilities.is_own_role(role));
+    if roles.iter().any(|role| role != "*" && !is_same(role)) {
         let own = if own == "*" { String::new() } else { format!(" and '{own}'") };
         report.refuse(path, format!("acceptedResourceRoles can only contain '*'{own}"));
     }
@@ -109,7 +116,8 @@ pub(crate) fn role(
             allowed.push(one);
         }
     }
-    if !allowed.contains(&role) {
+    let is_alias = own.is_some() && capabilities.is_own_role(role);
+    if !allowed.contains(&role) && !is_alias {
         report.refuse(path, format!("got {role}, expected one of: [{}]", allowed.join(", ")));
     }
 }

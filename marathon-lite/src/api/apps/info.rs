@@ -23,8 +23,6 @@ pub(crate) struct AppInfo<'a> {
     /// Where the rest is looked up.
     pub(crate) view: &'a VisibleView,
     pub(crate) embed: AppEmbed,
-    /// The role of apps that name none.
-    pub(crate) role: &'a str,
 }
 
 impl Serialize for AppInfo<'_> {
@@ -50,7 +48,7 @@ impl Serialize for AppInfo<'_> {
             out.serialize_entry("readinessCheckResults", &readiness_results(app, self.view))?;
         }
         if self.embed.tasks {
-            out.serialize_entry("tasks", &Tasks { instances, role: app.role.as_deref().unwrap_or(self.role) })?;
+            out.serialize_entry("tasks", &Tasks { instances, role: self.view.role_of(&app.id) })?;
         }
         if self.embed.last_task_failure
             && let Some(failure) = self.view.failures.get(&app.id)

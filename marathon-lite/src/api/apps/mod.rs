@@ -44,7 +44,7 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
         ("PATCH", []) => change_all(term, call, true, false).await,
         (_, []) => Err(Failure::method("GET, HEAD, POST, PUT, PATCH")),
         (_, [group @ .., "*", "tasks"]) => match call.method {
-            Method::GET => tasks_below(api, &call.view(term), &readable_group(group)?),
+            Method::GET => tasks_below(&call.view(term), &readable_group(group)?),
             _ => Err(Failure::method("GET, HEAD")),
         },
         (_, [group @ .., "*"]) => match call.method {
@@ -52,13 +52,11 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
             _ => Err(Failure::method("GET, HEAD")),
         },
         (method, [app @ .., "tasks"]) => match method {
-            "GET" => tasks(api, &call.view(term), &readable(app)?),
-            "DELETE" => kill::of_app(api, term, call, &call.changeable(path_id(app)?)?).await,
+            "GET" => tasks(&call.view(term), &readable(app)?),
+            "DELETE" => kill::of_app(term, call, &call.changeable(path_id(app)?)?).await,
             _ => Err(Failure::method("GET, HEAD, DELETE")),
         },
-        ("DELETE", [app @ .., "tasks", task]) => {
-            kill::one(api, term, call, &call.changeable(path_id(app)?)?, task).await
-        }
+        ("DELETE", [app @ .., "tasks", task]) => kill::one(term, call, &call.changeable(path_id(app)?)?, task).await,
         ("POST", [app @ .., "restart"]) => {
             let edit = Edit::RestartApp(path_id(app)?);
             deploy(term, call, Command::Edit { edit, force: call.force(), dry_run: false }, None).await
@@ -70,11 +68,11 @@ pub(crate) async fn answer(api: &Api, term: &Arc<Term>, call: &Call) -> Answered
             // An app may live in a group called `versions`.
             let found = of_version(&view, &id, version);
             found.or_else(|refusal| {
-                let as_app = path_id(below).and_then(|id| single(api, &view, call, &id));
+                let as_app = path_id(below).and_then(|id| single(&view, call, &id));
                 as_app.or_else(|_| call.readable(term, id).and(Err(refusal)))
             })
         }
-        ("GET", _) => single(api, &call.view(term), call, &readable(below)?),
+        ("GET", _) => single(&call.view(term), call, &readable(below)?),
         ("PUT", _) => change(term, call, path_id(below)?, call.query.flag("partialUpdate", true), true).await,
         ("PATCH", _) => change(term, call, path_id(below)?, true, false).await,
         ("DELETE", _) => {
@@ -142,11 +140,11 @@ impl Filter {
 
 async fn list(api: &Api, term: &Term, call: &Call) -> Answered {
     let (filter, embed) = (Filter::of(call)?, AppEmbed::LIST.asked(&call.query));
-    let (view, role) = (call.view(term), api.shown.role.clone());
+    let view = call.view(term);
     let known = call.headers.get(header::IF_NONE_MATCH).cloned();
     api.write(move || {
         let apps = view.root.apps().filter(|app| filter.matches(app));
-        let info = |app| AppInfo { app, view: &view, embed, role: &role };
+        let info = |app| AppInfo { app, view: &view, embed };
         let pods = view.root.pods().take_while(|_| embed.stable_pods).filter_map(|pod| stable_pods::as_app(pod, &view));
         let apps = apps.map(|app| Entry::App(info(app))).chain(pods.map(Entry::Pod)).collect();
         ok_unless_known(known.as_ref(), &Apps { name: "apps", apps })
@@ -156,37 +154,37 @@ async fn list(api: &Api, term: &Term, call: &Call) -> Answered {
 
 async fn below_group(api: &Api, term: &Term, call: &Call, group: PathId) -> Answered {
     let embed = AppEmbed::LIST.asked(&call.query);
-    let (view, role) = (call.view(term), api.shown.role.clone());
+    let view = call.view(term);
     api.write(move || {
-        let info = |app| AppInfo { app, view: &view, embed, role: &role };
+        let info = |app| AppInfo { app, view: &view, embed };
         ok(&Apps { name: "*", apps: view.root.apps_below(&group).map(|app| Entry::App(info(app))).collect() })
     })
     .await
 }
 
-fn single(api: &Api, view: &VisibleView, call: &Call, id: &PathId) -> Answered {
+fn single(view: &VisibleView, call: &Call, id: &PathId) -> Answered {
     let embed = AppEmbed::SINGLE.asked(&call.query);
     if let Some(pod) = view.root.pod(id).filter(|_| embed.stable_pods).and_then(|pod| stable_pods::as_app(pod, view)) {
         return ok(&json!({"app": pod}));
     }
     let app = view.root.app(id).ok_or_else(|| Failure::no_app(id))?;
-    let info = AppInfo { app, view, embed, role: &api.shown.role };
+    let info = AppInfo { app, view, embed };
     ok(&json!({"app": serde_json::to_value(&info).unwrap_or_default()}))
 }
 
-fn tasks(api: &Api, view: &View, id: &PathId) -> Answered {
+fn tasks(view: &View, id: &PathId) -> Answered {
     let app = view.root.app(id).ok_or_else(|| Failure::no_app(id))?;
-    ok(&json!({"tasks": task_list(api, view, app)}))
+    ok(&json!({"tasks": task_list(view, app)}))
 }
 
-fn tasks_below(api: &Api, view: &View, group: &PathId) -> Answered {
-    let tasks: Vec<Value> = view.root.apps_below(group).flat_map(|app| task_list(api, view, app)).collect();
+fn tasks_below(view: &View, group: &PathId) -> Answered {
+    let tasks: Vec<Value> = view.root.apps_below(group).flat_map(|app| task_list(view, app)).collect();
     ok(&json!({"tasks": tasks}))
 }
 
-fn task_list(api: &Api, view: &View, app: &AppDefinition) -> Vec<Value> {
+fn task_list(view: &View, app: &AppDefinition) -> Vec<Value> {
     let service_ports = app.service_ports();
-    let role = app.role.as_deref().unwrap_or(&api.shown.role);
+    let role = view.role_of(&app.id);
     let info = |instance| TaskInfo { instance, service_ports: &service_ports, role };
     all(view.instances.get(&app.id)).map(|one| info(one).render()).collect()
 }

@@ -1,7 +1,7 @@
 //! Kills instances by app, by id or by a list of ids.
 
 use crate::api::{
-    Api, Term,
+    Term,
     apps::info::all,
     request::{
         call::{Answered, Call, deployment_result, ok},
@@ -44,7 +44,7 @@ impl How {
 }
 
 /// `DELETE /v2/apps/{id}/tasks`.
-pub(crate) async fn of_app(api: &Api, term: &Term, call: &Call, app: &PathId) -> Answered {
+pub(crate) async fn of_app(term: &Term, call: &Call, app: &PathId) -> Answered {
     let how = How::of(call)?;
     let view = term.view();
     view.root.app(app).ok_or_else(|| Failure::no_app(app))?;
@@ -52,13 +52,13 @@ pub(crate) async fn of_app(api: &Api, term: &Term, call: &Call, app: &PathId) ->
     let wanted = all(view.instances.get(app)).filter(|instance| host.is_none_or(|host| instance.host == host));
     let ids = wanted.map(|instance| instance.id.clone()).collect();
     match kill(term, call, how, ids).await? {
-        Outcome::Killed(killed) => ok(&json!({"tasks": shown(api, &view, &killed)})),
+        Outcome::Killed(killed) => ok(&json!({"tasks": shown(&view, &killed)})),
         Outcome::Answered(response) => Ok(response),
     }
 }
 
 /// `DELETE /v2/apps/{id}/tasks/{task}`.
-pub(crate) async fn one(api: &Api, term: &Term, call: &Call, app: &PathId, task: &str) -> Answered {
+pub(crate) async fn one(term: &Term, call: &Call, app: &PathId, task: &str) -> Answered {
     let how = How::of(call)?;
     let view = term.view();
     view.root.app(app).ok_or_else(|| Failure::no_app(app))?;
@@ -67,7 +67,7 @@ pub(crate) async fn one(api: &Api, term: &Term, call: &Call, app: &PathId, task:
     let instance = view.instances.get(app).and_then(|instances| instances.get(&id)).ok_or_else(missing)?;
     match kill(term, call, how, vec![instance.id.clone()]).await? {
         Outcome::Killed(killed) => {
-            let tasks = shown(api, &view, &killed);
+            let tasks = shown(&view, &killed);
             ok(&json!({"task": tasks.into_iter().next().ok_or_else(missing)?}))
         }
         Outcome::Answered(response) => Ok(response),
@@ -75,7 +75,7 @@ pub(crate) async fn one(api: &Api, term: &Term, call: &Call, app: &PathId, task:
 }
 
 /// `POST /v2/tasks/delete`.
-pub(crate) async fn listed(api: &Api, term: &Term, call: &Call) -> Answered {
+pub(crate) async fn listed(term: &Term, call: &Call) -> Answered {
     let how = How::of(call)?;
     let body = call.json()?;
     let ids = ids(&body)?.iter().map(|id| task_id(id)).collect::<Result<Vec<TaskId>, Failure>>()?;
@@ -86,7 +86,7 @@ pub(crate) async fn listed(api: &Api, term: &Term, call: &Call) -> Answered {
     };
     let ids = ids.into_iter().filter(known).collect();
     match kill(term, call, how, ids).await? {
-        Outcome::Killed(killed) => ok(&json!({"tasks": shown(api, &view, &killed)})),
+        Outcome::Killed(killed) => ok(&json!({"tasks": shown(&view, &killed)})),
         Outcome::Answered(response) => Ok(response),
     }
 }
@@ -131,11 +131,11 @@ async fn kill(term: &Term, call: &Call, how: How, ids: Vec<TaskId>) -> Result<Ou
     }
 }
 
-fn shown(api: &Api, view: &View, killed: &[Arc<Instance>]) -> Vec<Value> {
+fn shown(view: &View, killed: &[Arc<Instance>]) -> Vec<Value> {
     let show = |instance: &Arc<Instance>| {
         let app = view.root.app(&instance.app);
         let service_ports = app.map(|app| app.service_ports()).unwrap_or_default();
-        let role = app.and_then(|app| app.role.as_deref()).unwrap_or(&api.shown.role);
+        let role = view.role_of(&instance.app);
         TaskInfo { instance, service_ports: &service_ports, role }.render()
     };
     killed.iter().map(show).collect()

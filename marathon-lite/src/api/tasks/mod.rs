@@ -34,11 +34,11 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
         }
         ("GET", []) => {
             let wanted = Wanted::of(call);
-            let (view, role) = (call.view(term), api.shown.role.clone());
-            api.write(move || ok(&List { view: &view, wanted, role: &role })).await
+            let view = call.view(term);
+            api.write(move || ok(&List { view: &view, wanted })).await
         }
         (_, []) => Err(Failure::method("GET, HEAD")),
-        ("POST", ["delete"]) => kill::listed(api, term, call).await,
+        ("POST", ["delete"]) => kill::listed(term, call).await,
         ("POST", [task, "drained"]) => drained::answer(term, call, task).await,
         (_, ["delete"] | [_, "drained"]) => Err(Failure::method("POST")),
         _ => Err(Failure::no_such_address()),
@@ -78,7 +78,6 @@ impl Wanted {
 struct List<'a> {
     view: &'a View,
     wanted: Wanted,
-    role: &'a str,
 }
 
 impl Serialize for List<'_> {
@@ -92,7 +91,7 @@ struct Tasks<'a>(&'a List<'a>);
 impl Serialize for Tasks<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         use serde::ser::SerializeSeq;
-        let List { view, wanted, role } = self.0;
+        let List { view, wanted } = self.0;
         let mut out = serializer.serialize_seq(None)?;
         for (id, instances) in &view.instances {
             if view.root.pod(id).is_some() {
@@ -100,7 +99,7 @@ impl Serialize for Tasks<'_> {
             }
             let app = view.root.app(id);
             let service_ports = app.map(|app| app.service_ports()).unwrap_or_default();
-            let role = app.and_then(|app| app.role.as_deref()).unwrap_or(role);
+            let role = view.role_of(id);
             for instance in instances.values().filter(|instance| wanted.admits(instance.condition)) {
                 out.serialize_element(&TaskInfo { instance, service_ports: &service_ports, role })?;
             }

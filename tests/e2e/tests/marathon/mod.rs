@@ -15,6 +15,7 @@ mod python;
 mod queue;
 mod races;
 mod resident;
+mod roles;
 mod rolling;
 mod secret_files;
 mod service;

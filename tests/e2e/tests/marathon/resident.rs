@@ -9,8 +9,7 @@ use std::fs;
 async fn an_app_finds_its_data_again_until_it_is_removed() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:2;mem:512;disk:1000;ports:[31000-31099]").start().await?;
     let home = cluster.directory.path();
-    let mut marathon =
-        Marathon::start("marathon", home, cluster.binary(), &cluster.address, &["--role", "services"]).await?;
+    let mut marathon = Marathon::start("marathon", home, cluster.binary(), &cluster.address, &[]).await?;
     let seen = home.join("seen");
     let app = json!({
         "id": "/db", "cpus": 0.5, "mem": 32,
@@ -55,8 +54,7 @@ async fn a_container_finds_its_data_where_it_wants_it() -> Result<()> {
     image::busybox(&image::engine().await?).await?;
     let cluster = Plan::agents(1, "cpus:2;mem:512;disk:1000").start().await?;
     let home = cluster.directory.path();
-    let marathon =
-        Marathon::start("marathon", home, cluster.binary(), &cluster.address, &["--role", "services"]).await?;
+    let marathon = Marathon::start("marathon", home, cluster.binary(), &cluster.address, &[]).await?;
     let app = json!({
         "id": "/db", "cpus": 0.5, "mem": 32, "cmd": "echo more >>/var/lib/db/log; exec sleep 1000",
         "container": {"type": "DOCKER", "docker": {"image": image::BUSYBOX}, "volumes": [
@@ -79,8 +77,7 @@ async fn a_container_finds_its_data_where_it_wants_it() -> Result<()> {
 async fn the_containers_of_a_pod_share_a_volume_that_survives_a_restart() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:2;mem:512;disk:1000;ports:[31000-31099]").start().await?;
     let home = cluster.directory.path();
-    let marathon =
-        Marathon::start("marathon", home, cluster.binary(), &cluster.address, &["--role", "services"]).await?;
+    let marathon = Marathon::start("marathon", home, cluster.binary(), &cluster.address, &[]).await?;
     let seen = home.join("seen");
     let container = |name: &str, line: &str| {
         json!({

@@ -81,7 +81,7 @@ impl Needs {
         let needs_no_gpus = spec.resources().gpus == 0;
         Self {
             amounts: amounts_of(spec),
-            role: spec.role().unwrap_or(&settings.role).to_owned(),
+            role: settings.role_name(spec).to_owned(),
             port_count: (fixed_ports.len() + dynamic) as u64,
             ports: requests,
             fixed_ports,
@@ -119,7 +119,7 @@ impl Accepted {
         let own = spec.accepted_resource_roles();
         let roles = if own.is_empty() { &settings.default_accepted_roles } else { own };
         let has = |role: &str| roles.is_empty() || roles.contains(role);
-        let role = spec.role().unwrap_or(&settings.role);
+        let role = settings.role_name(spec);
         Self { shared: has("*"), reserved: role != "*" && has(role) }
     }
 

@@ -77,7 +77,9 @@ impl Marathon {
     #[must_use]
     pub fn roles(&self) -> Vec<Role> {
         let own = self.config.launch.role.as_str();
-        let named = self.view.root.roles().filter(|role| *role != own);
+        // No task runs in the alias `*`.
+        let is_unused = |role: &str| self.config.launch.has_role_aliases && role == "*";
+        let named = self.view.root.roles().filter(|role| *role != own && !is_unused(role));
         // Accepted names are valid roles. Invalid names from an old store are skipped.
         std::iter::once(own).chain(named).filter_map(|role| Role::new(role).ok()).collect()
     }

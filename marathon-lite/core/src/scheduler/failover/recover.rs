@@ -53,7 +53,7 @@ impl Marathon {
         seed: u128,
         now: Now,
     ) -> Result<Self, Unreadable> {
-        let mut found = Found::new();
+        let mut found = Found::new(&config);
         for (key, bytes) in objects {
             let (key, bytes) = (key.as_ref(), bytes.as_ref());
             // A key of another form was written by a later version, for something that this one does not have.
@@ -80,11 +80,12 @@ impl Marathon {
 }
 
 impl Found {
-    fn new() -> Self {
+    fn new(config: &Config) -> Self {
         Self {
             view: View {
                 root: Root::new(Timestamp::default()),
                 framework: None,
+                settings: Arc::new(config.launch.clone()),
                 instances: OrdMap::new(),
                 reservations: Reservations::default(),
                 deployments: OrdMap::new(),

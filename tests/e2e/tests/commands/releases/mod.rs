@@ -6,6 +6,12 @@ mod version_0_1;
 mod version_0_2;
 mod version_0_3;
 
+use e2e::{
+    cluster::up::LocalCluster,
+    wait::{WAIT_TIMEOUT, block_for},
+};
+
+use serde_json::json;
 use std::{
     fs::{self, Permissions},
     os::unix::fs::PermissionsExt,
@@ -26,6 +32,29 @@ fn unpack(date: &str, agents: &[&str]) -> TempDir {
         fs::remove_file(home.path().join("state").join(agent).join("origin")).unwrap();
     }
     home
+}
+
+/// Waits until marathon-lite and the batch framework are connected with these roles.
+fn have_roles(cluster: &LocalCluster, marathon: &str, batch: &str) {
+    let check = || {
+        let all = cluster.json(&["frameworks", "--json"]);
+        for (name, role) in [("marathon", marathon), ("batch", batch)] {
+            let found = all.as_array().unwrap().iter().find(|one| one["name"] == name && one["state"] == "CONNECTED");
+            anyhow::ensure!(found.is_some_and(|one| one["roles"] == json!([role])), "{all}");
+        }
+        Ok(())
+    };
+    block_for(WAIT_TIMEOUT, check).unwrap();
+}
+
+#[harness::test]
+fn a_new_cluster_has_roles_for_services_and_jobs_and_keeps_them() {
+    let home = harness::directory("files").unwrap();
+    for _ in 0..2 {
+        let cluster = LocalCluster::up_with(1, &["--dir", home.path().to_str().unwrap()], &[]);
+        have_roles(&cluster, "services", "jobs");
+        cluster.down();
+    }
 }
 
 /// The files of this name below a directory.

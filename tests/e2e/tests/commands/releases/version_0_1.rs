@@ -76,6 +76,7 @@ fn jobs(cluster: &LocalCluster) {
 }
 
 fn roles(cluster: &LocalCluster) {
+    super::have_roles(cluster, "marathon", "*");
     let roles = cluster.json(&["roles", "--json"]);
     let research = roles.as_array().unwrap().iter().find(|role| role["role"] == "research").expect("the role is there");
     let set = (&research["weight"], &research["limit"], &research["guarantee"]);

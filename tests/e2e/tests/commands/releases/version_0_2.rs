@@ -55,6 +55,7 @@ fn jobs(cluster: &LocalCluster, state: &Path) {
 }
 
 fn roles(cluster: &LocalCluster) {
+    super::have_roles(cluster, "marathon", "*");
     let roles = cluster.json(&["roles", "--json"]);
     let research = find(&roles, "role", "research");
     assert_eq!((&research["weight"], &research["limit"]), (&json!(2.0), &json!("cpus:1.5")));

@@ -51,6 +51,7 @@ fn prepare() -> TempDir {
 
 fn check(cluster: &LocalCluster, home: &Path) {
     apps(cluster);
+    super::have_roles(cluster, "marathon", "*");
     secrets(cluster);
     jobs(cluster);
     users(cluster, home);
