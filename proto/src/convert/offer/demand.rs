@@ -47,6 +47,7 @@ pub(crate) fn demand(wire: v1::Demand, at: &FieldPath<'_>) -> Result<Demand, Inv
     demand.offer_parts = wire.offer_parts;
     demand.delayed = wire.delayed;
     demand.service = wire.service;
+    demand.owner = Some(wire.owner).filter(|owner| !owner.is_empty());
     check(&demand, at).map(|()| demand)
 }
 
@@ -85,6 +86,7 @@ impl From<&Demand> for v1::Demand {
             offer_parts: demand.offer_parts,
             delayed: demand.delayed,
             service: demand.service,
+            owner: demand.owner.clone().unwrap_or_default(),
         }
     }
 }

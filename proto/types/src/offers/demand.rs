@@ -50,6 +50,8 @@ pub struct Demand {
     pub delayed: bool,
     /// Whether a service lacks these tasks. `proffer status` reports it if other frameworks hold their room.
     pub service: bool,
+    /// The user in whose share the tasks count. The master ignores it unless the framework is a service of the cluster.
+    pub owner: Option<String>,
 }
 
 impl Demand {
@@ -73,6 +75,7 @@ impl Demand {
             offer_parts: false,
             delayed: false,
             service: false,
+            owner: None,
         }
     }
 

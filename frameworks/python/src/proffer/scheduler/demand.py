@@ -41,6 +41,7 @@ class Demand:
         offer_parts: The master offers the kept room before it is enough, for the scheduler's own backfill.
         delayed: The scheduler waits before it launches the tasks, so the master only keeps the places of ended tasks.
         service: A service lacks these tasks. `proffer status` reports it if other frameworks hold their room.
+        owner: The user in whose share the tasks count. The master only trusts the cluster's services with this.
     """
 
     __slots__ = ("_demand",)
@@ -64,6 +65,7 @@ class Demand:
         offer_parts: bool = False,
         delayed: bool = False,
         service: bool = False,
+        owner: str | None = None,
     ) -> None:
         self._demand = types_pb2.Demand(
             id=_demand_id(id),
@@ -82,6 +84,7 @@ class Demand:
             offer_parts=offer_parts,
             delayed=delayed,
             service=service,
+            owner=owner,
         )
         if count and not (self._demand.resources or whole_agents or period):
             raise ValueError("resources: missing; a demand needs some cpus, mem, disk or gpus")

@@ -208,7 +208,7 @@ class ContainerStatus(_message.Message):
     def __init__(self, container_id: _Optional[str] = ..., pid: _Optional[int] = ..., ip_address: _Optional[str] = ...) -> None: ...
 
 class Demand(_message.Message):
-    __slots__ = ["agent_ids", "all_at_once", "constraints", "count", "delayed", "excluded_agent_ids", "id", "offer_parts", "per_agent", "period", "replaces_task_ids", "resources", "role", "service", "time_limit_ms", "whole_agents"]
+    __slots__ = ["agent_ids", "all_at_once", "constraints", "count", "delayed", "excluded_agent_ids", "id", "offer_parts", "owner", "per_agent", "period", "replaces_task_ids", "resources", "role", "service", "time_limit_ms", "whole_agents"]
     AGENT_IDS_FIELD_NUMBER: _ClassVar[int]
     ALL_AT_ONCE_FIELD_NUMBER: _ClassVar[int]
     CONSTRAINTS_FIELD_NUMBER: _ClassVar[int]
@@ -217,6 +217,7 @@ class Demand(_message.Message):
     EXCLUDED_AGENT_IDS_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     OFFER_PARTS_FIELD_NUMBER: _ClassVar[int]
+    OWNER_FIELD_NUMBER: _ClassVar[int]
     PERIOD_FIELD_NUMBER: _ClassVar[int]
     PER_AGENT_FIELD_NUMBER: _ClassVar[int]
     REPLACES_TASK_IDS_FIELD_NUMBER: _ClassVar[int]
@@ -233,6 +234,7 @@ class Demand(_message.Message):
     excluded_agent_ids: _containers.RepeatedScalarFieldContainer[str]
     id: str
     offer_parts: bool
+    owner: str
     per_agent: int
     period: Unavailability
     replaces_task_ids: _containers.RepeatedScalarFieldContainer[str]
@@ -241,7 +243,7 @@ class Demand(_message.Message):
     service: bool
     time_limit_ms: int
     whole_agents: bool
-    def __init__(self, id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., count: _Optional[int] = ..., constraints: _Optional[_Iterable[_Union[ConstraintGroup, _Mapping]]] = ..., agent_ids: _Optional[_Iterable[str]] = ..., excluded_agent_ids: _Optional[_Iterable[str]] = ..., per_agent: _Optional[int] = ..., all_at_once: bool = ..., whole_agents: bool = ..., replaces_task_ids: _Optional[_Iterable[str]] = ..., time_limit_ms: _Optional[int] = ..., period: _Optional[_Union[Unavailability, _Mapping]] = ..., offer_parts: bool = ..., delayed: bool = ..., service: bool = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., count: _Optional[int] = ..., constraints: _Optional[_Iterable[_Union[ConstraintGroup, _Mapping]]] = ..., agent_ids: _Optional[_Iterable[str]] = ..., excluded_agent_ids: _Optional[_Iterable[str]] = ..., per_agent: _Optional[int] = ..., all_at_once: bool = ..., whole_agents: bool = ..., replaces_task_ids: _Optional[_Iterable[str]] = ..., time_limit_ms: _Optional[int] = ..., period: _Optional[_Union[Unavailability, _Mapping]] = ..., offer_parts: bool = ..., delayed: bool = ..., service: bool = ..., owner: _Optional[str] = ...) -> None: ...
 
 class Directory(_message.Message):
     __slots__ = ["path", "read_only", "source", "volume_id"]
