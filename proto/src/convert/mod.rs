@@ -30,6 +30,14 @@ pub fn check_request(request: &impl prost::Message, field: &'static str) -> Resu
     text::check_size(request, DESCRIPTION_BYTES_MAX, &field_path::FieldPath::root().field(field))
 }
 
+/// Reads the demand in a field of a request.
+///
+/// # Errors
+/// It is invalid.
+pub fn demand_from_wire(wire: crate::v1::Demand, field: &'static str) -> Result<proto_types::demand::Demand, Invalid> {
+    offer::demand::demand(wire, &field_path::FieldPath::root().field(field))
+}
+
 pub use agent::{drain::unavailability_from_wire, reservation::reservation_from_wire};
 pub use field_path::Invalid;
 pub use resources::{
