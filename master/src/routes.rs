@@ -91,6 +91,7 @@ const MONITORING: [Route; 17] = [
     call!("History", "ReplicateEvents", Master),
     call!("DryRun", "DryRunWithout", View),
     call!("DryRun", "ListFreeResources", View),
+    call!("DryRun", "ExplainDemand", View),
     call!("Exec", "Exec", Caller).changes("run command in task").stream(),
     call!("Exec", "Copy", Caller).changes("copy files of task").stream(),
     // The names of these four in 0.2.

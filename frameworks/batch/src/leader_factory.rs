@@ -51,7 +51,6 @@ impl LeaderFactory for BatchLeaderFactory {
             accounting,
             agents: Agents::new(operator.clone()),
             operator,
-            name: options.instance.framework_name.clone(),
             role,
             secrets,
             derive_key,

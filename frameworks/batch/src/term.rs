@@ -1,7 +1,9 @@
 //! What the batch framework adds to a term of leadership.
 
 use crate::{accounting::Accounting, agents::Agents, api::Failure, driver::Message};
+use access::Identity;
 use batch_core::{Answer, Command, DeriveKey, View};
+use framework_durable::explain::DemandExplainer;
 use proffer_framework::operator::Operator;
 use proto_types::Role;
 use std::{ops::Deref, sync::Arc, time::Duration};
@@ -18,8 +20,6 @@ pub(crate) struct Term {
     pub(crate) common: framework_durable::Term<View, Message>,
     /// Asks the master about the cluster.
     pub(crate) operator: Operator,
-    /// The framework's name.
-    pub(crate) name: String,
     /// The role of all jobs.
     pub(crate) role: Role,
     pub(crate) agents: Agents,
@@ -39,6 +39,11 @@ impl Deref for Term {
 }
 
 impl Term {
+    /// None until the framework has an id.
+    pub(crate) fn explainer(&self, user: &Identity) -> Option<DemandExplainer> {
+        Some(DemandExplainer::new(self.operator.clone(), self.view().framework.clone()?, user))
+    }
+
     /// Waits at the start of a term, until it is known whether job numbers were used after a backup.
     pub(crate) async fn await_restore_check(&self) {
         let mut views = self.views();

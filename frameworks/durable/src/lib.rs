@@ -18,6 +18,7 @@ mod clock;
 mod driver;
 pub mod dry_run;
 mod error;
+pub mod explain;
 mod instance;
 mod leadership;
 pub mod openapi;

@@ -29,7 +29,7 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
         Answer::Planned(plan) => {
             let body = json!({"steps": render_steps(&plan.steps), "changes": changes(&plan)});
             match call.query.flag("placements", false) {
-                true => dry_run::with_placements(api, term, plan, body).await,
+                true => dry_run::with_placements(api, term, call, plan, body).await,
                 false => ok(&body),
             }
         }

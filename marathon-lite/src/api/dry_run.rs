@@ -8,7 +8,11 @@ use super::{
     },
 };
 use crate::{Options, clock};
-use framework_durable::dry_run::{self, Permit};
+use access::Identity;
+use framework_durable::{
+    dry_run::{self, Permit},
+    explain::DemandExplainer,
+};
 use marathon_lite_core::{
     deployment::Deployment,
     scheduler::{DryRun, Placement},
@@ -34,15 +38,43 @@ impl DryRunContext {
         Operator::of(self.masters.to_vec())
     }
 
+    /// None without a master, and until the framework has an id.
+    pub(crate) fn explainer(&self, term: &Term, user: &Identity) -> Option<DemandExplainer> {
+        let framework = term.view().framework.clone().filter(|_| !self.masters.is_empty())?;
+        Some(DemandExplainer::new(self.operator(), framework, user))
+    }
+
     /// Where the new instances of a plan would run, or why the master cannot tell.
-    pub(crate) async fn placements(&self, term: &Term, plan: Box<Deployment>) -> Result<Vec<Placement>, String> {
+    pub(crate) async fn placements(
+        &self,
+        term: &Term,
+        user: &Identity,
+        plan: Box<Deployment>,
+    ) -> Result<Vec<Placement>, String> {
         let permit = Permit::acquire().await;
         let (view, config, now) = (term.view(), Arc::clone(&term.config), clock::timestamp());
         let roles = DryRun { view: &view, config: &config, now }.roles(&plan);
         let scenario = dry_run::cluster_without(&mut self.operator(), BTreeSet::new(), &roles).await;
         let scenario = scenario.map_err(|why| why.to_string())?;
         let place = move || permit.run(|| DryRun { view: &view, config: &config, now }.deploy(&plan, scenario));
-        tokio::task::spawn_blocking(place).await.map_err(|error| error.to_string())
+        let mut placements = tokio::task::spawn_blocking(place).await.map_err(|error| error.to_string())?;
+        if let Some(explainer) = self.explainer(term, user) {
+            explain_room(explainer, &mut placements).await;
+        }
+        Ok(placements)
+    }
+}
+
+/// Adds the master's explanation if instances have no place, or if the master keeps their place for others.
+async fn explain_room(mut explainer: DemandExplainer, placements: &mut [Placement]) {
+    for one in placements {
+        let Some(demand) = &one.demand else { continue };
+        let Some(why) = explainer.planned(demand).await.filter(|why| !why.room.is_empty()) else { continue };
+        if one.unplaced > 0 {
+            one.reason = format!("{}; {}", one.reason, why.room);
+        } else if why.withheld {
+            one.reason = why.room;
+        }
     }
 }
 
@@ -65,8 +97,14 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
 
 /// Answers with `body` and the `placements` of a plan that the caller may deploy. They show no more of agents than the
 /// queue would. If the master cannot be asked, `placementsError` says why.
-pub(super) async fn with_placements(api: &Api, term: &Term, plan: Box<Deployment>, mut body: Value) -> Answered {
-    let placements = api.dry_runs.placements(term, plan).await;
+pub(super) async fn with_placements(
+    api: &Api,
+    term: &Term,
+    call: &Call,
+    plan: Box<Deployment>,
+    mut body: Value,
+) -> Answered {
+    let placements = api.dry_runs.placements(term, &call.caller, plan).await;
     api.write(move || {
         match placements {
             Ok(placements) => body["placements"] = placements.iter().map(render).collect(),
@@ -78,7 +116,7 @@ pub(super) async fn with_placements(api: &Api, term: &Term, plan: Box<Deployment
 }
 
 fn render(placement: &Placement) -> Value {
-    let Placement { id, agents, unplaced, reason } = placement;
+    let Placement { id, agents, unplaced, reason, .. } = placement;
     let agents =
         agents.iter().map(|(id, (host, count))| json!({"agentId": id.as_str(), "host": host, "instances": count}));
     json!({"id": id.as_str(), "agents": agents.collect::<Vec<_>>(), "unplaced": unplaced, "reason": reason})

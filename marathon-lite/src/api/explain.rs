@@ -1,7 +1,7 @@
 //! `/v2/explain`, which Marathon does not have: how an app or pod does, and why it is not as it is wanted.
 
 use super::{
-    Term,
+    DryRunContext, Term,
     request::{
         call::{Answered, Call, ok},
         errors::Failure,
@@ -10,16 +10,11 @@ use super::{
 };
 use crate::clock;
 use marathon_lite_core::{app::PathId, instances::Restarts, run_spec::RunSpec, scheduler::Explanation};
-use proto_types::scheduling::Subject;
 use serde_json::{Map, Value, json};
-use std::time::Duration;
-
-/// An explanation goes without the master's line after this time.
-const MASTER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Answers `GET /v2/explain/{id}`, and `GET /v2/explain`: which apps and pods had to be started again, and how far apps are
 /// that run to their end.
-pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
+pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -> Answered {
     if call.method != "GET" {
         return Err(Failure::method("GET, HEAD"));
     }
@@ -45,18 +40,15 @@ pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     let missing = || Failure::not_found(format!("App '{id}' does not exist"));
     let is_loop = RunSpec::find(&view.root, &id).is_some_and(|spec| view.is_restarting(&spec, now));
     let mut explanation = view.explain(&id, now).ok_or_else(missing)?;
-    if view.queue.contains_key(&id) {
-        explanation.reasons.extend(demand_line(term, &id).await);
-    }
+    explanation.reasons.extend(demand_line(dry_runs, term, call, &id).await);
     ok(&render(&id, &explanation, is_loop))
 }
 
 /// The master's line about an app's demand: what is kept for it, and who holds the rest.
-async fn demand_line(term: &Term, id: &PathId) -> Option<String> {
-    let answer = tokio::time::timeout(MASTER_TIMEOUT, term.framework().explain(Subject::Framework)).await.ok()?.ok()?;
-    let start = format!("{id} needs ");
-    let line = answer.reasons.into_iter().find(|line| line.code == "demand" && line.message.starts_with(&start))?;
-    Some(line.message)
+pub(crate) async fn demand_line(dry_runs: &DryRunContext, term: &Term, call: &Call, id: &PathId) -> Option<String> {
+    term.view().queue.get(id)?;
+    let why = dry_runs.explainer(term, &call.caller)?.waiting(id.as_str()).await?;
+    (!why.room.is_empty()).then(|| format!("{}; {}", why.needs, why.room))
 }
 
 fn render(id: &PathId, explanation: &Explanation, is_loop: bool) -> Value {

@@ -26,6 +26,7 @@ mod tests;
 
 pub(crate) use deployments::progress::InstanceProgress;
 pub(crate) use dry_run::DryRunContext;
+pub(crate) use explain::demand_line;
 pub use openapi::openapi;
 pub(crate) use permissions::redact;
 pub use permissions::routes::routes;
@@ -189,7 +190,7 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
         Some("apps") => apps::answer(api, &term, &call).await,
         Some("apply") => apply::answer(api, &term, &call).await,
         Some("dry-run" | "rehearsal") => dry_run::answer(api, &term, &call).await,
-        Some("explain") => explain::answer(&term, &call).await,
+        Some("explain") => explain::answer(&api.dry_runs, &term, &call).await,
         Some("groups") => groups::answer(api, &term, &call).await,
         Some("deployments") => deployments::answer(&term, &call).await,
         Some("tasks") => tasks::answer(api, &term, &call).await,

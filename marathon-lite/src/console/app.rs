@@ -6,11 +6,11 @@ use marathon_lite_core::{app::PathId, run_spec::RunSpec};
 use proto_types::{problem::Problem, subject::SubjectKind};
 use web_console::{Body, Cell, Failure, Page, Section, Tone};
 
-/// The page of an app or pod that the viewer may see.
+/// The page of an app or pod that the viewer may see. `demand` is the master's line about its waiting instances.
 ///
 /// # Errors
 /// It does not exist, and the history knows nothing of it.
-pub(super) async fn page(context: &PageContext<'_>, id: &PathId) -> Result<Response, Failure> {
+pub(super) async fn page(context: &PageContext<'_>, id: &PathId, demand: Option<String>) -> Result<Response, Failure> {
     let PageContext { view, cluster, now, .. } = context;
     let Some(spec) = RunSpec::find(&view.root, id) else { return removed(context, id).await };
     let subject = view.subject(SubjectKind::App, id);
@@ -29,7 +29,7 @@ pub(super) async fn page(context: &PageContext<'_>, id: &PathId) -> Result<Respo
         .actions(actions::of_spec(context, &spec, !problems.is_empty()))
         .section(context.problems(problems))
         .section(context.traffic_section(&traffic))
-        .section(why(context, id))
+        .section(why(context, id, demand))
         .section(instances::section(context, &spec, &usage))
         .section(output)
         .pair(context.timeline(&subject, &events), charts)
@@ -55,10 +55,10 @@ fn problems(context: &PageContext<'_>, spec: &RunSpec) -> Vec<Problem> {
 }
 
 /// What `proffer app why` says.
-fn why(context: &PageContext<'_>, id: &PathId) -> Section {
+fn why(context: &PageContext<'_>, id: &PathId, demand: Option<String>) -> Section {
     let sentences = context.view.explain(id, context.now).map_or_else(Vec::new, |explanation| {
         let further = explanation.reasons.into_iter().filter(|reason| !explanation.summary.contains(reason));
-        [explanation.summary.clone()].into_iter().chain(further).chain(explanation.scaling).collect()
+        [explanation.summary.clone()].into_iter().chain(further).chain(demand).chain(explanation.scaling).collect()
     });
     let section = Section::new("Why", Body::sentences(sentences));
     match context.view.deployment_of(id) {

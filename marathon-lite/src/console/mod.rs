@@ -15,7 +15,7 @@ mod output;
 mod state;
 
 use crate::{
-    api::{Call, DryRunContext, VisibleView},
+    api::{Call, DryRunContext, VisibleView, demand_line},
     clock,
     leader::term::Term,
 };
@@ -122,7 +122,9 @@ impl Console {
                 if id.is_root() || term.view().root.group(&id).is_some() {
                     return Ok(web_console::go_to(&group_path(&id)));
                 }
-                app::page(&context().await, &call.readable(term, id)?).await
+                let id = call.readable(term, id)?;
+                let (context, demand) = tokio::join!(context(), demand_line(&self.dry_runs, term, call, &id));
+                app::page(&context, &id, demand).await
             }
             ("GET", ["deployments"]) => Ok(deployments::page(&context().await)),
             ("GET", ["deployments", id]) => deployment::page(&context().await, &term.view(), id).await,

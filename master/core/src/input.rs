@@ -1,5 +1,6 @@
 //! Everything that a master reacts to.
 
+use crate::{Audience, DemandExplanation, DemandQuery, RoleShare};
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, Principal, ReservationId, ReservationInfo, Role, SessionId, TaskId,
     agent::Unavailability,
@@ -50,6 +51,8 @@ pub enum Input {
     Call {
         call: CallId,
         principal: Principal,
+        /// Whether explanations may name the frameworks of others.
+        may_view: bool,
         session: SessionId,
         body: Call,
     },
@@ -77,14 +80,16 @@ impl Input {
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperatorCall {
-    ExplainFramework(FrameworkId),
+    ExplainFramework(FrameworkId, Audience),
+    ExplainDemand(FrameworkId, DemandQuery, Audience),
     ExplainTask {
         /// Whose; none: of the only framework that has it.
         framework: Option<FrameworkId>,
         task: TaskId,
     },
-    ExplainRole(Role),
+    ExplainRole(Role, Audience),
     ExplainAgent(AgentId),
+    ListShares,
     UpdateRole {
         role: Role,
         change: Box<RoleChange>,
@@ -160,6 +165,8 @@ pub struct RoleChange {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum OperatorReply {
     Explanation(proto_types::scheduling::Explanation),
+    Demand(DemandExplanation),
+    Shares(Vec<RoleShare>),
     /// Of `KillTask`: whose task it is.
     Killed(FrameworkId),
     Located {

@@ -40,7 +40,9 @@ mod tests;
 pub use agents::liveness::MissingAgents;
 pub use allocator::RoundReport;
 pub use config::Config;
+pub use demands::role_shares::RoleShare;
 pub use effect::{Body, Change, Effect, LogIndex, Recipient};
+pub use explain::{Audience, DemandExplanation, DemandQuery};
 pub use input::{CallId, ConnectionId, Input, LinkId, OperatorCall, OperatorReply, RoleChange};
 pub use state::invariants::Violation;
 
@@ -139,7 +141,9 @@ impl Master {
             Input::AgentLinkClosed { link } => self.on_link_closed(link),
             Input::Subscribe { connection, principal, request } => self.on_subscribe(connection, &principal, &request),
             Input::SchedulerClosed { connection, too_slow } => self.on_scheduler_closed(connection, too_slow),
-            Input::Call { call, principal, session, body } => self.on_call(call, &principal, &session, body),
+            Input::Call { call, principal, may_view, session, body } => {
+                self.on_call(call, &principal, may_view, &session, body)
+            }
             Input::Operate { call, principal, body } => self.on_operate(call, &principal, body),
         }
     }

@@ -18,13 +18,17 @@ impl Master {
     pub(crate) fn on_operate(&mut self, call: CallId, principal: &Principal, body: OperatorCall) {
         let is_about_task = matches!(body, OperatorCall::KillTask { .. } | OperatorCall::LocateTask { .. });
         let reply = match body {
-            OperatorCall::ExplainFramework(id) => self.explain_framework(&id).map(OperatorReply::Explanation),
+            OperatorCall::ExplainFramework(id, to) => self.explain_framework(&id, &to).map(OperatorReply::Explanation),
             OperatorCall::ExplainTask { framework, task } => {
                 let explained = self.find_task(framework, task).and_then(|key| self.explain_task(&key));
                 explained.map(OperatorReply::Explanation)
             }
-            OperatorCall::ExplainRole(role) => self.explain_role(&role).map(OperatorReply::Explanation),
+            OperatorCall::ExplainDemand(id, query, to) => {
+                self.explain_demand(&id, &query, &to).map(OperatorReply::Demand)
+            }
+            OperatorCall::ExplainRole(role, to) => self.explain_role(&role, &to).map(OperatorReply::Explanation),
             OperatorCall::ExplainAgent(id) => self.explain_agent(&id).map(OperatorReply::Explanation),
+            OperatorCall::ListShares => Ok(OperatorReply::Shares(self.role_shares())),
             OperatorCall::UpdateRole { role, change } => {
                 let written = self.update_role(principal, &role, *change);
                 return self.answer_written(call, written);

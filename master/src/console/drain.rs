@@ -1,7 +1,7 @@
 //! The page before a drain: a dry run, and the button that starts the real one.
 
 use super::{actions, agents, context::PageContext};
-use crate::rpc::dry_run_without;
+use crate::rpc::{dry_run_without, explain_moves};
 use axum::{extract::Path, response::Response};
 use proffer_proto::v1;
 use proto_types::wording::{count, shell_word};
@@ -9,7 +9,8 @@ use web_console::{Area, Body, Cell, Failure, Filter, List, Page, Section, Tone};
 
 pub(super) async fn page(context: PageContext, Path(id): Path<String>) -> Result<Response, Failure> {
     let (id, agent) = agents::find(&context.snapshot, &id)?;
-    let moves = dry_run_without(&context.snapshot, std::slice::from_ref(id))?.moves;
+    let mut moves = dry_run_without(&context.snapshot, std::slice::from_ref(id))?.moves;
+    explain_moves(&context.shared.handle, std::slice::from_ref(id), &mut moves).await?;
     let (tone, verdict) = match (moves.iter().filter(|one| one.to.is_none()).count(), moves.len()) {
         (_, 0) => (Tone::Good, "no task has to move".to_owned()),
         (0, _) => (Tone::Good, "other agents have room".to_owned()),

@@ -7,6 +7,7 @@ use proffer_proto::v1::{self, explain_subject_request::Subject as Question};
 use proto_types::{
     Role, Scalar,
     subject::{Subject, SubjectKind},
+    wording::span,
 };
 use std::cmp::Reverse;
 use web_console::{Area, Body, Cell, Failure, List, Page, Section};
@@ -17,12 +18,17 @@ const WHOLE: u64 = 1000;
 /// The most frameworks that a role's page names.
 const FRAMEWORKS_MAX: usize = 20;
 
+/// The most charts below the list.
+const CHARTS_MAX: usize = 24;
+
 pub(super) async fn list_page(context: PageContext) -> Response {
     let mut roles: Vec<_> =
         context.snapshot.roles.iter().filter(|(role, _)| context.visibility.role(role.as_str())).collect();
     // By their parts, so that `a-b` does not come between `a` and `a/b`.
     roles.sort_by(|(one, _), (other, _)| one.as_str().split('/').cmp(other.as_str().split('/')));
+    let mut listed = Vec::new();
     let row = |(role, view): (&Role, &std::sync::Arc<RoleView>)| {
+        listed.push(role.clone());
         vec![
             context.role_link(role).indented(role.as_str().matches('/').count()),
             share(&context, role, view),
@@ -30,15 +36,30 @@ pub(super) async fn list_page(context: PageContext) -> Response {
             Cell::text(view.allocated.to_string()),
             Cell::text(view.guarantee.to_string()),
             Cell::text(view.limit.to_string()),
+            Cell::text(reclaimable(&context, role)),
             Cell::number(view.frameworks.len()),
         ]
     };
-    let columns = ["Role", "Share", "Weight", "Allocated", "Guarantee", "Limit", "Frameworks"];
+    let columns = ["Role", "Share", "Weight", "Allocated", "Guarantee", "Limit", "Reclaimable", "Frameworks"];
     let list = List::new(&context.request, &columns, "No framework uses a role, and none is configured.");
     let list = list.of(roles, |filter, (role, _)| filter.admits(&[role.as_str()]), row);
     let page = Page::new("Roles")
         .summary("A role's share is the largest fraction of any resource that the role and its child roles hold.");
-    context.render(&page.section(Section::new("", list)), Area::Roles)
+    context.render(&page.section(Section::new("", list)).section(charts(&context, &listed)), Area::Roles)
+}
+
+fn charts(context: &PageContext, roles: &[Role]) -> Section {
+    let series = roles.iter().take(CHARTS_MAX).map(|role| (role.as_str(), context.shared.usages.shares_of(role)));
+    let rest = if roles.len() > CHARTS_MAX { "; filter the list to see further roles" } else { "" };
+    Section::new("Shares in the last hour", Body::share_charts(series))
+        .note(format!("held by tasks, without GPUs{rest}"))
+}
+
+/// The time that the role's tasks get to end, also if a role above it has set that. Empty if they are not reclaimable.
+fn reclaimable(context: &PageContext, role: &Role) -> String {
+    let mut upwards = std::iter::successors(Some(role.clone()), Role::parent);
+    let grace = upwards.find_map(|role| context.snapshot.roles.get(&role)?.reclaimable);
+    grace.map(|grace| format!("after {}", span(grace))).unwrap_or_default()
 }
 
 pub(super) fn largest(context: &PageContext, most: usize) -> Body {
@@ -75,6 +96,7 @@ pub(super) async fn page(context: PageContext, Path(name): Path<String>) -> Resu
         .crumb(Cell::link("Roles", "/ui/roles"))
         .section(context.problems_of(std::slice::from_ref(&subject)))
         .pair(why, Section::new("Details", facts(&context, role, view)))
+        .section(charts(&context, std::slice::from_ref(role)))
         .pair(context.last_hour(Some(&subject)), timeline)
         .section(Section::new("Tasks", tasks::list(&context, tasks, "No task runs in this role.")));
     Ok(context.render(&page, Area::Roles))
@@ -91,6 +113,7 @@ fn facts(context: &PageContext, role: &Role, view: &RoleView) -> Body {
         ("Allocated", unless_empty(&view.allocated, Cell::code)),
         ("Guarantee", unless_empty(&view.guarantee, Cell::code)),
         ("Limit", unless_empty(&view.limit, Cell::code)),
+        ("Reclaimable", unless_empty(reclaimable(context, role), Cell::text)),
         ("Reserved", unless_empty(&view.reserved, Cell::code)),
         ("Below", role.parent().iter().map(|parent| context.role_link(parent)).collect()),
         ("Frameworks", frameworks.map(|id| context.framework_link(id)).collect()),

@@ -117,10 +117,16 @@ impl Handle {
         self.numbers.fetch_add(1, Ordering::Relaxed)
     }
 
-    pub(crate) async fn call(&self, principal: Principal, session: SessionId, body: Call) -> Result<Reply, Status> {
+    pub(crate) async fn call(
+        &self,
+        principal: Principal,
+        may_view: bool,
+        session: SessionId,
+        body: Call,
+    ) -> Result<Reply, Status> {
         let call = CallId(self.next());
         let (answer, reply) = oneshot::channel();
-        let input = Input::Call { call, principal, session, body };
+        let input = Input::Call { call, principal, may_view, session, body };
         self.ask(Message::Call { call, answer, input }, reply).await
     }
 

@@ -1,6 +1,6 @@
 //! Dry runs on a snapshot of the read model.
 
-use super::invalid;
+use super::{demands, invalid};
 use crate::{driver::handle::Handle, read_model::Snapshot, shared::Shared};
 use master_core::dry_run::{self, Cluster, Move, Proposal, SimulatedCluster};
 use proffer_proto::{
@@ -47,14 +47,24 @@ impl DryRunService for DryRunHandler {
         if agent_ids.is_empty() {
             return Err(invalid("agent_ids", "name at least one agent"));
         }
-        self.answer(move |snapshot| {
-            let agents = parse_all(&agent_ids, "agent_ids")?;
+        let agents: Vec<AgentId> = parse_all(&agent_ids, "agent_ids")?;
+        let removed = agents.clone();
+        let compute = move |snapshot: &Snapshot| {
             if proposals.is_empty() {
                 return without(snapshot, &agents);
             }
             simulate(snapshot, &agents, proposals.into_iter().map(proposal).collect::<Result<_, _>>()?)
-        })
-        .await
+        };
+        let mut answer = self.answer(compute).await?;
+        demands::explain_moves(&self.handle, &removed, &mut answer.get_mut().moves).await?;
+        Ok(answer)
+    }
+
+    async fn explain_demand(
+        &self,
+        request: Request<v1::ExplainDemandRequest>,
+    ) -> Result<Response<v1::DemandExplanation>, Status> {
+        demands::explain(&self.handle, request.into_inner()).await.map(Response::new)
     }
 
     async fn list_free_resources(

@@ -3,7 +3,8 @@
 mod access;
 mod agent;
 mod backup;
-pub(crate) mod denied;
+pub(crate) mod demands;
+mod denied;
 mod disconnect;
 mod discovery;
 mod dry_run;
@@ -16,6 +17,7 @@ mod status;
 mod usage;
 mod watch;
 
+pub(crate) use demands::explain_moves;
 pub(crate) use dry_run::without as dry_run_without;
 pub(crate) use operator::OperatorHandler;
 

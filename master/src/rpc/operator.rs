@@ -13,7 +13,7 @@ use crate::{
     transfers::{Chunks, Transfers},
 };
 use access::Permission;
-use master_core::{OperatorCall, OperatorReply, RoleChange};
+use master_core::{Audience, OperatorCall, OperatorReply, RoleChange};
 use proffer_proto::{
     convert::{
         Invalid, check_request, limits_from_wire, quantities_from_wire, reservation_from_wire, unavailability_from_wire,
@@ -106,8 +106,8 @@ impl OperatorHandler {
         let (visibility, snapshot) = (Visibility::of(caller.identity()), self.handle.model()?.snapshot());
         let is_own = match call {
             _ if visibility.is_complete() => true,
-            OperatorCall::ExplainFramework(id) => visibility.owns_framework(&snapshot, id),
-            OperatorCall::ExplainRole(role) => visibility.role(role.as_str()),
+            OperatorCall::ExplainFramework(id, _) => visibility.owns_framework(&snapshot, id),
+            OperatorCall::ExplainRole(role, _) => visibility.role(role.as_str()),
             OperatorCall::ExplainTask { framework, task } => {
                 let key = self.find(principal, framework.clone(), task.clone()).await;
                 key.is_ok_and(|key| visibility.owns_task(&snapshot, &key))
@@ -116,8 +116,8 @@ impl OperatorHandler {
         };
         match call {
             _ if is_own => return Ok(()),
-            OperatorCall::ExplainFramework(id) => caller.set_audit_object(id),
-            OperatorCall::ExplainRole(role) => caller.set_audit_object(role),
+            OperatorCall::ExplainFramework(id, _) => caller.set_audit_object(id),
+            OperatorCall::ExplainRole(role, _) => caller.set_audit_object(role),
             OperatorCall::ExplainTask { task, .. } => caller.set_audit_object(task),
             OperatorCall::ExplainAgent(id) => caller.set_audit_object(id),
             _ => {}
@@ -217,16 +217,18 @@ impl OperatorService for OperatorHandler {
         request: Request<v1::ExplainSubjectRequest>,
     ) -> Result<Response<v1::ExplainResponse>, Status> {
         let (caller, principal) = caller(&request)?;
+        let audience = Audience::of(&principal, caller.may(&Permission::View));
         let call = match request.into_inner().subject {
             Some(Subject::FrameworkId(id)) => {
-                OperatorCall::ExplainFramework(FrameworkId::new(id).map_err(|error| invalid("framework_id", error))?)
+                let id = FrameworkId::new(id).map_err(|error| invalid("framework_id", error))?;
+                OperatorCall::ExplainFramework(id, audience)
             }
             Some(Subject::Task(name)) => {
                 let (framework, task) = task_name("", &name)?;
                 OperatorCall::ExplainTask { framework, task }
             }
             Some(Subject::Role(role)) => {
-                OperatorCall::ExplainRole(Role::new(role).map_err(|error| invalid("role", error))?)
+                OperatorCall::ExplainRole(Role::new(role).map_err(|error| invalid("role", error))?, audience)
             }
             Some(Subject::AgentId(id)) => OperatorCall::ExplainAgent(agent_id(&id)?),
             None => return Err(invalid("subject", "name a framework, a task, a role or an agent")),

@@ -105,7 +105,7 @@ impl SchedulerHandler {
         let (caller, principal) = caller(&request)?;
         let (session, mut call, mut left_out) = request.into_inner().read()?;
         self.check(&caller, &session, &mut call, &mut left_out)?;
-        let reply = self.handle.call(principal, session, call).await?;
+        let reply = self.handle.call(principal, caller.may(&access::Permission::View), session, call).await?;
         let mut response = A::try_from(reply)?;
         response.add_left_out(left_out);
         Ok(Response::new(response))

@@ -7,6 +7,7 @@ mod object_usage;
 mod records;
 mod reports;
 mod series;
+mod shares;
 mod sums;
 #[cfg(test)]
 mod tests;
@@ -51,21 +52,23 @@ pub(crate) struct Usages {
     handle: Arc<Handle>,
     reports: Mutex<Reports>,
     sums: Mutex<Sums>,
+    shares: Mutex<shares::Shares>,
     reported: Notify,
     started: Instant,
 }
 
 impl Usages {
-    /// Keeps the sums up to date until `stop`.
+    /// Keeps the sums and shares up to date until `stop`.
     pub(crate) fn start(handle: &Arc<Handle>, stop: &CancellationToken) -> Arc<Self> {
         let usages = Arc::new(Self::new(handle));
         tokio::spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&usages).keep_summing()));
+        tokio::spawn(stop.clone().run_until_cancelled_owned(Arc::clone(&usages).keep_sampling_shares()));
         usages
     }
 
     fn new(handle: &Arc<Handle>) -> Self {
-        let (reports, sums) = Default::default();
-        Self { handle: Arc::clone(handle), reports, sums, reported: Notify::new(), started: Instant::now() }
+        let (reports, sums, shares) = Default::default();
+        Self { handle: Arc::clone(handle), reports, sums, shares, reported: Notify::new(), started: Instant::now() }
     }
 
     pub(crate) fn register(self: &Arc<Self>, registry: &mut Registry) {

@@ -56,15 +56,19 @@ impl ObjectUsage {
 
     /// Notes new values. `objects` is the size of the track's table.
     pub(super) fn note(&mut self, latest: Latest, objects: usize) {
-        let fitting = POINTS_BY_OBJECTS.iter().find(|(objects_max, _)| objects <= *objects_max);
-        let points_max = fitting.map_or(POINTS_MIN, |(_, points)| *points);
-        self.series.push(latest.time.wall, &latest.requested, &latest.used, points_max);
+        self.series.push(latest.time.wall, &latest.requested, &latest.used, points_max(objects));
         self.latest = latest;
     }
 
     pub(super) fn series(&self, now: Wall) -> v1::UsageSeries {
         self.series.to_wire(now)
     }
+}
+
+/// The most points of each series in a table of this size.
+pub(super) fn points_max(objects: usize) -> usize {
+    let fitting = POINTS_BY_OBJECTS.iter().find(|(objects_max, _)| objects <= *objects_max);
+    fitting.map_or(POINTS_MIN, |(_, points)| *points)
 }
 
 /// Removes the objects without current values that are older than an hour, or beyond the newest [`ENDED_MAX`].

@@ -10,22 +10,24 @@ pub(super) const SPAN_SECONDS: u32 = 3600;
 /// Significant bits of a stored amount, without the leading one. The error is at most 0.05 %.
 const PRECISION: u32 = 10;
 
-/// Usage over time. A young series keeps every measurement. When it is full, neighbours are averaged.
+/// Requested cpus, memory and disk, then the six used amounts.
+const USAGE_AMOUNTS: usize = 9;
+
+/// Amounts over time. A young series keeps every measurement. When it is full, neighbours are averaged.
 #[derive(Debug, Default)]
-pub(super) struct Series {
-    points: VecDeque<Point>,
+pub(super) struct Series<const N: usize = USAGE_AMOUNTS> {
+    points: VecDeque<Point<N>>,
     /// A point covers two to the power of this many seconds.
     coarseness: u32,
 }
 
-/// The average of some measurements, in 24 bytes.
+/// The average of some measurements. For usage, it has 24 bytes.
 #[derive(Debug, Clone, Copy)]
-struct Point {
+struct Point<const N: usize = USAGE_AMOUNTS> {
     /// The time of the last measurement, in seconds since 1970.
     second: u32,
     measurements: u16,
-    /// Requested cpus, memory and disk, then the six used amounts.
-    amounts: [Amount; 9],
+    amounts: [Amount; N],
 }
 
 /// A floating-point number of 16 bits.
@@ -33,9 +35,30 @@ struct Point {
 struct Amount(u16);
 
 impl Series {
-    /// Adds a measurement, and keeps at most `points_max` points, which must be at least 2.
     pub(super) fn push(&mut self, time: Wall, requested: &v1::Usage, used: &v1::Usage, points_max: usize) {
-        let point = Point::new(time, requested, used);
+        let amounts = [
+            requested.cpus_milli,
+            requested.memory_bytes,
+            requested.disk_bytes,
+            used.cpus_milli,
+            used.memory_bytes,
+            used.disk_bytes,
+            used.threads,
+            used.received_bytes_per_second,
+            used.sent_bytes_per_second,
+        ];
+        self.push_amounts(time, amounts, points_max);
+    }
+
+    pub(super) fn to_wire(&self, now: Wall) -> v1::UsageSeries {
+        v1::UsageSeries { points: self.last_hour(now).map(usage_point).collect() }
+    }
+}
+
+impl<const N: usize> Series<N> {
+    /// Adds a measurement, and keeps at most `points_max` points, which must be at least 2.
+    pub(super) fn push_amounts(&mut self, time: Wall, amounts: [Option<u64>; N], points_max: usize) {
+        let point = Point { second: seconds(time), measurements: 1, amounts: amounts.map(Amount::new) };
         while self.points.pop_front_if(|first| point.second.saturating_sub(first.second) > SPAN_SECONDS).is_some() {}
         while self.points.len() >= points_max && !self.continues_last(&point) {
             self.coarsen();
@@ -44,17 +67,17 @@ impl Series {
     }
 
     /// The points of the hour before `now`.
-    pub(super) fn to_wire(&self, now: Wall) -> v1::UsageSeries {
-        let recent = self.points.iter().filter(|point| seconds(now).saturating_sub(point.second) <= SPAN_SECONDS);
-        v1::UsageSeries { points: recent.copied().map(Point::to_wire).collect() }
+    pub(super) fn last_hour(&self, now: Wall) -> impl Iterator<Item = (Wall, [Option<u64>; N])> {
+        let recent = self.points.iter().filter(move |point| seconds(now).saturating_sub(point.second) <= SPAN_SECONDS);
+        recent.map(|point| (Wall(u64::from(point.second) * 1000), point.amounts.map(Amount::get)))
     }
 
     /// This is also true if the clock was set back, so the points stay in order.
-    fn continues_last(&self, point: &Point) -> bool {
+    fn continues_last(&self, point: &Point<N>) -> bool {
         self.points.back().is_some_and(|last| point.second >> self.coarseness <= last.second >> self.coarseness)
     }
 
-    fn append(&mut self, point: Point) {
+    fn append(&mut self, point: Point<N>) {
         let continues_last = self.continues_last(&point);
         match self.points.back_mut() {
             Some(last) if continues_last => last.merge(&point),
@@ -70,22 +93,7 @@ impl Series {
     }
 }
 
-impl Point {
-    fn new(time: Wall, requested: &v1::Usage, used: &v1::Usage) -> Self {
-        let amounts = [
-            requested.cpus_milli,
-            requested.memory_bytes,
-            requested.disk_bytes,
-            used.cpus_milli,
-            used.memory_bytes,
-            used.disk_bytes,
-            used.threads,
-            used.received_bytes_per_second,
-            used.sent_bytes_per_second,
-        ];
-        Self { second: seconds(time), measurements: 1, amounts: amounts.map(Amount::new) }
-    }
-
+impl<const N: usize> Point<N> {
     fn merge(&mut self, later: &Self) {
         let (weight, later_weight) = (u128::from(self.measurements), u128::from(later.measurements));
         let total = weight + later_weight;
@@ -101,22 +109,21 @@ impl Point {
         self.second = self.second.max(later.second);
         self.measurements = self.measurements.saturating_add(later.measurements);
     }
+}
 
-    fn to_wire(self) -> v1::UsagePoint {
-        let [requested @ .., cpus_milli, memory_bytes, disk_bytes, threads, received, sent] =
-            self.amounts.map(Amount::get);
-        let used = v1::Usage {
-            cpus_milli,
-            memory_bytes,
-            disk_bytes,
-            threads,
-            received_bytes_per_second: received,
-            sent_bytes_per_second: sent,
-        };
-        let [cpus_milli, memory_bytes, disk_bytes] = requested;
-        let requested = v1::Usage { cpus_milli, memory_bytes, disk_bytes, ..v1::Usage::default() };
-        v1::UsagePoint { time_ms: u64::from(self.second) * 1000, requested: Some(requested), used: Some(used) }
-    }
+fn usage_point((time, amounts): (Wall, [Option<u64>; USAGE_AMOUNTS])) -> v1::UsagePoint {
+    let [requested @ .., cpus_milli, memory_bytes, disk_bytes, threads, received, sent] = amounts;
+    let used = v1::Usage {
+        cpus_milli,
+        memory_bytes,
+        disk_bytes,
+        threads,
+        received_bytes_per_second: received,
+        sent_bytes_per_second: sent,
+    };
+    let [cpus_milli, memory_bytes, disk_bytes] = requested;
+    let requested = v1::Usage { cpus_milli, memory_bytes, disk_bytes, ..v1::Usage::default() };
+    v1::UsagePoint { time_ms: time.0, requested: Some(requested), used: Some(used) }
 }
 
 impl Amount {

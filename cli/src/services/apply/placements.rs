@@ -55,7 +55,11 @@ fn rows(placement: &Value) -> impl Iterator<Item = Vec<String>> {
     }
     let placed = agents.iter().filter_map(|agent| agent["instances"].as_u64()).sum();
     let unplaced = placement["unplaced"].as_u64().unwrap_or_default();
-    let rows = [(placed, places.join(", ")), (unplaced, format!("no place: {}", text(&placement["reason"])))];
+    let reason = text(&placement["reason"]);
+    if unplaced == 0 && !reason.is_empty() {
+        places.push(format!("but not yet: {reason}"));
+    }
+    let rows = [(placed, places.join(", ")), (unplaced, format!("no place: {reason}"))];
     rows.into_iter()
         .filter(|(count, _)| *count > 0)
         .map(move |(count, place)| vec![text(&placement["id"]), count.to_string(), place])

@@ -2,6 +2,7 @@
 
 use super::{Failure, audit, caller::Identified, progress::submit_reply};
 use crate::term::Term;
+use access::Identity;
 use axum::{
     Extension, Json,
     body::Bytes,
@@ -11,6 +12,7 @@ use axum::{
 use batch_core::{ANONYMOUS, Answer, Command, Job, JobDetail, JobId, JobSummary, Spec, Submitted, View, spec::Array};
 use framework_durable::now;
 use proffer_framework::Subject;
+use proffer_proto::v1::DemandExplanation;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
 use std::{collections::BTreeMap, sync::Arc};
@@ -18,10 +20,9 @@ use utoipa::IntoParams;
 
 /// The master's code for needs that no agent can ever meet.
 const IMPOSSIBLE: &str = "impossible";
-/// Its codes for room that is free, for room that a guarantee keeps, and for a demand.
+/// Its codes for room that is free, and for room that a guarantee keeps.
 const FITS: &str = "fits";
 const GUARANTEED: &str = "guaranteed";
-const DEMAND: &str = "demand";
 
 /// So many different needs of jobs in one list are looked into: each time the master looks at all agents.
 const EXPLAINED_MAX: usize = 8;
@@ -194,7 +195,7 @@ pub(crate) async fn show(
     let is_brief = brief && view.jobs.get(&id).is_some_and(|job| !job.is_over());
     let mut detail = if is_brief { view.brief(&caller, id, now())? } else { view.detail(&caller, id, now())? };
     if let Some(why) = detail.job.why.as_mut().filter(|_| !is_brief) {
-        *why = why_with_numbers(&term, &view, id, why).await;
+        *why = why_with_numbers(&term, &view, &audited, id, why).await;
     }
     if !is_brief {
         explain_unreachable(&term, &view, std::slice::from_mut(&mut detail.job)).await;
@@ -203,29 +204,22 @@ pub(crate) async fn show(
 }
 
 /// Why a job waits, followed by the master's numbers if it waits for room.
-pub(super) async fn why_with_numbers(term: &Term, view: &View, id: JobId, why: &str) -> String {
+pub(super) async fn why_with_numbers(term: &Term, view: &View, user: &Identity, id: JobId, why: &str) -> String {
     let Some(numbers) = explain(term, view, id).await else { return why.to_owned() };
-    let demand = if numbers.code == IMPOSSIBLE { None } else { explain_demand(term, view, id).await };
-    let text = match demand.filter(|line| numbers.code == GUARANTEED || names_other_holders(line, &term.name)) {
+    let demand = if numbers.code == IMPOSSIBLE { None } else { explain_demand(term, view, user, id).await };
+    // The queue's own reason covers the room that other jobs hold.
+    let demand = demand.filter(|demand| demand.held_by_others || demand.withheld);
+    let text = match demand.map(|demand| demand.room) {
         // Room for one task says nothing about a gang, or about a job with constraints.
-        Some(line) if numbers.code == FITS => line,
+        Some(line) if [FITS, GUARANTEED].contains(&numbers.code.as_str()) => line,
         Some(line) => format!("{}; {line}", numbers.text),
         None => numbers.text,
     };
     format!("{why}: {text}")
 }
 
-/// What the master says about the job's demand, after its size.
-async fn explain_demand(term: &Term, view: &View, id: JobId) -> Option<String> {
-    let start = format!("{} needs ", view.demand_of(view.jobs.get(&id)?)?);
-    let reasons = term.framework().explain(Subject::Framework).await.ok()?.reasons;
-    let line = reasons.iter().find(|line| line.code == DEMAND && line.message.starts_with(&start))?;
-    Some(line.message.split_once("; ")?.1.to_owned())
-}
-
-/// Whether the master's line for a demand names a framework besides this one.
-fn names_other_holders(line: &str, own: &str) -> bool {
-    line.matches(" (role ").count() > usize::from(line.contains(&format!("tasks of {own} (role ")))
+async fn explain_demand(term: &Term, view: &View, user: &Identity, id: JobId) -> Option<DemandExplanation> {
+    term.explainer(user)?.waiting(view.demand_of(view.jobs.get(&id)?)?).await
 }
 
 /// The master's explanation, with numbers of agents.

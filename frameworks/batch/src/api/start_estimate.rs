@@ -16,7 +16,7 @@ use batch_core::{Answer, Command, FreeAgent, StartEstimate};
 use framework_durable::now;
 use proffer_proto::{
     convert::resources_from_wire,
-    v1::{AgentDuty, AgentState},
+    v1::{AgentDuty, AgentState, DemandExplanation},
 };
 use proto_types::AgentId;
 use std::time::Duration;
@@ -28,6 +28,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 pub(super) async fn answer(
     Extension(term): LeaderTerm,
     caller: Identified,
+    Extension(reader): Extension<proffer_server::gate::Caller>,
     Query(Submitter { user, .. }): Query<Submitter>,
     body: Result<Bytes, BytesRejection>,
 ) -> Result<Json<StartEstimate>, Failure> {
@@ -52,9 +53,28 @@ pub(super) async fn answer(
     let estimate = spawn_blocking(move || {
         let agents: Vec<FreeAgent<'_>> =
             agents.iter().filter(|agent| view.is_in_service(&agent.info.hostname)).filter_map(free).collect();
-        view.estimate_start((id, &owner), spec, &cluster, &agents, now().wall)
+        let estimate = view.estimate_start((id, &owner), spec.clone(), &cluster, &agents, now().wall);
+        let StartEstimate::Starts { hosts, .. } = &estimate else { return (estimate, None) };
+        let hosts = u32::try_from(hosts.len()).unwrap_or(u32::MAX);
+        (estimate, view.planned_demand(&owner, spec, hosts, &agents, now().wall))
     });
-    estimate.await.map(Json).map_err(|error| internal(error.to_string()))
+    let (mut estimate, demand) = estimate.await.map_err(|error| internal(error.to_string()))?;
+    if let Some((demand, mut explainer)) = demand.zip(term.explainer(&reader))
+        && let Some(explanation) = explainer.planned(&demand).await
+    {
+        add_explanation(&mut estimate, explanation);
+    }
+    Ok(Json(estimate))
+}
+
+fn add_explanation(estimate: &mut StartEstimate, explanation: DemandExplanation) {
+    let StartEstimate::Starts { start_ms, why, .. } = estimate else { return };
+    let starts_now = start_ms.is_some_and(|start_ms| start_ms <= now().wall.0);
+    if explanation.withheld || !starts_now {
+        *why = Some(explanation.room).filter(|room| !room.is_empty());
+        // The estimate has counted withheld room as free.
+        *start_ms = start_ms.filter(|_| !starts_now);
+    }
 }
 
 /// None unless the agent takes jobs.

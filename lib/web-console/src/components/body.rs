@@ -1,7 +1,7 @@
 //! The contents of a section.
 
 use super::{
-    chart::{self, Chart},
+    chart::{self, Chart, SharePoint},
     table::{Paging, Table},
     text::{Text, as_sentence},
     timeline::{self, EventView, ProblemView},
@@ -84,9 +84,19 @@ impl Body {
 
     /// One chart per measured resource, over the last hour.
     pub fn charts(series: &v1::UsageSeries) -> Self {
-        match chart::all(series, proffer_client::datetime::now()) {
-            charts if charts.is_empty() => Self::nothing("Nothing was measured in the last hour."),
-            charts => Self(Shape::Charts { charts }),
+        Self::of_charts(chart::all(series, proffer_client::datetime::now()))
+    }
+
+    /// One chart per role, with its share against its fair share and its guarantee.
+    pub fn share_charts<'a>(roles: impl IntoIterator<Item = (&'a str, Vec<SharePoint>)>) -> Self {
+        let now_ms = proffer_client::datetime::now();
+        Self::of_charts(roles.into_iter().filter_map(|(role, points)| chart::of_role(role, &points, now_ms)).collect())
+    }
+
+    fn of_charts(charts: Vec<Chart>) -> Self {
+        match charts.is_empty() {
+            true => Self::nothing("Nothing was measured in the last hour."),
+            false => Self(Shape::Charts { charts }),
         }
     }
 

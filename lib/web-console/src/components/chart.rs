@@ -1,5 +1,6 @@
-//! Usage over the last hour, as paths for inline SVG.
+//! Usage and shares over the last hour, as paths for inline SVG.
 
+use super::text::Text;
 use crate::clock;
 use proffer_proto::v1;
 use proto_types::wording;
@@ -33,16 +34,34 @@ const RESOURCES: [Resource; 6] = [
     ("Sent", |usage| usage.sent_bytes_per_second, rate),
 ];
 
-/// One resource over the last hour.
+/// A role's shares at one time, in thousandths of the cluster.
+#[derive(Debug, Clone, Copy)]
+pub struct SharePoint {
+    pub time_ms: u64,
+    pub held: u64,
+    pub fair: u64,
+    pub guaranteed: u64,
+}
+
+/// A line with which a chart compares its values.
+#[derive(Debug, Clone, Serialize)]
+struct Reference {
+    class: &'static str,
+    /// For the legend. Empty: the caption explains the line.
+    label: String,
+    path: String,
+}
+
+/// One resource or role over the last hour.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct Chart {
-    name: &'static str,
+    name: Text,
     latest: String,
     /// What was requested at the end. Empty: nothing.
     requested: String,
     peak: String,
     used_path: String,
-    asked_path: String,
+    references: Vec<Reference>,
     from: String,
     until: String,
 }
@@ -66,15 +85,50 @@ fn chart(series: &v1::UsageSeries, (name, amount, show): Resource, now_ms: u64) 
     }
     let top = highest(&used).max(highest(&asked));
     Some(Chart {
-        name,
+        name: Text::name(name),
         latest: show(used.last()?.1),
         requested: asked.last().map(|(_, value)| show(*value)).unwrap_or_default(),
         peak: show(highest(&used)),
         used_path: path(&used, span_ms, top),
-        asked_path: path(&asked, span_ms, top),
+        references: vec![Reference { class: "asked", label: String::new(), path: path(&asked, span_ms, top) }],
         from: clock::minute(from_ms),
         until: clock::minute(now_ms),
     })
+}
+
+/// None if there are no points.
+pub(crate) fn of_role(role: &str, points: &[SharePoint], now_ms: u64) -> Option<Chart> {
+    let (first, last) = points.first().zip(points.last())?;
+    let span_ms = now_ms.saturating_sub(first.time_ms).clamp(SPAN_MS_MIN, HOUR_MS);
+    let from_ms = now_ms.saturating_sub(span_ms);
+    let top = points.iter().map(|point| point.held.max(point.fair).max(point.guaranteed)).max()?;
+    let line = |value: fn(&SharePoint) -> u64| {
+        let placed = points.iter().filter_map(|point| Some((point.time_ms.checked_sub(from_ms)?, value(point))));
+        path(&placed.collect::<Vec<_>>(), span_ms, top)
+    };
+    let reference = |class, name: &str, value: fn(&SharePoint) -> u64| Reference {
+        class,
+        label: format!("{name} {}", percent(value(last))),
+        path: line(value),
+    };
+    let mut references = vec![reference("asked", "fair share", |point| point.fair)];
+    if points.iter().any(|point| point.guaranteed > 0) {
+        references.push(reference("guaranteed", "guarantee", |point| point.guaranteed));
+    }
+    Some(Chart {
+        name: Text::name(role),
+        latest: percent(last.held),
+        requested: String::new(),
+        peak: percent(points.iter().map(|point| point.held).max()?),
+        used_path: line(|point| point.held),
+        references,
+        from: clock::minute(from_ms),
+        until: clock::minute(now_ms),
+    })
+}
+
+fn percent(thousandths: u64) -> String {
+    format!("{} %", (thousandths + 5) / 10)
 }
 
 /// The path through points of milliseconds since the left edge and values up to `top`. A lone point becomes a dot.
@@ -98,6 +152,15 @@ fn rate(bytes_per_second: u64) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_three_lines_of_a_role_have_one_scale() {
+        let point = |time_ms, held| SharePoint { time_ms, held, fair: 600, guaranteed: 200 };
+        let chart = of_role("web", &[point(0, 0), point(120_000, 300)], 120_000).unwrap();
+        assert_eq!([&chart.latest, &chart.used_path], ["30 %", "M0 60h0L600 30"]);
+        let lines: Vec<_> = chart.references.iter().map(|line| [&line.label, &line.path]).collect();
+        assert_eq!(lines, [["fair share 60 %", "M0 0h0L600 0"], ["guarantee 20 %", "M0 40h0L600 40"]]);
+    }
 
     #[test]
     fn a_chart_shows_what_was_measured_and_leaves_gaps() {

@@ -27,6 +27,7 @@ fn page_of(text: &str, request: &PageRequest) -> Page {
         Body::problems([&problem], &places),
         Body::history(request, &events, &places),
         Body::charts(&v1::UsageSeries { points }),
+        Body::share_charts([(text, vec![crate::SharePoint { time_ms: 0, held: 1, fair: 2, guaranteed: 3 }])]),
         List::new(request, &[text; 3], text).of([()], |_, ()| true, |()| cells()),
         Body::table(&[text], [], text),
         Body::form(action.clone().button(text, "b", "yes")),

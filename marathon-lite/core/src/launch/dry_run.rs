@@ -3,18 +3,20 @@
 use super::{
     KeptForApps, LaunchQueue, MatchInput, NewInstance, QueueItem, Secrets, Settings, UNUSED_OFFERS_MAX,
     explain::{self, shortage::describe_amounts},
-    matching::needs::{Accepted, amounts_of},
+    matching::needs::{Accepted, Needs, amounts_of},
     offers::take,
+    queue::instance_counts::InstanceCounts,
 };
 use crate::{
     app::{PathId, Timestamp},
+    constraints::AgentView,
     instances::Instance,
     reservations::{Claim, Reservations},
     run_spec::RunSpec,
 };
 use durable_core::dry_run::Scenario;
 use imbl::OrdMap;
-use proto_types::{AgentId, FrameworkId, Resource, Resources, Role, TaskId};
+use proto_types::{AgentId, FrameworkId, Resource, Resources, Role, TaskId, demand::Demand};
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 /// The most rounds of offers for one role. Each looks at all agents, and makes at most one reservation on each.
@@ -72,6 +74,22 @@ impl Simulation<'_> {
             }
         }
         outcomes
+    }
+
+    /// Describes new instances beside the `existing` ones, so that the master can explain their room.
+    pub(crate) fn demand(&self, spec: &RunSpec, count: u32, existing: &OrdMap<TaskId, Arc<Instance>>) -> Demand {
+        let (needs, mut tally) = (Needs::new(spec, self.settings), InstanceCounts::new(spec));
+        tally.update(existing);
+        let agents = self.scenario.agents.iter();
+        let refused = agents
+            .filter(|(_, one)| tally.rules.evaluate(&AgentView::from(&*one.info), &tally.placed).broken.is_some());
+        let is_alone = needs.one_per_agent || !needs.fixed_ports.is_empty();
+        let mut demand = Demand::new(spec.id().as_str(), &Resources::default(), count as usize);
+        demand.role = Some(self.settings.role_of(spec));
+        demand.resources = needs.size();
+        demand.excluded_agents = refused.map(|(id, _)| id.clone()).collect();
+        demand.per_agent = if is_alone { Some(1) } else { tally.rules.per_agent() };
+        demand
     }
 
     /// Counts an instance as one that has to move off a draining agent.

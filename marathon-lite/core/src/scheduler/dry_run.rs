@@ -9,7 +9,7 @@ use crate::{
     run_spec::RunSpec,
 };
 use durable_core::dry_run::{Scenario, TaskOutcome, TaskOutcomes};
-use proto_types::{AgentId, Role};
+use proto_types::{AgentId, Role, demand::Demand};
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -17,6 +17,9 @@ use std::{
 
 /// The most instances that the dry run of one deployment places.
 const INSTANCES_MAX: u32 = 20_000;
+
+/// The most apps and pods whose room the master explains. It looks at all agents for each.
+const EXPLAINED_MAX: usize = 8;
 
 /// Answers dry runs with the code that matches real offers.
 #[derive(Debug, Clone, Copy)]
@@ -34,8 +37,10 @@ pub struct Placement {
     /// The agents, each with its hostname and its number of new instances.
     pub agents: BTreeMap<AgentId, (String, u32)>,
     pub unplaced: u32,
-    /// Why they have none, with numbers. Empty if all have one.
+    /// Why they have none, with numbers. If all have one, it is empty or says why they would wait for it.
     pub reason: String,
+    /// The new instances, if the master should explain their room.
+    pub demand: Option<Demand>,
 }
 
 impl DryRun<'_> {
@@ -109,12 +114,22 @@ impl DryRun<'_> {
                 missing_of_each.push((id, missing));
             }
         }
+        let staying = simulation.instances.clone();
         let mut outcomes = launch(&mut simulation, &wanted);
         let placement = |(id, missing)| {
             let outcome = outcomes.remove(&id).unwrap_or_default();
             placement(id, missing, outcome, &simulation.scenario)
         };
-        missing_of_each.into_iter().map(placement).collect()
+        let mut placements: Vec<Placement> = missing_of_each.into_iter().map(placement).collect();
+        // The master would not count the room of ending instances or of vacant reservations.
+        let ends_none = staying.diff(&self.view.instances).next().is_none();
+        let mut explained: Vec<_> = placements.iter_mut().zip(&wanted).collect();
+        explained.retain(|(one, (spec, _))| one.unplaced > 0 || ends_none && !spec.is_resident());
+        explained.sort_by_key(|(one, _)| one.unplaced == 0);
+        for (one, (spec, count)) in explained.into_iter().take(EXPLAINED_MAX) {
+            one.demand = Some(simulation.demand(spec, *count, &staying.get(&one.id).cloned().unwrap_or_default()));
+        }
+        placements
     }
 
     /// Those apps and pods for which one more instance finds a place.
@@ -193,7 +208,7 @@ fn placement(id: PathId, missing: u32, Outcome { placed, mut reason }: Outcome, 
         let host = scenario.agents.get(&agent).map_or("", |vacancy| &vacancy.info.hostname);
         agents.entry(agent).or_insert_with(|| (host.to_owned(), 0)).1 += 1;
     }
-    Placement { id, agents, unplaced, reason }
+    Placement { id, agents, unplaced, reason, demand: None }
 }
 
 /// The apps and pods that a deployment adds, changes or removes.

@@ -135,7 +135,8 @@ impl Draft {
             in_the_way.map(|deployment| format!("Applying cancels deployment {}", deployment.short())),
         ];
         let fingerprint = (!plan.steps.is_empty()).then_some(fingerprint);
-        let sections = preview::sections(term, dry_runs, &id, plan, notes.into_iter().flatten().collect()).await;
+        let sections =
+            preview::sections(term, &call.caller, dry_runs, &id, plan, notes.into_iter().flatten().collect()).await;
         Ok(Outcome::Previewed(sections, fingerprint))
     }
 

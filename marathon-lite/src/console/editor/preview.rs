@@ -18,6 +18,7 @@ const AGENTS_MAX: usize = 10;
 /// `notes` are sentences that come first.
 pub(super) async fn sections(
     term: &Term,
+    user: &access::Identity,
     dry_runs: &DryRunContext,
     id: &PathId,
     plan: Box<Deployment>,
@@ -28,7 +29,7 @@ pub(super) async fn sections(
     }
     notes.push(format!("Applying would {}", plan.outline().summary()));
     let changes = changes(&plan, id);
-    match dry_runs.placements(term, plan).await {
+    match dry_runs.placements(term, user, plan).await {
         Ok(placements) => notes.extend(placements.iter().flat_map(placement)),
         Err(why) => notes.push(format!("Cannot tell where instances would run: {why}")),
     }
@@ -60,6 +61,7 @@ fn placement(placement: &Placement) -> impl Iterator<Item = String> {
         hosts.push(format!("the rest on {}", count((agents.len() - AGENTS_MAX) as u64, "other agent")));
     }
     let placed = (!hosts.is_empty()).then(|| format!("New instances: {}", hosts.join(", ")));
-    let waiting = (*unplaced > 0).then(|| format!("{} would wait: {reason}", count((*unplaced).into(), "instance")));
+    let who = if *unplaced > 0 { count((*unplaced).into(), "instance") } else { "They".to_owned() };
+    let waiting = (!reason.is_empty()).then(|| format!("{who} would wait: {reason}"));
     placed.into_iter().chain(waiting)
 }

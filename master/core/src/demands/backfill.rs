@@ -64,7 +64,7 @@ impl Master {
     }
 
     /// The task started no later than its latest update.
-    fn latest_end(&self, key: &TaskKey, task: &Task) -> Option<Wall> {
+    pub(crate) fn latest_end(&self, key: &TaskKey, task: &Task) -> Option<Wall> {
         let after = |start: Wall, time: Duration| {
             Wall(start.0.saturating_add(u64::try_from(time.as_millis()).unwrap_or(u64::MAX)))
         };

@@ -19,6 +19,7 @@ mod places;
 mod progress;
 mod release;
 mod replacements;
+pub(crate) mod role_shares;
 pub(crate) mod unanswered;
 mod victims;
 

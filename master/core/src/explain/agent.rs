@@ -1,6 +1,6 @@
 //! Explains an agent's state, and which frameworks have its resources.
 
-use super::{explanation, line};
+use super::{Audience, explanation, line};
 use crate::{Master, agents::Agent, effect::AgentState};
 use proto_types::{
     AgentId, FrameworkId, Resources,
@@ -53,8 +53,11 @@ impl Master {
             let free = if agent.free.is_empty() { "nothing".to_owned() } else { agent.free.to_string() };
             reasons.push(line("resources", format!("it has {}, of which {free} is free", agent.total), 1));
         }
-        reasons.extend(self.explain_period(agent).map(|by| line("reserved", format!("it is reserved by {by}"), 1)));
-        reasons.extend(self.explain_kept(self.earmarks_on(id).map(|(_, earmark)| earmark)));
+        reasons.extend(
+            self.explain_period(agent, &Audience::Viewer)
+                .map(|by| line("reserved", format!("it is reserved by {by}"), 1)),
+        );
+        reasons.extend(self.explain_kept(self.earmarks_on(id).map(|(_, earmark)| earmark), &Audience::Viewer));
         reasons.extend(self.explain_shares(agent));
         Ok(explanation(reasons))
     }

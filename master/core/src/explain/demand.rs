@@ -1,6 +1,9 @@
 //! Explains a demand: what is kept for it, who holds the rest, and when that is free.
 
-use super::line;
+use super::{
+    Audience, count_of, line,
+    shortage::{Shortage, Wanted},
+};
 use crate::{
     Master,
     agents::Agent,
@@ -13,8 +16,10 @@ use crate::{
 };
 use proto_types::{
     AgentId, FrameworkId, ResourceName, Role, Scalar,
+    demand::Demand,
     resources::Quantities,
-    scheduling::ReasonLine,
+    scheduling::{ReasonLine, Refusal},
+    time::Wall,
     wording::{count, span},
 };
 use std::{
@@ -27,45 +32,113 @@ const AGENTS_MAX: usize = 16;
 /// An explanation may look at all agents for each demand, so it has fewer demands on a large cluster.
 const STEPS_MAX: usize = 200_000;
 
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum DemandQuery {
+    /// The id of a demand that the framework has set.
+    Waiting(String),
+    /// The tasks of a dry run.
+    Planned(Box<Demand>),
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DemandExplanation {
+    /// The demand's id and size.
+    pub needs: String,
+    /// What is kept, who holds the rest, and when enough is free. Empty if nothing is in the way.
+    pub room: String,
+    pub is_held_by_others: bool,
+    /// Whether the tasks may not use free room.
+    pub is_withheld: bool,
+}
+
+/// What an explanation says, in this order.
+#[derive(Default)]
+struct Findings<'a> {
+    /// What is kept for the demand, or why nothing is.
+    kept: Vec<String>,
+    /// Why it may not use free room.
+    rules: Vec<String>,
+    holders: Vec<(&'a FrameworkId, &'a Role)>,
+    start: Option<Wall>,
+}
+
 impl Master {
-    /// One line for each of these demands. Its code is `demand`, and it begins with the id and the word "needs".
+    /// One line for each of these demands.
     pub(super) fn explain_demands(
         &self,
         id: &FrameworkId,
+        audience: &Audience,
         is_wanted: impl Fn(&PendingDemand) -> bool,
     ) -> Vec<ReasonLine> {
         let all = self.demands.lists.get(id).into_iter().flat_map(|list| list.waiting.values());
         let wanted = all.filter(|waiting| is_wanted(waiting)).take(STEPS_MAX.div_ceil(self.agents.iter().len().max(1)));
-        wanted.map(|waiting| line("demand", self.explain_demand(id, waiting), 0)).collect()
+        let explain = |waiting| {
+            let DemandExplanation { needs, room, .. } = self.explain_waiting(id, waiting, audience);
+            line("demand", if room.is_empty() { needs } else { format!("{needs}; {room}") }, 0)
+        };
+        wanted.map(explain).collect()
     }
 
-    fn explain_demand(&self, id: &FrameworkId, waiting: &PendingDemand) -> String {
-        let demand = &waiting.demand;
-        let size = if demand.whole_agents { "a whole agent".to_owned() } else { demand.resources.to_string() };
-        let mut parts = vec![match (demand.count, demand.all_at_once) {
-            (1, _) => format!("{} needs {size}", demand.id),
-            (tasks, false) => format!("{} needs {size} for each of {tasks} tasks", demand.id),
-            (tasks, true) => format!("{} needs {size} for each of {tasks} tasks at once", demand.id),
-        }];
-        parts.extend(
-            (waiting.places > 0).then(|| format!("it has the room of {}", count(waiting.places.into(), "ended task"))),
-        );
-        parts.extend(self.explain_earmarks(waiting).or_else(|| self.explain_obstacle(id, waiting)));
-        let holders: Vec<String> = self
-            .holders_of(id, waiting)
-            .into_iter()
-            .map(|(id, role)| format!("{} (role {role})", self.name_of(id)))
-            .collect();
-        if !holders.is_empty() {
-            parts.push(format!("tasks of {} hold the room", names(holders.iter().map(String::as_str))));
+    pub(crate) fn explain_demand(
+        &self,
+        id: &FrameworkId,
+        query: &DemandQuery,
+        audience: &Audience,
+    ) -> Result<DemandExplanation, Refusal> {
+        let missing = || Refusal::NotFound(format!("there is no framework {id}"));
+        let framework = self.frameworks.get(id).ok_or_else(missing)?;
+        match query {
+            DemandQuery::Waiting(name) => {
+                let unknown = || Refusal::NotFound(format!("framework {id} has no such demand"));
+                Ok(self.explain_waiting(id, self.demands.get(id, name).ok_or_else(unknown)?, audience))
+            }
+            DemandQuery::Planned(demand) => {
+                let role = demand.role.as_ref().or(framework.info.roles.first()).ok_or_else(missing)?;
+                Ok(self.explain_planned(Wanted { master: self, framework: id, role, demand }, audience))
+            }
         }
+    }
+
+    fn explain_waiting(&self, id: &FrameworkId, waiting: &PendingDemand, audience: &Audience) -> DemandExplanation {
+        let PendingDemand { demand, role, places, .. } = waiting;
+        let wanted = Wanted { master: self, framework: id, role, demand };
+        let tasks = if demand.all_at_once { demand.count } else { 1 };
+        let has_nothing = waiting.earmarks.is_empty() && *places < demand.count;
+        let shortage = has_nothing.then(|| wanted.shortage(tasks, AGENTS_MAX)).flatten();
+        let places = (*places > 0).then(|| format!("it has the room of {}", count((*places).into(), "ended task")));
+        let earmarks = self.explain_earmarks(waiting).or_else(|| self.explain_obstacle(id, waiting));
         let start = waiting.groups().iter().take(AGENTS_MAX).filter_map(|group| self.latest_start(group)).min();
-        parts.extend(
-            start
-                .filter(|start| *start > self.now.wall)
-                .map(|start| format!("enough is free within {}", span(self.time_until(start)))),
-        );
-        parts.join("; ")
+        let findings = Findings {
+            kept: places.into_iter().chain(earmarks).collect(),
+            rules: shortage.as_ref().map(|shortage| shortage.rules(audience)).unwrap_or_default(),
+            holders: self.holders_of(id, waiting),
+            start: start.or_else(|| shortage.as_ref().and_then(Shortage::end)),
+        };
+        self.describe_findings(wanted, findings, audience)
+    }
+
+    fn explain_planned(&self, wanted: Wanted<'_>, audience: &Audience) -> DemandExplanation {
+        let findings = wanted.shortage(wanted.demand.count, usize::MAX).map(|shortage| Findings {
+            kept: Vec::new(),
+            rules: shortage.rules(audience),
+            holders: self.holders_on(shortage.busy.iter().take(AGENTS_MAX).map(|(_, agent)| *agent)),
+            start: shortage.end(),
+        });
+        self.describe_findings(wanted, findings.unwrap_or_default(), audience)
+    }
+
+    fn describe_findings(&self, wanted: Wanted<'_>, findings: Findings<'_>, audience: &Audience) -> DemandExplanation {
+        let Findings { kept, rules, holders, start } = findings;
+        let held =
+            (!holders.is_empty()).then(|| format!("tasks of {} hold the room", self.list_for(audience, &holders)));
+        let start = start.filter(|start| *start > self.now.wall);
+        let start = start.map(|start| format!("enough is free within {}", span(self.time_until(start))));
+        DemandExplanation {
+            needs: needs(wanted.demand),
+            is_held_by_others: holders.iter().any(|(holder, _)| *holder != wanted.framework),
+            is_withheld: !rules.is_empty(),
+            room: kept.into_iter().chain(rules).chain(held).chain(start).collect::<Vec<_>>().join("; "),
+        }
     }
 
     fn explain_earmarks(&self, waiting: &PendingDemand) -> Option<String> {
@@ -114,11 +187,7 @@ impl Master {
         waiting: &'a PendingDemand,
     ) -> impl Iterator<Item = (&'a AgentId, &'a Agent)> {
         let PendingDemand { demand, role, .. } = waiting;
-        self.agents.starting_at(0).filter(move |(agent_id, agent)| {
-            agent.is_open_to(id)
-                && demand.admits(agent_id, &agent.info)
-                && need_on(demand, agent).fits_in(&agent.total.usable_by(role).quantities())
-        })
+        Wanted { master: self, framework: id, role, demand }.agents().filter(move |(_, agent)| agent.is_open_to(id))
     }
 
     /// The frameworks with tasks in the demand's way, the largest first.
@@ -134,8 +203,12 @@ impl Master {
         let others =
             self.agents_for(id, waiting).take(if has_nothing { AGENTS_MAX } else { 0 }).map(|(_, agent)| agent);
         let full = others.filter(|agent| !need_on(&waiting.demand, agent).fits_in(&agent.unused.quantities()));
+        self.holders_on(earmarked.take(AGENTS_MAX).chain(full))
+    }
+
+    fn holders_on<'a>(&'a self, agents: impl Iterator<Item = &'a Agent>) -> Vec<(&'a FrameworkId, &'a Role)> {
         let mut cpus: BTreeMap<(&FrameworkId, &Role), Scalar> = BTreeMap::new();
-        for (key, task) in earmarked.take(AGENTS_MAX).chain(full).flat_map(|agent| self.charged_tasks(agent)) {
+        for (key, task) in agents.flat_map(|agent| self.charged_tasks(agent)) {
             *cpus.entry((&key.framework, &task.role)).or_default() += task.resources().scalar(&ResourceName::Cpus);
         }
         let mut holders: Vec<_> = cpus.keys().copied().collect();
@@ -144,21 +217,40 @@ impl Master {
     }
 
     /// Says for whom the room of these earmarks is kept. None if they keep nothing.
-    pub(super) fn explain_kept<'a>(&self, earmarks: impl Iterator<Item = &'a Earmark>) -> Option<ReasonLine> {
-        let (mut kept, mut purposes) = (Quantities::default(), BTreeSet::new());
-        for earmark in earmarks.filter(|earmark| !earmark.kept.is_empty()) {
-            kept.add(&earmark.kept);
-            purposes.insert(self.name_of(&earmark.framework));
+    pub(super) fn explain_kept<'a>(
+        &self,
+        earmarks: impl Iterator<Item = &'a Earmark>,
+        audience: &Audience,
+    ) -> Option<ReasonLine> {
+        let (mut kept, mut owners) = (Quantities::default(), Vec::new());
+        for earmark in earmarks.filter(|earmark| !earmark.collected().is_empty()) {
+            kept.join(&earmark.collected());
+            owners.push((&earmark.framework, &earmark.role));
         }
-        (!kept.is_empty())
-            .then(|| line("kept", format!("{kept} are kept for waiting tasks of {}", names(purposes.into_iter())), 0))
+        (!kept.is_empty()).then(|| {
+            line("kept", format!("{kept} are kept for waiting tasks of {}", self.list_for(audience, &owners)), 0)
+        })
     }
 
-    pub(super) fn explain_period(&self, agent: &Agent) -> Option<String> {
-        agent.reserved_for.as_ref().map(|(framework, demand)| format!("{} ({demand})", self.name_of(framework)))
+    /// Says who has reserved these agents. None if there are none.
+    pub(super) fn explain_reserved(&self, agents: &[&Agent], audience: &Audience) -> Option<String> {
+        let by: BTreeSet<String> = agents.iter().filter_map(|agent| self.explain_period(agent, audience)).collect();
+        let agents = count_of(super::count(agents.iter()));
+        (!by.is_empty()).then(|| format!("{agents} reserved by {}", names(by.iter().map(String::as_str))))
     }
 
-    fn name_of(&self, id: &FrameworkId) -> &str {
-        self.frameworks.get(id).map_or("", |framework| &framework.info.name)
+    pub(super) fn explain_period(&self, agent: &Agent, audience: &Audience) -> Option<String> {
+        let (framework, demand) = agent.reserved_for.as_ref()?;
+        let name = self.name_for(audience, framework);
+        Some(name.map_or_else(|| "another framework".to_owned(), |name| format!("{name} ({demand})")))
+    }
+}
+
+fn needs(demand: &Demand) -> String {
+    let size = if demand.whole_agents { "a whole agent".to_owned() } else { demand.resources.to_string() };
+    match (demand.count, demand.all_at_once) {
+        (1, _) => format!("{} needs {size}", demand.id),
+        (tasks, false) => format!("{} needs {size} for each of {tasks} tasks", demand.id),
+        (tasks, true) => format!("{} needs {size} for each of {tasks} tasks at once", demand.id),
     }
 }

@@ -1,6 +1,6 @@
 //! Names the holders of resources that others wait for.
 
-use super::line;
+use super::{Audience, line};
 use crate::{Master, frameworks::Framework};
 use proto_types::{FrameworkId, ResourceName, Scalar, scheduling::ReasonLine, wording::span};
 use std::{cmp::Reverse, time::Duration};
@@ -9,13 +9,16 @@ const HOLDERS_MAX: usize = 3;
 
 impl Master {
     /// The frameworks other than this one that have most, with amounts. None if no other has anything.
-    pub(super) fn holders(&self, waiting: &FrameworkId) -> Option<String> {
+    pub(super) fn holders(&self, waiting: &FrameworkId, audience: &Audience) -> Option<String> {
         let has = |framework: &Framework| !framework.used.is_empty() || !framework.offered.is_empty();
         let mut holders: Vec<_> = self.frameworks.iter().filter(|(id, other)| *id != waiting && has(other)).collect();
         holders.sort_by_key(|(_, framework)| Reverse(size(framework)));
         let others = holders.len().saturating_sub(HOLDERS_MAX);
-        let mut texts: Vec<String> =
-            holders.into_iter().take(HOLDERS_MAX).map(|(id, framework)| self.holding(id, framework)).collect();
+        let mut texts: Vec<String> = holders
+            .into_iter()
+            .take(HOLDERS_MAX)
+            .map(|(id, framework)| self.holding(id, framework, audience))
+            .collect();
         if others > 0 {
             let rest = if others == 1 { "framework holds" } else { "frameworks hold" };
             texts.push(format!("{others} more {rest} less"));
@@ -23,7 +26,7 @@ impl Master {
         (!texts.is_empty()).then(|| texts.join("; "))
     }
 
-    fn holding(&self, id: &FrameworkId, framework: &Framework) -> String {
+    fn holding(&self, id: &FrameworkId, framework: &Framework, audience: &Audience) -> String {
         let mut parts = Vec::new();
         if !framework.used.is_empty() {
             parts.push(format!("uses {}", framework.used));
@@ -32,7 +35,7 @@ impl Master {
             let timeout = span(self.config.offer_timeout);
             parts.push(format!("holds {} in unanswered offers, which expire within {timeout}", framework.offered));
         }
-        format!("framework {} ({id}) {}", framework.info.name, parts.join(" and "))
+        format!("{} {}", self.label_for(audience, id), parts.join(" and "))
     }
 
     pub(super) fn explain_expiry(&self, framework: &Framework) -> Option<ReasonLine> {

@@ -1,13 +1,19 @@
 //! Answers `proffer why`: explains with numbers why a framework or role gets no offers.
 
 mod agent;
+mod audience;
 mod demand;
 mod holders;
 mod shape;
+mod shortage;
 mod task;
+
+pub use audience::Audience;
+pub use demand::{DemandExplanation, DemandQuery};
 
 use crate::{
     Master,
+    agents::Agent,
     allocator::{WhyNot, offerable},
     effect::AgentState,
     frameworks::Framework,
@@ -20,11 +26,11 @@ use proto_types::{
     time::Monotonic,
     wording::{self, span},
 };
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 /// Agents by what keeps their resources from a framework.
 #[derive(Debug, Default)]
-struct AgentCounts {
+struct AgentCounts<'a> {
     agents: u32,
     away: u32,
     withdrawn: u32,
@@ -40,20 +46,25 @@ struct AgentCounts {
     /// Those whose disk is full, for people.
     full: Vec<String>,
     offerable: u32,
-    /// For each agent that another framework has reserved, who has done so.
-    reserved: Vec<String>,
+    /// Those that another framework has reserved.
+    reserved: Vec<&'a Agent>,
 }
 
 impl Master {
-    pub(crate) fn explain_to_framework(&self, id: &FrameworkId, subject: &Subject) -> Result<Explanation, Refusal> {
+    pub(crate) fn explain_to_framework(
+        &self,
+        id: &FrameworkId,
+        subject: &Subject,
+        audience: &Audience,
+    ) -> Result<Explanation, Refusal> {
         match subject {
-            Subject::Framework => self.explain_framework(id),
+            Subject::Framework => self.explain_framework(id, audience),
             Subject::Task(task) => self.explain_task(&TaskKey { framework: id.clone(), task: task.clone() }),
-            Subject::Shape { resources, role } => self.explain_shape(id, resources, role.as_ref()),
+            Subject::Shape { resources, role } => self.explain_shape(id, resources, role.as_ref(), audience),
         }
     }
 
-    pub(crate) fn explain_framework(&self, id: &FrameworkId) -> Result<Explanation, Refusal> {
+    pub(crate) fn explain_framework(&self, id: &FrameworkId, audience: &Audience) -> Result<Explanation, Refusal> {
         let missing = || Refusal::NotFound(format!("there is no framework {id}"));
         let framework = self.frameworks.get(id).ok_or_else(missing)?;
         let mut reasons = Vec::new();
@@ -65,7 +76,7 @@ impl Master {
             reasons.push(line("disconnected", message, 0));
         }
         reasons.extend(self.explain_expiry(framework));
-        reasons.extend(self.explain_demands(id, |_| true));
+        reasons.extend(self.explain_demands(id, audience, |_| true));
         if !framework.offers.is_empty() {
             let message = format!(
                 "it holds {} with {} and only needs to accept these resources",
@@ -75,7 +86,7 @@ impl Master {
             reasons.push(line("offered", message, 0));
         }
         for role in &framework.info.roles {
-            self.explain_role_of(id, framework, role, &mut reasons);
+            self.explain_role_of(id, framework, role, audience, &mut reasons);
         }
         if reasons.is_empty() {
             reasons.push(line(
@@ -87,7 +98,14 @@ impl Master {
         Ok(explanation(reasons))
     }
 
-    fn explain_role_of(&self, id: &FrameworkId, framework: &Framework, role: &Role, reasons: &mut Vec<ReasonLine>) {
+    fn explain_role_of(
+        &self,
+        id: &FrameworkId,
+        framework: &Framework,
+        role: &Role,
+        audience: &Audience,
+        reasons: &mut Vec<ReasonLine>,
+    ) {
         if framework.suppressed.contains(role) {
             let message = format!("it suppressed offers for role {role}, and gets none until it revives them");
             reasons.push(line("suppressed", message, 0));
@@ -95,14 +113,16 @@ impl Master {
         }
         let counts = self.count_agents(id, framework, role);
         self.explain_limits(role, &counts, reasons);
-        reasons.extend(self.explain_kept(self.demands.earmarks.values().filter(|earmark| earmark.framework != *id)));
-        reasons.extend(explain_reserved(role, &counts.reserved));
-        let holders = if counts.busy + counts.small > 0 { self.holders(id) } else { None };
+        let earmarks = self.demands.earmarks.values().filter(|earmark| earmark.framework != *id);
+        reasons.extend(self.explain_kept(earmarks, audience));
+        let holders = if counts.busy + counts.small > 0 { self.holders(id, audience) } else { None };
         let mut push = |count: u32, code, message: String| {
             if count > 0 {
                 reasons.push(line(code, format!("role {role}: {message}"), count));
             }
         };
+        let reserved = self.explain_reserved(&counts.reserved, audience).unwrap_or_default();
+        push(count(counts.reserved.iter()), "reserved", reserved);
         if counts.agents == 0 && counts.withdrawn == 0 {
             push(1, "no_agents", "no agent is connected".to_owned());
         }
@@ -147,7 +167,7 @@ impl Master {
         push(counts.away, "away", format!("{} not connected", count_of(counts.away)));
     }
 
-    fn explain_limits(&self, role: &Role, counts: &AgentCounts, reasons: &mut Vec<ReasonLine>) {
+    fn explain_limits(&self, role: &Role, counts: &AgentCounts<'_>, reasons: &mut Vec<ReasonLine>) {
         if counts.limited == 0 {
             return;
         }
@@ -175,7 +195,7 @@ impl Master {
         )
     }
 
-    fn explain_minimum(&self, framework: &Framework, role: &Role, counts: &AgentCounts) -> String {
+    fn explain_minimum(&self, framework: &Framework, role: &Role, counts: &AgentCounts<'_>) -> String {
         let minimum = framework.wants.constraints.get(role).map(|constraints| &constraints.minimum);
         match minimum.filter(|minimum| !minimum.is_empty()) {
             Some(minimum) => format!(
@@ -186,7 +206,7 @@ impl Master {
         }
     }
 
-    fn count_agents(&self, id: &FrameworkId, framework: &Framework, role: &Role) -> AgentCounts {
+    fn count_agents(&self, id: &FrameworkId, framework: &Framework, role: &Role) -> AgentCounts<'_> {
         let mut counts = AgentCounts::default();
         let room = self.room(role);
         for (agent_id, agent) in self.agents.iter() {
@@ -207,7 +227,7 @@ impl Master {
             }
             match offerable(agent, id, framework, role, &room) {
                 Ok(_) | Err(WhyNot::NoCredit | WhyNot::OffersExpired) => counts.offerable += 1,
-                Err(WhyNot::Reserved) => counts.reserved.extend(self.explain_period(agent)),
+                Err(WhyNot::Reserved) => counts.reserved.push(agent),
                 Err(WhyNot::Constraint) => counts.excluded += 1,
                 Err(WhyNot::Limit) => counts.limited += 1,
                 Err(WhyNot::Guaranteed) => counts.withheld += 1,
@@ -238,7 +258,7 @@ impl Master {
         }
     }
 
-    pub(crate) fn explain_role(&self, role: &Role) -> Result<Explanation, Refusal> {
+    pub(crate) fn explain_role(&self, role: &Role, audience: &Audience) -> Result<Explanation, Refusal> {
         let missing =
             || Refusal::NotFound(format!("there is no role {role}: no framework uses it, and it is not configured"));
         let node = self.roles.get(role).ok_or_else(missing)?;
@@ -273,19 +293,11 @@ impl Master {
                 (true, true) => "suppressed",
                 (true, false) => "eligible for offers",
             };
-            let message =
-                format!("framework {id} ({}) is {state} and has {}", framework.info.name, some(&framework.used));
+            let message = format!("{} is {state} and has {}", self.label_for(audience, id), some(&framework.used));
             reasons.push(line("framework", message, 0));
         }
         Ok(explanation(reasons))
     }
-}
-
-fn explain_reserved(role: &Role, reserved: &[String]) -> Option<ReasonLine> {
-    let (agents, by) = (count(reserved.iter()), reserved.iter().map(String::as_str).collect::<BTreeSet<_>>());
-    (agents > 0).then(|| {
-        line("reserved", format!("role {role}: {} reserved by {}", count_of(agents), names(by.into_iter())), agents)
-    })
 }
 
 fn count<T>(items: impl Iterator<Item = T>) -> u32 {

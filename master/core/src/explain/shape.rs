@@ -1,6 +1,6 @@
 //! Whether and where a task of a given size would fit.
 
-use super::{count, count_of, each, explanation, line};
+use super::{Audience, count, count_of, each, explanation, line};
 use crate::{Master, agents::Agent, effect::AgentState};
 use proto_types::{
     FrameworkId, ResourceName, Resources, Role, Scalar,
@@ -34,6 +34,7 @@ impl Master {
         id: &FrameworkId,
         resources: &Resources,
         role: Option<&Role>,
+        audience: &Audience,
     ) -> Result<Explanation, Refusal> {
         if let Some(message) = resources.mistaken() {
             return Err(Refusal::Invalid { field: "shape.resources".to_owned(), message });
@@ -54,8 +55,8 @@ impl Master {
         let is_alike = |one: &crate::demands::PendingDemand| {
             one.role == *role && one.demand.resources == need.amounts && !one.earmarks.is_empty()
         };
-        reasons.extend(self.explain_demands(id, is_alike).into_iter().take(1));
-        self.explain_role_of(id, framework, role, &mut reasons);
+        reasons.extend(self.explain_demands(id, audience, is_alike).into_iter().take(1));
+        self.explain_role_of(id, framework, role, audience, &mut reasons);
         Ok(explanation(reasons))
     }
 

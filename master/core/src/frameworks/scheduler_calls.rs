@@ -2,7 +2,7 @@
 
 use super::subscribe::validate;
 use crate::{
-    CallId, LogIndex, Master,
+    Audience, CallId, LogIndex, Master,
     agents::Filter,
     state::{ids::epoch_of, timers::Timer},
 };
@@ -19,7 +19,14 @@ use proto_types::{
 use std::collections::{BTreeMap, BTreeSet};
 
 impl Master {
-    pub(crate) fn on_call(&mut self, call: CallId, principal: &Principal, session: &SessionId, body: Call) {
+    pub(crate) fn on_call(
+        &mut self,
+        call: CallId,
+        principal: &Principal,
+        may_view: bool,
+        session: &SessionId,
+        body: Call,
+    ) {
         let Some(id) = self.session_holder(session) else {
             let reply = match body {
                 Call::Accept(accept) if self.is_of_earlier_epoch(session) => Ok(self.outcome_unknown(&accept)),
@@ -77,7 +84,9 @@ impl Master {
                 let written = self.remove_framework(&id, principal);
                 return self.out.reply(written, call, Ok(Reply::Done));
             }
-            Call::Explain(subject) => self.explain_to_framework(&id, &subject).map(Reply::Explanation),
+            Call::Explain(subject) => {
+                self.explain_to_framework(&id, &subject, &Audience::of(principal, may_view)).map(Reply::Explanation)
+            }
         };
         let written = self.frameworks.get(&id).and_then(|framework| framework.written);
         self.out.reply(written.max(self.last_removal), call, reply);

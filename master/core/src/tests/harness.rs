@@ -301,7 +301,7 @@ impl World {
     pub(super) fn call(&mut self, scheduler: &Scheduler, body: Call) -> Result<Reply, Refusal> {
         let call = CallId(self.number());
         let session = scheduler.session.clone();
-        self.give(Input::Call { call, principal: principal("scheduler"), session, body });
+        self.give(Input::Call { call, principal: principal("scheduler"), may_view: true, session, body });
         self.replies.remove(&call).expect("every call is answered")
     }
 

@@ -113,7 +113,8 @@ async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
     world.runs(&before).await?;
     let (code, answer) = world.json("agent drain --dry-run --json old").await?;
     let expected = [
-        "large: each instance needs 3 cpus, but the largest free amount is 1.75, on new (1 of 1 agent lacks cpus)",
+        "large: each instance needs 3 cpus, but the largest free amount is 1.75, on new (1 of 1 agent lacks cpus); \
+         tasks of marathon (role services) hold the room",
         "unique: constraint [hostname, UNIQUE] is not met on 1 of 1 agent (new)",
         "small -> new",
     ];

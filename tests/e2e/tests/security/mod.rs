@@ -4,6 +4,7 @@
 mod client;
 mod clients;
 mod cluster;
+mod explanations;
 mod login_node;
 mod namespaces;
 mod proxy;

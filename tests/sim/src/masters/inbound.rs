@@ -98,7 +98,7 @@ impl World {
             MasterInput::Call(caller, packet) => {
                 let call = term.take_call(MasterCaller::Scheduler(caller));
                 let CallPacket { session, body } = *packet;
-                Input::Call { call, principal: Principal::anonymous(), session, body }
+                Input::Call { call, principal: Principal::anonymous(), may_view: true, session, body }
             }
             MasterInput::Operate(number, body) => {
                 let call = term.take_call(MasterCaller::Operator(number));

@@ -85,9 +85,11 @@ pub fn master_input(input: &Input) -> impl Display {
 
 fn operator_call(body: &OperatorCall) -> impl Display {
     brief(move |f| match body {
-        OperatorCall::ExplainFramework(id) => write!(f, "explain framework {id}"),
+        OperatorCall::ExplainFramework(id, _) => write!(f, "explain framework {id}"),
         OperatorCall::ExplainTask { task, .. } => write!(f, "explain task {task}"),
-        OperatorCall::ExplainRole(role) => write!(f, "explain role {role}"),
+        OperatorCall::ExplainDemand(id, ..) => write!(f, "explain a demand of {id}"),
+        OperatorCall::ListShares => f.write_str("list shares"),
+        OperatorCall::ExplainRole(role, _) => write!(f, "explain role {role}"),
         OperatorCall::ExplainAgent(agent) => write!(f, "explain agent {agent}"),
         OperatorCall::UpdateRole { role, .. } => write!(f, "update role {role}"),
         OperatorCall::Reserve { agent, reservation } => write!(f, "reserve {} on {agent}", reservation.id),
@@ -248,6 +250,8 @@ pub fn reply_in_full(result: &Result<Reply, Refusal>) -> impl Display {
 pub fn operator_reply(result: &Result<OperatorReply, Refusal>) -> impl Display {
     brief(move |f| match result {
         Ok(OperatorReply::Explanation(explanation)) => f.write_str(&explanation.summary),
+        Ok(OperatorReply::Demand(explanation)) => f.write_str(&explanation.room),
+        Ok(OperatorReply::Shares(shares)) => write!(f, "the shares of {} roles", shares.len()),
         Ok(OperatorReply::Killed(framework)) => write!(f, "killed a task of {framework}"),
         Ok(OperatorReply::Located { framework, agent, .. }) => write!(f, "a task of {framework} on {agent}"),
         Ok(OperatorReply::Recovering) => f.write_str("not known while agents return"),

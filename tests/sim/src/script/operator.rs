@@ -4,7 +4,7 @@ use super::{
     CommandError, Runner,
     words::{Words, role},
 };
-use master_core::{OperatorCall, RoleChange};
+use master_core::{Audience, OperatorCall, RoleChange};
 use proto_types::{
     AgentId, FrameworkId, KillPolicy, ReservationInfo, Resources, Scalar, agent::Unavailability, time::Wall,
 };
@@ -54,7 +54,9 @@ impl Runner {
             }
             "locates" => OperatorCall::LocateTask { framework: None, task: words.value("task")?, agent: None },
             "removes" => OperatorCall::TeardownFramework(self.framework_id(words.word("a framework")?)?),
-            "explains" => OperatorCall::ExplainFramework(self.framework_id(words.word("a framework")?)?),
+            "explains" => {
+                OperatorCall::ExplainFramework(self.framework_id(words.word("a framework")?)?, Audience::Viewer)
+            }
             "drains" => OperatorCall::DrainAgent {
                 agent: self.agent_id(words.word("an agent")?)?,
                 max_grace: words.option_duration("grace")?,

@@ -32,6 +32,9 @@ use reqwest::Method;
 use serde_json::Value;
 use std::{collections::BTreeSet, path::Path};
 
+/// The most characters of the master's explanation, which contains the names of frameworks.
+const REASON_CHARACTERS_MAX: usize = 1000;
+
 #[derive(Debug)]
 pub struct Submission {
     /// All its options, with those of its script.
@@ -118,8 +121,14 @@ impl Submission {
             answer = client.ask(Method::POST, &["test"], &query, Some(&body)).await;
         }
         let policy = client.policy().await?.policy;
+        let waits = match &answer {
+            Ok(StartEstimate::Starts { why: Some(why), .. }) => {
+                Some(format!("it would wait: {}", proffer_client::printable::line(why, REASON_CHARACTERS_MAX)))
+            }
+            _ => None,
+        };
         let verdict = match answer {
-            Ok(StartEstimate::Starts { id, start_ms, hosts, cpus }) => format!(
+            Ok(StartEstimate::Starts { id, start_ms, hosts, cpus, .. }) => format!(
                 "Job {id} to start at {} using {cpus} processors on nodes {} in partition {}",
                 moment(start_ms, "Unknown"),
                 hostlist::compress(&hosts),
@@ -135,7 +144,7 @@ impl Submission {
             }
             Err(refusal) => return Err(refusal),
         };
-        self.print_notes(command, unchecked.into_iter().chain([verdict]));
+        self.print_notes(command, unchecked.into_iter().chain([verdict]).chain(waits));
         Ok(true)
     }
 

@@ -5,7 +5,7 @@ use super::{
     placement::{Demand, NodeResources, is_whole},
 };
 use crate::{Cluster, Job, JobId, Spec, View};
-use proto_types::{AgentId, AgentInfo, ResourceName, resources::Quantities, time::Wall};
+use proto_types::{AgentId, AgentInfo, ResourceName, Resources, demand, resources::Quantities, time::Wall};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
@@ -23,6 +23,9 @@ pub enum StartEstimate {
         hosts: Vec<String>,
         /// Its cpus on all of them.
         cpus: u64,
+        /// Who holds the room, what is kept, and when enough is free. Missing if the job would not wait for room.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        why: Option<String>,
     },
     /// It can never start on the present agents.
     Never {
@@ -86,7 +89,34 @@ impl View {
             };
             (None, partitions.iter().find_map(on_empty).unwrap_or_default())
         });
-        StartEstimate::Starts { id, start_ms, hosts, cpus }
+        StartEstimate::Starts { id, start_ms, hosts, cpus, why: None }
+    }
+
+    /// Describes a job on so many of these agents as equal tasks, which the master can explain. Parts are rounded down.
+    #[must_use]
+    pub fn planned_demand(
+        &self,
+        user: &str,
+        mut spec: Spec,
+        hosts: u32,
+        agents: &[FreeAgent<'_>],
+        now: Wall,
+    ) -> Option<demand::Demand> {
+        spec.admit_further_hosts();
+        self.complete(user, &mut spec, now.0).ok()?;
+        let (needs, partitions) = (Demand::of(&spec), self.partitions_for(&spec));
+        let is_open = |one: &&FreeAgent<'_>| {
+            needs.fits_empty(one.info) > 0
+                && partitions.iter().any(|partition| self.may_use(&spec, *partition, &one.id, one.info, now.0))
+        };
+        let open: Vec<_> = agents.iter().filter(is_open).collect();
+        let (parts, per_agent) =
+            if needs.is_divisible() { (spec.pieces(), spec.tasks_per_node) } else { (hosts, Some(1)) };
+        let mut planned = demand::Demand::new("the job", &Resources::default(), parts as usize);
+        planned.resources = needs.amounts_on(open.first()?.info, spec.pieces().checked_div(parts)?);
+        planned.agents = open.iter().map(|agent| agent.id.clone()).collect();
+        (planned.per_agent, planned.whole_agents) = (per_agent, spec.exclusive);
+        Some(planned.all_at_once())
     }
 
     fn ends(&self, agents: &[FreeAgent<'_>]) -> Ends<'_> {

@@ -86,7 +86,8 @@ async fn why(context: &PageContext, job: &Job) -> Option<String> {
         return Some(format!("It can never start. {reason}"));
     }
     let why = context.view.why(job.id, now())?;
-    Some(timeout(MASTER_TIMEOUT, why_with_numbers(&context.term, &context.view, job.id, &why)).await.unwrap_or(why))
+    let numbers = Box::pin(why_with_numbers(&context.term, &context.view, &context.request.caller, job.id, &why));
+    Some(timeout(MASTER_TIMEOUT, numbers).await.unwrap_or(why))
 }
 
 fn summary(job: &Job) -> String {

@@ -86,7 +86,13 @@ impl Competitor {
     }
 
     fn call(&self, body: Call) -> Option<Input> {
-        Some(Input::Call { call: CallId(0), principal: Principal::anonymous(), session: self.session.clone()?, body })
+        Some(Input::Call {
+            call: CallId(0),
+            principal: Principal::anonymous(),
+            may_view: true,
+            session: self.session.clone()?,
+            body,
+        })
     }
 
     fn fill(&mut self, offer: &Offer) -> Call {

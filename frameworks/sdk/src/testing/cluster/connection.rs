@@ -133,7 +133,13 @@ impl Cluster {
             return Err(Status::out_of_range("the request has more than 4 MiB"));
         }
         methods::serve(method, request, |session, body| {
-            match self.give(Input::Call { call: CallId(0), principal: Principal::anonymous(), session, body }) {
+            match self.give(Input::Call {
+                call: CallId(0),
+                principal: Principal::anonymous(),
+                may_view: true,
+                session,
+                body,
+            }) {
                 Some(Answer::Scheduler(reply)) => reply.map_err(|refusal| status::refused(&refusal)),
                 _ => Err(Status::internal("the master did not answer")),
             }

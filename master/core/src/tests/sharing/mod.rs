@@ -1,6 +1,7 @@
 //! Several frameworks on a full cluster. Their schedulers launch equal tasks wherever these fit, and hold no offers.
 
 mod bounds;
+mod explaining;
 mod keeping;
 mod progress;
 mod taking_back;

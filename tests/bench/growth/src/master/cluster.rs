@@ -214,7 +214,7 @@ impl Cluster {
 
     pub(super) fn call(&mut self, scheduler: usize, body: Call) {
         let session = self.schedulers[scheduler].1.clone();
-        self.give(Input::Call { call: CallId(0), principal: self.principal.clone(), session, body });
+        self.give(Input::Call { call: CallId(0), principal: self.principal.clone(), may_view: true, session, body });
     }
 
     pub(super) fn operate(&mut self, body: OperatorCall) {

@@ -1,0 +1,135 @@
+//! Finds what is in the way of tasks without earmarks: those of a dry run, or of a demand for which nothing is kept.
+
+use super::{Audience, count_of};
+use crate::{
+    Master,
+    agents::Agent,
+    demands::{
+        earmarks::Earmark,
+        placement::{need_on, tasks_in},
+    },
+};
+use proto_types::{AgentId, FrameworkId, Resources, Role, demand::Demand, resources::Quantities, time::Wall};
+
+/// An estimate of the start looks at the tasks of this many agents.
+const TIMED_AGENTS_MAX: usize = 256;
+
+/// The tasks that want room. Room that is on offer, or kept for their own framework, counts as free.
+#[derive(Clone, Copy)]
+pub(super) struct Wanted<'a> {
+    pub(super) master: &'a Master,
+    pub(super) framework: &'a FrameworkId,
+    pub(super) role: &'a Role,
+    pub(super) demand: &'a Demand,
+}
+
+pub(super) struct Shortage<'a> {
+    wanted: Wanted<'a>,
+    /// How many tasks have no room.
+    missing: u32,
+    /// The agents that would take more of them if other tasks ended.
+    pub(super) busy: Vec<(&'a AgentId, &'a Agent)>,
+    /// The agents with free room that they may not use, by the reason.
+    kept: Vec<&'a AgentId>,
+    reserved: Vec<&'a Agent>,
+    guaranteed: u32,
+}
+
+impl<'a> Wanted<'a> {
+    /// The active agents that are large enough, and that the demand admits.
+    pub(super) fn agents(self) -> impl Iterator<Item = (&'a AgentId, &'a Agent)> {
+        self.master.agents.starting_at(0).filter(move |(id, agent)| {
+            agent.may_be_offered()
+                && self.demand.admits(id, &agent.info)
+                && need_on(self.demand, agent).fits_in(&agent.total.usable_by(self.role).quantities())
+        })
+    }
+
+    /// None if the first `agents_max` agents have room for so many tasks.
+    pub(super) fn shortage(self, tasks: u32, agents_max: usize) -> Option<Shortage<'a>> {
+        let (busy, kept, reserved) = (Vec::new(), Vec::new(), Vec::new());
+        let mut shortage = Shortage { wanted: self, missing: tasks, busy, kept, reserved, guaranteed: 0 };
+        for (id, agent) in self.agents().take(agents_max) {
+            shortage.add(id, agent);
+            if shortage.missing == 0 {
+                return None;
+            }
+        }
+        Some(shortage)
+    }
+
+    fn tasks_in(self, agent: &Agent, room: &Quantities) -> u32 {
+        tasks_in(&need_on(self.demand, agent), room).min(self.demand.per_agent.unwrap_or(u32::MAX))
+    }
+
+    fn usable(self, agent: &Agent, resources: &Resources) -> Quantities {
+        agent.keepable(resources, self.role).quantities()
+    }
+
+    /// The unused room that the guarantees of other roles leave.
+    fn beside_guarantees(self, agent: &Agent) -> Quantities {
+        match self.master.roles.reclaimable(self.role) {
+            Some(_) => self.usable(agent, &agent.unused),
+            None => self.usable(agent, &agent.without_guarantees(agent.unused.clone(), self.role)),
+        }
+    }
+
+    fn earmarks_of_others(self, agent: &AgentId) -> impl Iterator<Item = &'a Earmark> + use<'a> {
+        self.master.earmarks_on(agent).map(|(_, earmark)| earmark).filter(move |one| one.framework != *self.framework)
+    }
+
+    /// The times at which ending tasks make room on an agent, each with the number of further tasks that fit then.
+    fn gains(self, id: &AgentId, agent: &Agent) -> Vec<(Wall, u32)> {
+        let earlier = self.earmarks_of_others(id).fold(Quantities::default(), |sum, earmark| sum.plus(&earmark.need));
+        let tasks = self.master.charged_tasks(agent);
+        let mut ends: Vec<_> =
+            tasks.filter_map(|(key, task)| Some((self.master.latest_end(key, task)?, task))).collect();
+        ends.sort_by_key(|(end, _)| *end);
+        let (mut room, mut gains) = (self.beside_guarantees(agent), Vec::new());
+        for (end, task) in ends {
+            let before = self.tasks_in(agent, &room.minus(&earlier));
+            room.join(&self.usable(agent, &task.resources()));
+            gains.push((end, self.tasks_in(agent, &room.minus(&earlier)) - before));
+        }
+        gains
+    }
+}
+
+impl<'a> Shortage<'a> {
+    fn add(&mut self, id: &'a AgentId, agent: &'a Agent) {
+        let wanted = self.wanted;
+        if !agent.is_open_to(wanted.framework) {
+            return self.reserved.push(agent);
+        }
+        let kept = wanted.earmarks_of_others(id).fold(Quantities::default(), |sum, one| sum.plus(&one.collected()));
+        let unused = wanted.usable(agent, &agent.unused);
+        let rooms = [unused.minus(&kept), wanted.beside_guarantees(agent).minus(&kept), unused];
+        let [unkept, allowed, unused] = rooms.map(|room| wanted.tasks_in(agent, &room));
+        self.missing = self.missing.saturating_sub(allowed);
+        self.guaranteed += u32::from(allowed < unkept);
+        self.kept.extend((unkept < unused).then_some(id));
+        self.busy.extend((unused < wanted.tasks_in(agent, &wanted.usable(agent, &agent.total))).then_some((id, agent)));
+    }
+
+    /// Says why the tasks may not use free room.
+    pub(super) fn rules(&self, audience: &Audience) -> Vec<String> {
+        let master = self.wanted.master;
+        let kept = master.explain_kept(self.kept.iter().flat_map(|id| self.wanted.earmarks_of_others(id)), audience);
+        let guaranteed = (self.guaranteed > 0)
+            .then(|| format!("the free room on {} is guaranteed to other roles", count_of(self.guaranteed)));
+        let reserved = master.explain_reserved(&self.reserved, audience);
+        kept.map(|line| line.message).into_iter().chain(guaranteed).chain(reserved).collect()
+    }
+
+    /// When all tasks have room at the latest, unless others take it. None if time limits do not tell.
+    pub(super) fn end(&self) -> Option<Wall> {
+        let agents = self.busy.iter().take(TIMED_AGENTS_MAX);
+        let mut gains: Vec<_> = agents.flat_map(|(id, agent)| self.wanted.gains(id, agent)).collect();
+        gains.sort_unstable();
+        let mut missing = self.missing;
+        gains.into_iter().find_map(|(time, tasks)| {
+            missing = missing.saturating_sub(tasks);
+            (missing == 0).then_some(time)
+        })
+    }
+}
