@@ -5,7 +5,7 @@ use crate::{
     Master,
     agents::Agent,
     roles::{
-        ranking::{Member, ROOT},
+        ranking::{Member, ROOT, Ranking},
         slots::{Slot, Slots},
     },
 };
@@ -21,6 +21,7 @@ pub(super) struct Candidate {
 
 struct Search<'a> {
     master: &'a Master,
+    ranking: &'a Ranking,
     id: &'a AgentId,
     agent: &'a Agent,
     refusals: &'a mut Refusals,
@@ -41,14 +42,16 @@ impl Allocator {
         if agent.free.is_empty() || refusals.slots.contains(ROOT) || self.parked.contains(ROOT) {
             return None;
         }
-        Search { master, id, agent, refusals, parked: &mut self.parked, waiting: &mut self.waiting }.below(ROOT)
+        let ranking = master.roles.ranking_for(&agent.free);
+        Search { master, ranking, id, agent, refusals, parked: &mut self.parked, waiting: &mut self.waiting }
+            .below(ROOT)
     }
 }
 
 impl Search<'_> {
     /// The next member of `parent` whose answer is not known. Advances `position` past it.
     fn next_open(&self, parent: Slot, position: &mut usize) -> Option<Slot> {
-        let members = self.master.roles.ranking().members(parent);
+        let members = self.ranking.members(parent);
         let found = members.first_outside(*position, [&self.refusals.slots, self.parked])?;
         *position = found + 1;
         Some(members.order()[found])
@@ -56,19 +59,25 @@ impl Search<'_> {
 
     /// The first candidate below an entry. If there is none, later searches skip the entry.
     fn below(&mut self, slot: Slot) -> Option<Candidate> {
-        let ranking = self.master.roles.ranking();
-        let candidate = match ranking.member(slot) {
-            Member::FrameworksOf(role) => self.among_frameworks(role, slot),
+        let candidate = match self.ranking.member(slot) {
+            Member::FrameworksOf(role) => {
+                let room = self.master.room(role);
+                self.among_frameworks(role, slot, &room, &mut !room.cutting(&self.agent.free).is_empty())
+            }
             _ => self.among_roles(slot),
         };
         if candidate.is_none() {
-            for known in [&mut self.refusals.slots, &mut *self.parked] {
-                if ranking.members(slot).first_outside(0, [known, known]).is_none() {
-                    known.insert(slot);
-                }
-            }
+            self.skip_if_known(slot);
         }
         candidate
+    }
+
+    fn skip_if_known(&mut self, slot: Slot) {
+        for known in [&mut self.refusals.slots, &mut *self.parked] {
+            if self.ranking.members(slot).first_outside(0, [known, known]).is_none() {
+                known.insert(slot);
+            }
+        }
     }
 
     fn among_roles(&mut self, parent: Slot) -> Option<Candidate> {
@@ -81,25 +90,35 @@ impl Search<'_> {
         None
     }
 
-    fn among_frameworks(&mut self, role: &Role, parent: Slot) -> Option<Candidate> {
+    /// `may_wait` stays true until the agent is noted as waiting for room.
+    fn among_frameworks(
+        &mut self,
+        role: &Role,
+        parent: Slot,
+        room: &Headroom,
+        may_wait: &mut bool,
+    ) -> Option<Candidate> {
         let master = self.master;
-        let room = master.room(role);
-        // Stays true until the agent is noted as waiting for room.
-        let mut may_wait = !room.cutting(&self.agent.free).is_empty();
         let mut position = 0;
         while let Some(slot) = self.next_open(parent, &mut position) {
-            let Member::Framework(id) = master.roles.ranking().member(slot) else { continue };
+            let Member::Framework(id) = self.ranking.member(slot) else {
+                if let Some(of_owner) = self.among_frameworks(role, slot, room, may_wait) {
+                    return Some(of_owner);
+                }
+                self.skip_if_known(slot);
+                continue;
+            };
             let Some(framework) = master.frameworks.get_by(master.roles.framework_at(slot), id) else { continue };
-            match offerable(self.agent, id, framework, role, &room) {
+            match offerable(self.agent, id, framework, role, room) {
                 Ok(resources) => return Some(Candidate { role: role.clone(), framework: id.clone(), slot, resources }),
                 Err(WhyNot::NoCredit | WhyNot::OffersExpired) => self.parked.insert(slot),
-                Err(WhyNot::Limit | WhyNot::Guaranteed) if master.is_starved(framework, role, &room) => {
+                Err(WhyNot::Limit | WhyNot::Guaranteed) if master.is_starved(framework, role, room) => {
                     self.parked.insert(slot);
-                    self.waiting.add_framework(role, &room, id);
+                    self.waiting.add_framework(role, room, id);
                 }
                 Err(_) => {
                     self.refusals.slots.insert(slot);
-                    if may_wait
+                    if *may_wait
                         && offerable(
                             self.agent,
                             id,
@@ -109,8 +128,8 @@ impl Search<'_> {
                         )
                         .is_ok()
                     {
-                        self.refusals.wait_for_headroom(self.id, role, &room, self.waiting);
-                        may_wait = false;
+                        self.refusals.wait_for_headroom(self.id, role, room, self.waiting);
+                        *may_wait = false;
                     }
                 }
             }

@@ -52,9 +52,7 @@ impl Refusals {
             let grown = bounds.iter().any(|(name, bound)| room.exceeds(name, *bound));
             if grown {
                 waiting.remove_agent(role, agent, bounds);
-                self.slots.remove(
-                    ranking.members(node.own_slot).order().iter().copied().chain(ranking.ancestors(node.own_slot)),
-                );
+                self.slots.remove(ranking.owners_and_frameworks(node.own_slot).chain(ranking.ancestors(node.own_slot)));
             }
             !grown
         });

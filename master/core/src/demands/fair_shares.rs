@@ -1,106 +1,152 @@
 //! The fair share of each framework in each role: the cluster is divided by weight down the tree of roles, and what
 //! somebody does not want goes to the others. A scheduler that takes offers but sets no demands may want everything.
+//!
+//! Within a role, each user has one share. A service gets a part of the share of each user that it works for, and its
+//! own policy decides whose tasks use the sum. In a role without frameworks of users, a service has one share.
 
-use super::earmarks::Priority;
+use super::{PendingDemand, division::Division, earmarks::Priority};
 use crate::{
     Master,
     roles::{
         WEIGHT_DEFAULT_MILLI, ancestors,
-        shares::{WHOLE, dominant},
+        owners::may_name_owners,
+        shares::{ByScope, WHOLE, dominant, scope, without_gpus},
+        slots::Slot,
     },
 };
-use proto_types::{FrameworkId, ResourceName, Role, Scalar, resources::Quantities};
-use std::collections::BTreeMap;
+use proto_types::{FrameworkId, ResourceName, Role, resources::Quantities};
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Shares are rounded, so smaller differences mean nothing.
 const ROUNDING: u128 = 10_000;
 
+type Members = BTreeMap<(FrameworkId, Role), Member>;
+
 #[derive(Debug, Default)]
 pub(super) struct FairShares {
     /// The cluster without its GPUs, and with them. GPUs only count if the room in question has some.
-    totals: [Quantities; 2],
-    members: BTreeMap<(FrameworkId, Role), Member>,
+    totals: ByScope<Quantities>,
+    members: Members,
     /// What the tasks of each role and the roles below it use, and what their earmarks need.
     used: BTreeMap<Role, Quantities>,
     claimed: BTreeMap<Role, Quantities>,
     /// The part of these claims that counts towards guarantees.
     guaranteed: BTreeMap<Role, Quantities>,
+    owners: Vec<Owner>,
+    /// The fair shares of services, in thousandths of the largest share of a user in their role.
+    pub(super) weights: Vec<(Slot, ByScope<u64>)>,
 }
 
 #[derive(Debug, Default)]
 struct Member {
+    slot: Slot,
     used: Quantities,
     claimed: Quantities,
     /// None: unlimited.
     wanted: Option<Quantities>,
-    fair: [u128; 2],
+    fair: ByScope<u128>,
+    /// For the framework of a user: an index into the owners.
+    owner: Option<usize>,
+    /// For a service: its work for each user.
+    parts: BTreeMap<String, Part>,
 }
 
-/// A role, the frameworks of one role, or one of these.
-#[derive(Default)]
-struct Branch {
-    parent: usize,
-    children: Vec<usize>,
-    weight: u128,
-    wanted: u128,
-    /// The share of its limit.
-    most: Option<u128>,
-    fair: u128,
+#[derive(Debug, Default)]
+struct Part {
+    owner: usize,
+    used: Quantities,
+    claimed: Quantities,
+    wanted: Quantities,
+}
+
+/// A user in one role.
+#[derive(Debug, Default)]
+struct Owner {
+    /// What the user's tasks use and the user's earmarks need.
+    taken: Quantities,
+    /// The fair share, and what the user's pools would release to the user's other frameworks.
+    allowed: ByScope<u128>,
+    /// Whether somebody else in the role waits for room.
+    has_rival: bool,
+}
+
+impl Member {
+    /// The user for whom the demand counts.
+    fn owner_of(&self, waiting: &PendingDemand) -> Option<usize> {
+        self.owner.or_else(|| Some(self.parts.get(waiting.demand.owner.as_ref()?)?.owner))
+    }
+
+    /// What it wants beyond its work for users.
+    fn own_wanted(&self) -> Option<Quantities> {
+        Some(self.parts.values().fold(self.wanted.clone()?, |rest, part| rest.minus(&part.wanted)))
+    }
+
+    fn own_used(&self) -> Quantities {
+        self.parts.values().fold(self.used.clone(), |rest, part| rest.minus(&part.used))
+    }
 }
 
 impl FairShares {
     pub(super) fn new(master: &Master) -> Self {
-        let mut totals = [master.roles.capacity(), master.roles.capacity()];
-        totals[0].set(&ResourceName::Gpus, Scalar::ZERO);
-        let mut shares = Self { totals, members: members(master), ..Self::default() };
+        let capacity = master.roles.capacity();
+        let mut members = members(master, &capacity);
+        split_services(master, &mut members, &capacity);
+        let owners = owners(master, &mut members);
+        let mut shares = Self { totals: [without_gpus(&capacity), capacity], members, owners, ..Self::default() };
         for ((_, role), member) in &shares.members {
             for above in ancestors(role) {
                 shares.used.entry(above.clone()).or_default().join(&member.used);
                 shares.claimed.entry(above).or_default().join(&member.claimed);
             }
+            shares.weights.extend((!member.parts.is_empty()).then_some((member.slot, [WEIGHT_DEFAULT_MILLI; 2])));
         }
         for (_, earmark) in master.demands.earmarks.iter().filter(|(id, _)| id.priority < Priority::FairShare) {
             ancestors(&earmark.role).for_each(|role| shares.guaranteed.entry(role).or_default().join(&earmark.need));
         }
-        (0..2).for_each(|table| shares.divide(master, table));
+        (0..=scope(shares.totals[1].get(&ResourceName::Gpus))).for_each(|table| shares.divide(master, table));
         shares
     }
 
+    /// Sets the shares of this scope and the next, so that a cluster without GPUs is divided only once.
     fn divide(&mut self, master: &Master, table: usize) {
-        let mut tree = vec![Branch { fair: WHOLE, ..Branch::default() }];
-        // For each role, its branch and that of its own frameworks. A role sorts after its parent.
-        let mut roles: BTreeMap<&Role, (usize, usize)> = BTreeMap::new();
-        for role in self.used.keys() {
-            let parent = role.parent().and_then(|parent| roles.get(&parent).copied()).map_or(0, |(branch, _)| branch);
-            let branch = add(
-                &mut tree,
-                parent,
-                master.roles.get(role).map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli),
-                0,
-            );
-            let limit =
-                master.roles.get(role).map(|node| &node.limit).filter(|limit| limit.get(&ResourceName::Cpus).is_some());
-            let share_of = |amounts: &Quantities| dominant(amounts, &self.totals[table]);
-            tree[branch].most =
-                limit.map(|limit| share_of(&limit.iter().cloned().collect()).max(share_of(&self.used[role])));
-            roles.insert(role, (branch, add(&mut tree, branch, WEIGHT_DEFAULT_MILLI, 0)));
-        }
-        let first_member = tree.len();
+        let total = &self.totals[table];
+        let mut tree = Division::new(total);
+        let roles = add_roles(&mut tree, master, &self.used, total);
+        // The owners were numbered in the same order.
+        let (mut owners, mut leaves) = (Vec::new(), Vec::new());
         for ((_, role), member) in &self.members {
-            let wanted =
-                member.wanted.as_ref().map_or(WHOLE, |more| dominant(&member.used.plus(more), &self.totals[table]));
-            add(&mut tree, roles[role].1, WEIGHT_DEFAULT_MILLI, wanted);
+            let own = (member.owner, member.own_wanted().map(|more| more.plus(&member.own_used())));
+            let parts = member.parts.values().map(|part| (Some(part.owner), Some(part.used.plus(&part.wanted))));
+            for (owner, wanted) in std::iter::once(own).chain(parts) {
+                if owner == Some(owners.len()) {
+                    owners.push(tree.add_branch(roles[role].1, WEIGHT_DEFAULT_MILLI, None));
+                }
+                leaves.push(tree.add_leaf(owner.map_or_else(|| roles[role].1, |owner| owners[owner]), wanted));
+            }
         }
-        for index in (1..tree.len()).rev() {
-            let Branch { parent, wanted, most, .. } = tree[index];
-            tree[index].wanted = wanted.min(most.unwrap_or(wanted));
-            tree[parent].wanted += tree[index].wanted;
+        tree.divide();
+        let mut allowed: Vec<_> = owners.iter().map(|branch| tree.fair(*branch)).collect();
+        let (mut leaves, mut weights) = (leaves.into_iter().map(|leaf| tree.fair(leaf)), self.weights.iter_mut());
+        for ((framework, role), member) in &mut self.members {
+            let mut fair = leaves.next().unwrap_or(0);
+            let has_several = member.parts.len() > 1;
+            for (part, equal) in member.parts.values().zip(&mut leaves) {
+                // If the service gives a user more than this part, that user's frameworks pay, and not the other users.
+                let used = dominant(&part.used, total).min(tree.fair(owners[part.owner]));
+                fair += if has_several { equal.max(used) } else { equal };
+            }
+            member.fair[table..].fill(fair);
+            if !member.parts.is_empty()
+                && let Some((_, weights)) = weights.next()
+            {
+                let weight = fair * u128::from(WEIGHT_DEFAULT_MILLI) / tree.largest_below(roles[role].1).max(1);
+                weights[table..].fill(weight as u64);
+            }
+            if let Some(owner) = member.owner.filter(|_| master.demands.releases_tasks(framework)) {
+                allowed[owner] += dominant(&member.used, total).saturating_sub(fair);
+            }
         }
-        (0..first_member).for_each(|index| divide_among_children(&mut tree, index));
-        self.members
-            .values_mut()
-            .zip(&tree[first_member..])
-            .for_each(|(member, branch)| member.fair[table] = branch.fair);
+        self.owners.iter_mut().zip(allowed).for_each(|(owner, allowed)| owner.allowed[table..].fill(allowed));
     }
 
     /// The share of some amounts of a member, and its fair share, as they count for room like `about`.
@@ -111,7 +157,7 @@ impl FairShares {
         about: &Quantities,
         amounts: impl Fn(&Member) -> Quantities,
     ) -> (u128, u128) {
-        let table = usize::from(about.get(&ResourceName::Gpus) > Scalar::ZERO);
+        let table = scope(about.get(&ResourceName::Gpus));
         let member = self.members.get(&(framework.clone(), role.clone()));
         member.map_or((0, 0), |member| (dominant(&amounts(member), &self.totals[table]), member.fair[table]))
     }
@@ -128,6 +174,29 @@ impl FairShares {
         let (share, fair) = self.compare(framework, role, need, before);
         share + ROUNDING < fair
             || self.compare(framework, role, need, |member| before(member).plus(need)).0 <= fair + ROUNDING
+    }
+
+    /// The same for a demand, whose user must have a share left too. A user who has exactly the fair share gets one more
+    /// earmark for a framework that is behind, so that the user's small tasks cannot starve the user's large ones.
+    pub(super) fn may_earmark(
+        &self,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        earlier: &Quantities,
+        need: &Quantities,
+    ) -> bool {
+        let has_share_left = |member: &Member| {
+            let owner = member.owner_of(waiting).map(|owner| &self.owners[owner]);
+            let Some(owner) = owner.filter(|owner| owner.has_rival) else { return true };
+            let table = scope(need.get(&ResourceName::Gpus));
+            let share = |amounts: &Quantities| dominant(&amounts.plus(earlier), &self.totals[table]);
+            let (own, taken) = (member.used.plus(&member.claimed), share(&owner.taken));
+            let is_behind = || share(&own) == 0 || share(&own.plus(need)) <= member.fair[table] + ROUNDING;
+            taken + ROUNDING < owner.allowed[table] || (taken <= owner.allowed[table] + ROUNDING && is_behind())
+        };
+        self.may_claim(framework, &waiting.role, earlier, need)
+            && (self.owners.is_empty()
+                || self.members.get(&(framework.clone(), waiting.role.clone())).is_none_or(has_share_left))
     }
 
     /// Whether the framework would be within its fair share if it used so much more.
@@ -154,6 +223,11 @@ impl FairShares {
         share * WHOLE / fair.max(1)
     }
 
+    /// The role of each framework, and its fair share of room without GPUs.
+    pub(super) fn without_gpus(&self) -> impl Iterator<Item = (&Role, u128)> {
+        self.members.iter().map(|((_, role), member)| (role, member.fair[0]))
+    }
+
     pub(super) fn has_competition(&self) -> bool {
         self.members.values().filter(|member| member.fair[1] > 0).nth(1).is_some()
     }
@@ -170,23 +244,33 @@ impl FairShares {
         self.guaranteed.get(role).into_iter().fold(self.used_by(role), |used, claimed| used.plus(claimed))
     }
 
-    pub(super) fn claim(&mut self, framework: &FrameworkId, role: &Role, need: &Quantities, priority: Priority) {
+    pub(super) fn claim(
+        &mut self,
+        framework: &FrameworkId,
+        waiting: &PendingDemand,
+        need: &Quantities,
+        priority: Priority,
+    ) {
+        let role = &waiting.role;
         if priority < Priority::FairShare {
             ancestors(role).for_each(|above| self.guaranteed.entry(above).or_default().join(need));
         }
         let Some(member) = self.members.get_mut(&(framework.clone(), role.clone())) else { return };
         member.claimed.join(need);
+        if let Some(owner) = member.owner_of(waiting) {
+            self.owners[owner].taken.join(need);
+        }
         ancestors(role).for_each(|above| self.claimed.entry(above).or_default().join(need));
     }
 }
 
-fn members(master: &Master) -> BTreeMap<(FrameworkId, Role), Member> {
+fn members(master: &Master, capacity: &Quantities) -> Members {
     let mut members = BTreeMap::new();
-    for (role, framework, allocated) in master.roles.clients() {
+    for (role, framework, slot, allocated) in master.roles.clients() {
         let is_bounded =
             master.demands.are_declared_by(framework) || master.roles.active_slot(role, framework).is_none();
         let member =
-            Member { used: allocated.clone(), wanted: is_bounded.then(Quantities::default), ..Member::default() };
+            Member { slot, used: allocated.clone(), wanted: is_bounded.then(Quantities::default), ..Member::default() };
         members.insert((framework.clone(), role.clone()), member);
     }
     let mut change = |framework: &FrameworkId, role: &Role, change: &dyn Fn(&mut Member)| {
@@ -201,35 +285,95 @@ fn members(master: &Master) -> BTreeMap<(FrameworkId, Role), Member> {
             member.claimed.join(&earmark.need);
         });
     }
-    for (framework, waiting) in master.demands.iter().filter(|(_, one)| one.can_use_room() || !one.earmarks.is_empty())
-    {
-        let demand = &waiting.demand;
-        if demand.delayed || master.roles.active_slot(&waiting.role, framework).is_none() {
-            continue;
-        }
-        change(framework, &waiting.role, &|member| {
-            let wanted = member.wanted.take().filter(|_| !demand.whole_agents);
-            member.wanted = wanted.map(|wanted| wanted.plus(&demand.resources.times(demand.count)));
-        });
+    for (framework, waiting) in master.demands.iter() {
+        let Some(more) = wanted_by(master, framework, waiting, capacity) else { continue };
+        change(framework, &waiting.role, &|member| member.wanted.iter_mut().for_each(|wanted| wanted.join(&more)));
     }
     members
 }
 
-fn add(tree: &mut Vec<Branch>, parent: usize, weight_milli: u64, wanted: u128) -> usize {
-    let index = tree.len();
-    tree[parent].children.push(index);
-    tree.push(Branch { parent, weight: weight_milli.max(1).into(), wanted: wanted.min(WHOLE), ..Branch::default() });
-    index
+/// None if more room would not help the demand now.
+fn wanted_by(
+    master: &Master,
+    framework: &FrameworkId,
+    waiting: &PendingDemand,
+    capacity: &Quantities,
+) -> Option<Quantities> {
+    let demand = &waiting.demand;
+    let counts = (waiting.can_use_room() || !waiting.earmarks.is_empty())
+        && !demand.delayed
+        && master.roles.active_slot(&waiting.role, framework).is_some();
+    counts.then(|| if demand.whole_agents { capacity.clone() } else { demand.resources.times(demand.count) })
 }
 
-/// The most modest children go first, so that the others divide what they leave.
-fn divide_among_children(tree: &mut [Branch], parent: usize) {
-    let mut children = std::mem::take(&mut tree[parent].children);
-    children.sort_by_key(|child| tree[*child].wanted * WHOLE / tree[*child].weight);
-    let (mut left, mut weights) = (tree[parent].fair, children.iter().map(|child| tree[*child].weight).sum::<u128>());
-    for child in children {
-        let child = &mut tree[child];
-        child.fair = child.wanted.min(left * child.weight / weights);
-        (left, weights) = (left - child.fair, weights - child.weight);
+/// Finds the work of services for users. A service without demands stays whole, because nobody knows for whom it waits.
+fn split_services(master: &Master, members: &mut Members, capacity: &Quantities) {
+    let of_users = members.iter().filter(|(_, member)| master.roles.owner_at(member.slot).is_some());
+    let roles: BTreeSet<Role> = of_users.map(|((_, role), _)| role.clone()).collect();
+    for ((id, role), member) in
+        members.iter_mut().filter(|((_, role), one)| one.wanted.is_some() && roles.contains(role))
+    {
+        if !master.frameworks.get(id).is_some_and(|framework| may_name_owners(&framework.principal)) {
+            continue;
+        }
+        for (owner, used) in master.roles.use_by_owner(member.slot) {
+            member.parts.insert(owner.to_owned(), Part { used: used.clone(), ..Part::default() });
+        }
+        let demands = master.demands.lists.get(id).into_iter().flat_map(|list| list.waiting.values());
+        for waiting in demands.filter(|waiting| waiting.role == *role) {
+            let Some(owner) = waiting.demand.owner.clone() else { continue };
+            let part = member.parts.entry(owner).or_default();
+            part.wanted.join(&wanted_by(master, id, waiting, capacity).unwrap_or_default());
+            waiting.earmarks.iter().for_each(|id| part.claimed.join(&master.demands.earmarks[id].need));
+        }
     }
+}
+
+/// Numbers the users of all roles in the order of the members, and sums up what they have.
+fn owners(master: &Master, members: &mut Members) -> Vec<Owner> {
+    let (mut owners, mut numbers) = (Vec::<Owner>::new(), BTreeMap::new());
+    // Who waits in each role. None stands for all that are not users.
+    let mut waiting = BTreeMap::<&Role, BTreeSet<Option<usize>>>::new();
+    let mut count = |key, used: &Quantities, claimed: &Quantities| {
+        let number = *numbers.entry(key).or_insert(owners.len());
+        owners.resize_with(numbers.len(), Owner::default);
+        owners[number].taken.join(&used.plus(claimed));
+        number
+    };
+    for ((_, role), member) in members.iter_mut().filter(|((_, role), _)| master.roles.owners(role).next().is_some()) {
+        let waiting = waiting.entry(role).or_default();
+        member.owner =
+            master.roles.owner_at(member.slot).map(|name| count((role, name), &member.used, &member.claimed));
+        if !member.own_wanted().as_ref().unwrap_or(&member.used).is_empty() {
+            waiting.insert(member.owner);
+        }
+        for (name, part) in &mut member.parts {
+            part.owner = count((role, name.as_str()), &part.used, &part.claimed);
+            waiting.extend((!part.wanted.is_empty()).then_some(Some(part.owner)));
+        }
+    }
+    for ((role, _), number) in numbers {
+        owners[number].has_rival = waiting[role].iter().any(|other| *other != Some(number));
+    }
+    owners
+}
+
+/// Returns for each role its branch, and that of its own frameworks.
+fn add_roles<'a>(
+    tree: &mut Division<'_>,
+    master: &Master,
+    used: &'a BTreeMap<Role, Quantities>,
+    total: &Quantities,
+) -> BTreeMap<&'a Role, (usize, usize)> {
+    let mut roles: BTreeMap<&Role, (usize, usize)> = BTreeMap::new();
+    // A role sorts after its parent.
+    for (role, used) in used {
+        let parent = role.parent().and_then(|parent| Some(roles.get(&parent)?.0)).unwrap_or(Division::ROOT);
+        let node = master.roles.get(role);
+        let limit = node.map(|node| &node.limit).filter(|limit| limit.get(&ResourceName::Cpus).is_some());
+        let most = limit.map(|limit| dominant(&limit.iter().cloned().collect(), total).max(dominant(used, total)));
+        let branch = tree.add_branch(parent, node.map_or(WEIGHT_DEFAULT_MILLI, |node| node.weight_milli), most);
+        roles.insert(role, (branch, tree.add_branch(branch, WEIGHT_DEFAULT_MILLI, None)));
+    }
+    roles
 }

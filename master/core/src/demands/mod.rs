@@ -7,6 +7,7 @@
 pub(crate) mod backfill;
 mod blocked;
 mod declare;
+mod division;
 pub(crate) mod earmarks;
 mod fair_shares;
 mod fill;

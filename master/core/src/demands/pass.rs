@@ -40,6 +40,7 @@ impl Master {
             self.earmark_replacements(&framework);
         }
         let shares = if self.demands.iter().next().is_some() { FairShares::new(self) } else { FairShares::default() };
+        self.roles.weigh_services(&shares.weights);
         let mut pass = Pass { shares, occupancy: Map::default(), cursor: self.demands.cursor, steps: 0 };
         self.remove_earmarks(self.newly_guaranteed(&pass.shares));
         self.earmark_in_fair_order(&mut pass);
@@ -100,13 +101,13 @@ impl Master {
 
     fn serve(&mut self, pass: &mut Pass, framework: &FrameworkId, index: usize) {
         let (waiting, steps) = (&self.demands.lists[framework].waiting[index], pass.steps);
-        let (id, role) = (waiting.demand.id.clone(), waiting.role.clone());
+        let id = waiting.demand.id.clone();
         let plan = self.plan_earmarks(pass, framework, waiting);
         let Some(waiting) = self.demands.get_mut(framework, &id) else { return };
         waiting.obstacle = plan.as_ref().err().copied().filter(|_| waiting.earmarks.is_empty());
         match plan {
             Ok((priority, choices)) => {
-                pass.shares.claim(framework, &role, &total(&choices), priority);
+                pass.shares.claim(framework, waiting, &total(&choices), priority);
                 self.earmark(framework, &id, priority, choices);
             }
             Err(_) => waiting.retry_at = self.now.monotonic + RETRY_PER_STEP * (pass.steps - steps) as u32,
@@ -182,7 +183,7 @@ impl Master {
             Ok(Priority::Guarantee)
         } else if self.now.monotonic < list.paused_until {
             Err(Obstacle::Unused)
-        } else if shares.may_claim(framework, role, earlier, need)
+        } else if shares.may_earmark(framework, waiting, earlier, need)
             || (earlier.is_empty() && list.has_passed_over(waiting))
         {
             Ok(Priority::FairShare)

@@ -1,14 +1,14 @@
 //! Compares each role's share with its fair share and its guarantee, for the console's charts.
 
-use super::{earmarks::Priority, fair_shares::FairShares};
+use super::fair_shares::FairShares;
 use crate::{
     Master,
     roles::{
         ancestors,
-        shares::{WHOLE, dominant},
+        shares::{WHOLE, dominant, without_gpus},
     },
 };
-use proto_types::{ResourceName, Role, Scalar};
+use proto_types::Role;
 use std::collections::BTreeMap;
 
 /// Dominant shares of a role and the roles below it, in thousandths of the cluster without its GPUs.
@@ -23,14 +23,9 @@ pub struct RoleShare {
 
 impl Master {
     pub(crate) fn role_shares(&self) -> Vec<RoleShare> {
-        let (mut shares, mut total) = (FairShares::new(self), self.roles.capacity());
-        total.set(&ResourceName::Gpus, Scalar::ZERO);
+        let (shares, total) = (FairShares::new(self), without_gpus(&self.roles.capacity()));
         let mut fair: BTreeMap<Role, u128> = BTreeMap::new();
-        for (role, framework, ..) in self.roles.clients() {
-            // A rank is a share divided by the fair share, so a claim on everything adds the fair share's inverse.
-            let before = shares.rank(framework, role);
-            shares.claim(framework, role, &total, Priority::FairShare);
-            let own = (WHOLE * WHOLE).checked_div(shares.rank(framework, role).saturating_sub(before)).unwrap_or(0);
+        for (role, own) in shares.without_gpus() {
             ancestors(role).for_each(|above| *fair.entry(above).or_default() += own);
         }
         let milli = |share: u128| ((share * 1000 + WHOLE / 2) / WHOLE) as u64;

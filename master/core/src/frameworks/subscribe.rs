@@ -6,7 +6,7 @@ use super::{
 };
 use crate::{
     Body, ConnectionId, Master, frameworks::FailoverTimeout, offers::expiry_backoff::ExpiryBackoff,
-    state::timers::Timer,
+    roles::owners::user_of, state::timers::Timer,
 };
 use proto_types::{
     Epoch, FrameworkId, FrameworkInfo, Principal, Role,
@@ -191,6 +191,7 @@ impl Master {
         let Some(framework) = self.frameworks.get(id) else { return };
         for role in &framework.info.roles {
             self.roles.subscribe(role, id);
+            self.roles.set_owner(role, id, user_of(&framework.principal));
         }
         self.activate(id);
     }

@@ -7,7 +7,7 @@ use std::ops::Range;
 /// have few frameworks, so they need tiny blocks to use the index.
 const BLOCK: usize = if cfg!(test) { 2 } else { 64 };
 
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub(crate) struct Members {
     order: Vec<Slot>,
     /// For each full block, the members up to its end. A move changes two bits in each set that it crosses.

@@ -6,6 +6,7 @@
 
 mod bounds;
 mod members;
+pub(crate) mod owners;
 pub(crate) mod ranking;
 pub(crate) mod shares;
 pub(crate) mod slots;
@@ -15,13 +16,14 @@ use crate::{
     state::collections::{Handle, Keys, Map, Table, Touched},
 };
 use imbl::OrdSet;
+use owners::Client;
 use proto_types::{
-    FrameworkId, Principal, Resources, Role,
+    FrameworkId, Principal, ResourceName, Resources, Role, Scalar,
     registry::Fact,
     resources::{Limits, Quantities},
 };
-use ranking::{Member, ROOT, Ranking};
-use shares::{WHOLE, dominant, share};
+use ranking::{Member, ROOT, Ranking, Rankings};
+use shares::{WHOLE, dominant, shares, weighted};
 use slots::Slot;
 use std::{collections::BTreeSet, time::Duration};
 
@@ -38,9 +40,11 @@ pub(crate) struct Settings {
 #[derive(Debug, Default)]
 pub(crate) struct Roles {
     nodes: Table<Role, Node>,
-    ranking: Ranking,
-    /// By the entries of the ranking. Only those of frameworks are used.
+    rankings: Rankings,
+    /// By the entries of the ranking. Only those of frameworks and owners are used.
     clients: Vec<Client>,
+    /// The services that have weights.
+    weighted: Vec<Slot>,
     /// Roles to which something is allocated.
     holding: BTreeSet<Role>,
     total: Quantities,
@@ -92,16 +96,9 @@ pub(crate) struct Node {
     pub(crate) own_slot: Slot,
     children: usize,
     clients: Map<FrameworkId, Slot>,
+    owners: Map<String, Slot>,
     /// Views share this set, so showing a change of the role doesn't copy it.
     subscribed: OrdSet<FrameworkId>,
-}
-
-/// A framework in one role.
-#[derive(Debug, Default)]
-struct Client {
-    allocated: Quantities,
-    /// Set when it is activated.
-    framework: Handle,
 }
 
 impl Settings {
@@ -142,6 +139,7 @@ impl Node {
             own_slot,
             children: 0,
             clients: Map::default(),
+            owners: Map::default(),
             subscribed: OrdSet::new(),
         }
     }
@@ -182,9 +180,9 @@ impl Roles {
     }
 
     /// What is allocated to each framework in each of its roles.
-    pub(crate) fn clients(&self) -> impl Iterator<Item = (&Role, &FrameworkId, &Quantities)> {
+    pub(crate) fn clients(&self) -> impl Iterator<Item = (&Role, &FrameworkId, Slot, &Quantities)> {
         let clients = self.iter().flat_map(|(role, node)| node.clients.iter().map(move |client| (role, client)));
-        clients.map(|(role, (id, slot))| (role, id, &self.clients[*slot as usize].allocated))
+        clients.map(|(role, (id, slot))| (role, id, *slot, &self.clients[*slot as usize].allocated))
     }
 
     pub(crate) fn take_touched(&mut self) -> Keys<Role> {
@@ -216,7 +214,7 @@ impl Roles {
             (node.weight_milli, node.limit, node.guarantee, node.configured_by) =
                 (settings.weight_milli, settings.limit, settings.guarantee, by);
             node.reclaimable = settings.reclaimable;
-            self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
+            self.rankings.set_shares(node.slot, weighted(shares(&node.allocated, &self.total), [node.weight_milli; 2]));
         }
         self.touched.insert(role.clone());
         self.relaxed.within.insert(role.clone());
@@ -245,12 +243,12 @@ impl Roles {
     pub(crate) fn activate(&mut self, role: &Role, framework: &FrameworkId, handle: Handle) {
         let slot = self.ensure_client(role, framework);
         self.clients[slot as usize].framework = handle;
-        self.ranking.activate(slot);
+        self.rankings.change(|ranking| ranking.activate(slot));
     }
 
     pub(crate) fn deactivate(&mut self, role: &Role, framework: &FrameworkId) {
         let slot = self.ensure_client(role, framework);
-        self.ranking.deactivate(slot);
+        self.rankings.change(|ranking| ranking.deactivate(slot));
     }
 
     /// The handle of the framework with this active entry.
@@ -260,7 +258,7 @@ impl Roles {
 
     /// The framework's entry in the ranking, if it is served for the role.
     pub(crate) fn active_slot(&self, role: &Role, framework: &FrameworkId) -> Option<Slot> {
-        self.nodes.get(role)?.clients.get(framework).copied().filter(|slot| self.ranking.is_active(*slot))
+        self.nodes.get(role)?.clients.get(framework).copied().filter(|slot| self.ranking().is_active(*slot))
     }
 
     pub(crate) fn allocate(&mut self, role: &Role, framework: &FrameworkId, resources: &Resources) {
@@ -320,9 +318,15 @@ impl Roles {
         }
     }
 
-    /// The order in which frameworks are served, by the cluster's total at the last [`Roles::refresh`].
+    /// The order in which frameworks get room without GPUs, by the cluster's total at the last [`Roles::refresh`].
     pub(crate) fn ranking(&self) -> &Ranking {
-        &self.ranking
+        &self.rankings.without_gpus
+    }
+
+    /// The order in which these free resources are offered.
+    pub(crate) fn ranking_for(&self, free: &Resources) -> &Ranking {
+        let with_gpus = self.rankings.with_gpus.as_ref();
+        with_gpus.filter(|_| free.scalar(&ResourceName::Gpus) > Scalar::ZERO).unwrap_or(self.ranking())
     }
 
     /// The nodes of the role and of all roles above it, as far as they exist.
@@ -335,11 +339,15 @@ impl Roles {
     /// Changes what is allocated to the framework with this entry in the role.
     fn change(&mut self, role: &Role, client: Slot, apply: impl Fn(&mut Quantities)) {
         let Some(mut node) = self.nodes.get_mut(role) else { return };
-        let of_client = &mut self.clients[client as usize].allocated;
-        for (allocated, slot) in [(of_client, client), (&mut node.own, node.own_slot)] {
-            apply(allocated);
-            self.ranking.set_share(slot, share(allocated, &self.total, WEIGHT_DEFAULT_MILLI));
+        let owner = Some(self.rankings.without_gpus.parent(client)).filter(|parent| *parent != node.own_slot);
+        for slot in std::iter::once(client).chain(owner) {
+            let client = &mut self.clients[slot as usize];
+            apply(&mut client.allocated);
+            self.rankings.set_shares(slot, client.shares(&self.total));
         }
+        apply(&mut node.own);
+        let own = shares(&node.own, &self.total);
+        self.rankings.set_shares(node.own_slot, own);
         let mut ancestor = role.clone();
         loop {
             if node.allocated.is_empty() {
@@ -349,7 +357,8 @@ impl Roles {
             if node.allocated.is_empty() {
                 self.holding.remove(&ancestor);
             }
-            self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
+            let all = if node.children == 0 { own } else { shares(&node.allocated, &self.total) };
+            self.rankings.set_shares(node.slot, weighted(all, [node.weight_milli; 2]));
             self.touched.insert(ancestor);
             let Some(parent) = node.parent.clone() else { break };
             let Some(above) = self.nodes.get_mut(&parent) else { break };
@@ -360,7 +369,7 @@ impl Roles {
 
     /// Whether the framework with this entry is inactive and has nothing left.
     fn is_idle(&self, slot: Slot) -> bool {
-        !self.ranking.is_active(slot) && self.clients[slot as usize].allocated.is_empty()
+        !self.ranking().is_active(slot) && self.clients[slot as usize].allocated.is_empty()
     }
 
     /// Computes the shares again if the cluster's total changed.
@@ -370,11 +379,10 @@ impl Roles {
         }
         for (role, node) in self.holding.iter().filter_map(|role| self.nodes.get_key_value(role)) {
             self.touched.insert(role.clone());
-            self.ranking.set_share(node.slot, share(&node.allocated, &self.total, node.weight_milli));
-            self.ranking.set_share(node.own_slot, share(&node.own, &self.total, WEIGHT_DEFAULT_MILLI));
-            for slot in node.clients.values() {
-                let allocated = &self.clients[*slot as usize].allocated;
-                self.ranking.set_share(*slot, share(allocated, &self.total, WEIGHT_DEFAULT_MILLI));
+            self.rankings.set_shares(node.slot, weighted(shares(&node.allocated, &self.total), [node.weight_milli; 2]));
+            self.rankings.set_shares(node.own_slot, shares(&node.own, &self.total));
+            for slot in node.clients.values().chain(node.owners.values()) {
+                self.rankings.set_shares(*slot, self.clients[*slot as usize].shares(&self.total));
             }
         }
     }
@@ -383,10 +391,7 @@ impl Roles {
         if let Some(slot) = self.nodes.get_mut(role).and_then(|node| node.clients.get(framework)) {
             return *slot;
         }
-        let above = self.ensure(role).own_slot;
-        let slot = self.ranking.add(above, Member::Framework(framework.clone()));
-        // An entry that is used again was idle.
-        self.clients.resize_with(self.clients.len().max(slot as usize + 1), Client::default);
+        let slot = self.add_client(role, &Member::Framework(framework.clone()));
         self.ensure(role).clients.insert(framework.clone(), slot);
         slot
     }
@@ -402,15 +407,18 @@ impl Roles {
         }
         self.nodes.get_or_insert_with(role, || {
             self.touched.insert(role.clone());
-            let slot = self.ranking.add(above, Member::Role(role.clone()));
-            Node::new(role.parent(), slot, self.ranking.add(slot, Member::FrameworksOf(role.clone())))
+            let slot = self.rankings.change(|ranking| ranking.add(above, Member::Role(role.clone())));
+            let own_slot = self.rankings.change(|ranking| ranking.add(slot, Member::FrameworksOf(role.clone())));
+            Node::new(role.parent(), slot, own_slot)
         })
     }
 
     fn drop_client_if_unused(&mut self, role: &Role, framework: &FrameworkId) {
         let Some(node) = self.nodes.get(role).filter(|node| !node.subscribed.contains(framework)) else { return };
         if let Some(slot) = node.clients.get(framework).copied().filter(|slot| self.is_idle(*slot)) {
-            self.ranking.remove(slot);
+            self.leave_owner(role, self.ranking().parent(slot), &Quantities::default());
+            self.weighted.retain(|other| *other != slot);
+            self.rankings.change(|ranking| ranking.remove(slot));
             self.ensure(role).clients.swap_remove(framework);
             self.prune(role);
         }
@@ -418,8 +426,8 @@ impl Roles {
 
     fn prune(&mut self, role: &Role) {
         let Some(node) = self.nodes.get(role).filter(|node| node.is_unused()) else { return };
-        self.ranking.remove(node.own_slot);
-        self.ranking.remove(node.slot);
+        self.rankings.change(|ranking| ranking.remove(node.own_slot));
+        self.rankings.change(|ranking| ranking.remove(node.slot));
         self.nodes.remove(role);
         self.touched.insert(role.clone());
         if let Some(parent) = role.parent() {
@@ -437,7 +445,6 @@ pub(crate) fn ancestors(role: &Role) -> impl Iterator<Item = Role> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use proto_types::Scalar;
 
     pub(super) fn role(text: &str) -> Role {
         Role::new(text).unwrap()

@@ -1,6 +1,6 @@
 //! The order in which frameworks are served: a tree in which the members of each entry are sorted by share.
 
-use super::{members::Members, slots::Slot};
+use super::{members::Members, shares::ByScope, slots::Slot};
 use proto_types::{FrameworkId, Role};
 use std::collections::VecDeque;
 
@@ -13,22 +13,29 @@ pub(crate) const ROOT: Slot = 0;
 const ACTIVATIONS_MAX: usize = 4096;
 
 /// What an entry stands for. Its order decides between equal shares.
-#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Member {
     Root,
     /// The frameworks of exactly this role. They compete as one with the roles below, like Mesos's virtual leaf.
     FrameworksOf(Role),
     Role(Role),
     Framework(FrameworkId),
+    /// The frameworks that one user has started in a role.
+    Owner(Box<str>),
 }
 
 impl Member {
+    pub(crate) fn owner(&self) -> Option<&str> {
+        if let Self::Owner(name) = self { Some(name) } else { None }
+    }
+
     /// A number that orders like the members of one entry, unless it is equal.
     fn sort_prefix(&self) -> u64 {
         let name = match self {
             Self::Root | Self::FrameworksOf(_) => "",
             Self::Role(role) => role.as_str(),
             Self::Framework(id) => id.as_str(),
+            Self::Owner(_) => return u64::MAX,
         };
         u64::from_be_bytes(std::array::from_fn(|index| name.as_bytes().get(index).copied().unwrap_or(0)))
     }
@@ -47,7 +54,7 @@ impl Key {
     }
 }
 
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 struct Entry {
     parent: Slot,
     member: Member,
@@ -58,7 +65,7 @@ struct Entry {
 }
 
 /// Roles and their frameworks in the order of their shares.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub(crate) struct Ranking {
     entries: Vec<Entry>,
     /// The keys stand apart from their entries, so that a binary search reads little memory.
@@ -67,6 +74,31 @@ pub(crate) struct Ranking {
     /// The entries that were activated last, newest first.
     activated: VecDeque<Slot>,
     activations: u64,
+}
+
+/// The ranking for each scope. Both have the same entries, so refusals hold for both.
+#[derive(Debug, Default)]
+pub(super) struct Rankings {
+    pub(super) without_gpus: Ranking,
+    /// None until GPUs make a difference, so that other clusters sort only once.
+    pub(super) with_gpus: Option<Ranking>,
+}
+
+impl Rankings {
+    pub(super) fn change<T>(&mut self, change: impl Fn(&mut Ranking) -> T) -> T {
+        if let Some(ranking) = &mut self.with_gpus {
+            change(ranking);
+        }
+        change(&mut self.without_gpus)
+    }
+
+    #[inline]
+    pub(super) fn set_shares(&mut self, slot: Slot, [without, with]: ByScope<Share>) {
+        if with != without || self.with_gpus.is_some() {
+            self.with_gpus.get_or_insert_with(|| self.without_gpus.clone()).set_share(slot, with);
+        }
+        self.without_gpus.set_share(slot, without);
+    }
 }
 
 impl Default for Ranking {
@@ -95,6 +127,21 @@ impl Ranking {
     /// The entry and all above it, up to the root.
     pub(crate) fn ancestors(&self, slot: Slot) -> impl Iterator<Item = Slot> {
         std::iter::successors(Some(slot), |slot| (*slot != ROOT).then(|| self.entry(*slot).parent))
+    }
+
+    /// The active owners and frameworks below the entry of a role's frameworks.
+    pub(crate) fn owners_and_frameworks(&self, slot: Slot) -> impl Iterator<Item = Slot> {
+        self.members(slot).order().iter().flat_map(|below| self.members(*below).order().iter().chain([below])).copied()
+    }
+
+    pub(super) fn parent(&self, slot: Slot) -> Slot {
+        self.entry(slot).parent
+    }
+
+    /// Moves the entry, and leaves it inactive.
+    pub(super) fn set_parent(&mut self, slot: Slot, parent: Slot) {
+        self.deactivate(slot);
+        self.entry_mut(slot).parent = parent;
     }
 
     pub(super) fn is_active(&self, slot: Slot) -> bool {
@@ -157,7 +204,7 @@ impl Ranking {
         }
     }
 
-    pub(super) fn set_share(&mut self, slot: Slot, new: Share) {
+    fn set_share(&mut self, slot: Slot, new: Share) {
         let Entry { parent, active, .. } = *self.entry(slot);
         let share = self.share(slot);
         if active && share != new && self.members(parent).order().len() > 1 {

@@ -7,7 +7,10 @@ use crate::{
     roles::slots::Slot,
     tasks::Task,
 };
-use proto_types::{AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskKey, VolumeId, scheduling::Event};
+use proto_types::{
+    AgentId, FrameworkId, Offer, OfferId, Resources, Role, TaskInfo, TaskKey, VolumeId, resources::Quantities,
+    scheduling::Event,
+};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// What tasks of one agent use that are not in the accounts yet. An agent comes with many tasks and a launch has many: the
@@ -20,6 +23,7 @@ struct Charge {
     resources: Resources,
     borrowed: Vec<VolumeId>,
     tasks: u32,
+    owned: Vec<Arc<TaskInfo>>,
 }
 
 impl Charges {
@@ -33,6 +37,7 @@ impl Charges {
             charge.borrowed.extend(info.borrowed_volumes().cloned());
         }
         charge.tasks += 1;
+        charge.owned.extend(task.owned_info());
     }
 }
 
@@ -62,7 +67,7 @@ impl Master {
     }
 
     pub(crate) fn charge_tasks(&mut self, agent: &AgentId, charges: Charges) {
-        for ((framework, role), Charge { resources, borrowed, tasks }) in charges.0 {
+        for ((framework, role), Charge { resources, borrowed, tasks, owned }) in charges.0 {
             if let Some(framework) = self.frameworks.change(&framework) {
                 framework.active_tasks += tasks;
             }
@@ -71,6 +76,20 @@ impl Master {
                 agent.borrowed.add(&borrowed);
             }
             self.charge(agent, &framework, &role, &resources);
+            self.count_for_owners(&framework, &role, &owned, Quantities::add);
+        }
+    }
+
+    /// Changes the accounts of the users for whom a service runs these tasks.
+    pub(crate) fn count_for_owners(
+        &mut self,
+        service: &FrameworkId,
+        role: &Role,
+        tasks: &[Arc<TaskInfo>],
+        change: fn(&mut Quantities, &Resources),
+    ) {
+        for (task, owner) in tasks.iter().filter_map(|task| Some((task, task.owner()?))) {
+            self.roles.count_for_owner(role, service, owner, |amounts| change(amounts, &task.resources));
         }
     }
 
@@ -81,7 +100,7 @@ impl Master {
             return;
         }
         let (agent, role, resources) = (task.agent.clone(), task.role.clone(), task.resources());
-        let borrowed = borrowed_by(task.info.as_deref());
+        let (borrowed, owned) = (borrowed_by(task.info.as_deref()), task.owned_info());
         if task.keep_place().is_some() {
             self.keep_place_of(key);
         }
@@ -92,6 +111,7 @@ impl Master {
             agent.active_tasks -= 1;
             agent.borrowed.remove(&borrowed);
         }
+        self.count_for_owners(&key.framework, &role, owned.as_slice(), Quantities::subtract);
         self.discharge(&agent, &key.framework, &role, &resources);
     }
 

@@ -9,7 +9,7 @@ use crate::{
     effect::AgentState,
 };
 use proto_types::{AgentId, Resources, agent::AdminState, resources::Quantities, status::MASTER_SEQUENCES};
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
@@ -21,7 +21,7 @@ pub struct Violation {
 
 type Check = fn(&Master, &mut Vec<String>);
 
-const CHECKS: [(&str, Check); 17] = [
+const CHECKS: [(&str, Check); 18] = [
     ("earmarks_keep_no_more_than_they_need", earmarks_keep_no_more_than_they_need),
     ("borrowed_volumes_are_counted", borrowed_volumes_are_counted),
     ("agents_use_what_their_tasks_and_executors_use", agents_use_what_their_tasks_and_executors_use),
@@ -29,6 +29,7 @@ const CHECKS: [(&str, Check); 17] = [
     ("no_resource_is_promised_twice", no_resource_is_promised_twice),
     ("frameworks_have_what_their_tasks_and_offers_hold", frameworks_have_what_their_tasks_and_offers_hold),
     ("roles_have_what_their_frameworks_have", roles_have_what_their_frameworks_have),
+    ("owners_have_what_their_frameworks_and_tasks_have", owners_have_what_their_frameworks_and_tasks_have),
     ("limits_count_agents_that_are_not_back", limits_count_agents_that_are_not_back),
     ("offers_are_of_active_agents_to_connected_frameworks", offers_are_of_active_agents_to_connected_frameworks),
     ("only_tasks_that_may_run_use_resources", only_tasks_that_may_run_use_resources),
@@ -186,6 +187,30 @@ fn roles_have_what_their_frameworks_have(master: &Master, details: &mut Vec<Stri
             details.push(format!("role {role}: the book says {}, it has {allocated}", node.allocated));
         }
     }
+}
+
+fn owners_have_what_their_frameworks_and_tasks_have(master: &Master, details: &mut Vec<String>) {
+    let mut held = BTreeMap::<_, Quantities>::new();
+    for (role, _, slot, allocated) in master.roles.clients() {
+        if let Some(owner) = master.roles.owner_at(slot) {
+            held.entry((role, owner.to_owned())).or_default().join(allocated);
+        }
+    }
+    for task in master.frameworks.iter().flat_map(|(_, framework)| framework.tasks.values()) {
+        if let Some(info) = task.owned_info().filter(|_| task.charged) {
+            held.entry((&task.role, info.owner().unwrap_or_default().to_owned())).or_default().add(&info.resources);
+        }
+    }
+    for (role, _) in master.roles.iter() {
+        for (owner, booked) in master.roles.owners(role) {
+            let has = held.remove(&(role, owner.to_owned()));
+            if has.as_ref() != Some(booked) {
+                details.push(format!("{owner} in role {role}: the book says {booked}, it is {has:?}"));
+            }
+        }
+    }
+    held.retain(|_, has| !has.is_empty());
+    details.extend(held.keys().map(|(role, owner)| format!("{owner} in role {role} is not in the book")));
 }
 
 fn limits_count_agents_that_are_not_back(master: &Master, details: &mut Vec<String>) {

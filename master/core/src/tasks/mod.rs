@@ -10,7 +10,7 @@ pub(crate) mod truncate;
 pub(crate) mod updates;
 pub(crate) mod validate;
 
-use crate::effect::TaskView;
+use crate::{effect::TaskView, roles::owners::may_name_owners};
 use proto_types::{
     AgentId, Epoch, ExecutorId, Principal, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
     status::{MASTER_SEQUENCES, Source},
@@ -60,6 +60,11 @@ impl Task {
 
     pub(crate) fn resources(&self) -> Resources {
         self.info.as_ref().map(|info| info.resources.clone()).unwrap_or_default()
+    }
+
+    /// Its description, if a service runs it for a user.
+    pub(crate) fn owned_info(&self) -> Option<Arc<TaskInfo>> {
+        self.info.as_ref().filter(|info| info.owner().is_some() && may_name_owners(&self.principal)).cloned()
     }
 
     /// For how long it keeps its place after its end.

@@ -6,7 +6,9 @@ use crate::{
     offers::{accept::reject, plan::FieldPath},
     tasks::Task,
 };
-use proto_types::{FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, task::Launch};
+use proto_types::{
+    FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, resources::Quantities, task::Launch,
+};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// The accepted tasks of one launch that may have successors.
@@ -63,9 +65,16 @@ impl Master {
         let next = keys.map(|task| TaskKey { framework: key.framework.clone(), task }).find(|next| {
             self.frameworks.task(key).zip(self.frameworks.task(next)).is_some_and(|(task, next)| next.can_succeed(task))
         })?;
-        let charged = std::mem::take(&mut self.frameworks.change_task(key)?.charged);
+        let task = self.frameworks.change_task(key)?;
+        let (charged, before) = (std::mem::take(&mut task.charged), task.owned_info());
         let successor = self.frameworks.change_task(&next)?;
         (successor.waits, successor.charged, successor.successors) = (false, charged, successors);
+        if charged {
+            // The tasks of a chain may have different owners.
+            let (role, after) = (successor.role.clone(), successor.owned_info());
+            self.count_for_owners(&key.framework, &role, after.as_slice(), Quantities::add);
+            self.count_for_owners(&key.framework, &role, before.as_slice(), Quantities::subtract);
+        }
         Some(next)
     }
 }

@@ -4,7 +4,7 @@ use proto_types::{
     AgentId, AgentInfo, Epoch, ExecutorId, Filters, KillPolicy, RejectionKind, RequestId, TaskState,
     container::{Container, Docker, EngineOption},
     link::{FromAgent, Registration, ToAgent},
-    scheduling::{Accept, Acceptance, Call, Refusal, TaskPosition},
+    scheduling::{Accept, Acceptance, Call, Event, Refusal, TaskPosition},
     task::{Command, Directory, DirectorySource, ExecutorInfo, Launch},
     verdict::TaskVerdict,
 };
@@ -189,6 +189,8 @@ fn an_executor_keeps_its_description_and_is_paid_once() {
     assert_eq!(kinds(&verdicts), [None, None, Some(RejectionKind::Invalid)]);
     world.allocate();
     assert_eq!(world.offered(&scheduler), ["cpus:2"]);
+    let Some((_, Event::Offers(_, details))) = world.events[&scheduler.connection].last() else { panic!("no offer") };
+    assert_eq!(details[0].executors, [executor("run").id]);
     let exited = FromAgent::ExecutorExited {
         framework: scheduler.id.clone(),
         executor: ExecutorId::new("e").unwrap(),

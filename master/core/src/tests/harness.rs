@@ -33,6 +33,8 @@ pub(super) struct World {
     operator_replies: BTreeMap<CallId, Result<OperatorReply, Refusal>>,
     /// What agents report when they register.
     pub(super) places: Vec<proto_types::link::KeptPlace>,
+    /// Who subscribes the next schedulers.
+    pub(super) subscriber: Principal,
     shown: Shown,
     next: u64,
     epoch: u64,
@@ -119,6 +121,7 @@ impl World {
             replies: BTreeMap::new(),
             operator_replies: BTreeMap::new(),
             places: Vec::new(),
+            subscriber: principal("scheduler"),
             shown: Shown::default(),
             next: 0,
             epoch: 1,
@@ -294,14 +297,16 @@ impl World {
     pub(super) fn request(&mut self, request: Subscribe) -> ConnectionId {
         let connection = ConnectionId(self.number());
         let request = Box::new(request);
-        self.give(Input::Subscribe { connection, principal: principal("scheduler"), request });
+        self.give(Input::Subscribe { connection, principal: self.subscriber.clone(), request });
         connection
     }
 
     pub(super) fn call(&mut self, scheduler: &Scheduler, body: Call) -> Result<Reply, Refusal> {
         let call = CallId(self.number());
         let session = scheduler.session.clone();
-        self.give(Input::Call { call, principal: principal("scheduler"), may_view: true, session, body });
+        let principal =
+            self.master.frameworks.get(&scheduler.id).map_or(&self.subscriber, |one| &one.subscriber).clone();
+        self.give(Input::Call { call, principal, may_view: true, session, body });
         self.replies.remove(&call).expect("every call is answered")
     }
 

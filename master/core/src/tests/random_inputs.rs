@@ -1,7 +1,7 @@
 //! The invariants hold for random inputs in any order. `World::give` checks all of them after every input.
 
 use super::{
-    harness::{AgentHandle, Scheduler, World, framework, launch, role as role_of, task},
+    harness::{AgentHandle, Scheduler, World, framework, launch, principal, role as role_of, task},
     reference::Reference,
 };
 use crate::{Body, Change, Config, Input, OperatorCall, RoleChange, effect::AgentState, state::ids::number_of};
@@ -172,6 +172,7 @@ struct Actors {
 }
 
 const ROLES: [&str; 6] = ["*", "a", "a/x", "a/y", "b", "b/z"];
+const SUBSCRIBERS: [&str; 5] = ["user:ann", "service:batch", "user:ann", "anonymous", "user:ben"];
 
 fn with_resources(id: &str, resources: &Resources) -> Arc<TaskInfo> {
     Arc::new(TaskInfo { resources: resources.clone(), ..TaskInfo::clone(&task(id, "cpus:1")) })
@@ -185,7 +186,8 @@ impl Actors {
     fn take(&mut self, step: Step) {
         match step {
             Step::AddAgent(cpus) => {
-                let agent = self.world.agent(&format!("cpus:{cpus};mem:4096;disk:100;cpus(b):1"));
+                let gpus = if cpus % 3 == 0 { ";gpus:1" } else { "" };
+                let agent = self.world.agent(&format!("cpus:{cpus};mem:4096;disk:100;cpus(b):1{gpus}"));
                 self.agents.push((agent, true));
             }
             Step::LoseLink(index) => {
@@ -196,6 +198,7 @@ impl Actors {
             }
             Step::ReturnAgent(index, cpus) => self.return_agent(index, cpus),
             Step::AddFramework(role) => {
+                self.world.subscriber = principal(SUBSCRIBERS[self.schedulers.len() % SUBSCRIBERS.len()]);
                 let scheduler = self
                     .world
                     .scheduler("f", &[ROLES[usize::from(role) % ROLES.len()], "b"][..1 + usize::from(role % 4 == 1)]);
@@ -307,6 +310,7 @@ impl Actors {
         let mut demand = Demand::new("d", &format!("cpus:{cpus}").parse().unwrap(), count.into());
         let [gang, whole, parts, timed, replaces, period, releases_tasks, pinned] = flags;
         (demand.all_at_once, demand.whole_agents, demand.offer_parts) = (gang, whole, parts);
+        demand.owner = ["ben", "ann", "eve"].get(usize::from(count)).map(ToString::to_string);
         demand.time_limit = timed.then_some(Duration::from_secs(1));
         demand.replaces = self.tasks.iter().filter(|_| replaces).map(|(key, ..)| key.task.clone()).collect();
         demand.period = (period && pinned).then_some(Unavailability { start: Wall(0), end: None });
@@ -436,6 +440,7 @@ impl Actors {
                 } else {
                     info.max_completion_time = time
                 }
+                info.options.owner = ["ann", "eve"].get(self.names as usize % 4).map(ToString::to_string);
                 tasks.push(Arc::new(info));
                 places.insert(name, (agent, resources));
             }

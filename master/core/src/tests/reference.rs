@@ -20,6 +20,8 @@ pub(super) struct Reference {
     holdings: Vec<Holding>,
     /// The framework of each outstanding offer.
     offers: Vec<FrameworkId>,
+    /// The user who has started each framework.
+    owners: BTreeMap<(Role, FrameworkId), String>,
 }
 
 impl Reference {
@@ -42,7 +44,11 @@ impl Reference {
                 .for_each(|task| hold(&task.role, id, &task.resources()));
         }
         master.offers.iter().for_each(|offer| hold(&offer.role, &offer.framework, &offer.resources));
+        let owners = master.roles.clients().filter_map(|(role, id, slot, _)| {
+            Some(((role.clone(), id.clone()), master.roles.owner_at(slot)?.to_owned()))
+        });
         Self {
+            owners: owners.collect(),
             total,
             roles: master.roles.iter().map(|(role, node)| (role.clone(), Node::settings(node))).collect(),
             free: master.agents.iter().map(|(id, agent)| (id.clone(), agent.offerable())).collect(),
@@ -86,7 +92,7 @@ impl Reference {
             let silent = master.frameworks.get(id).is_some_and(|framework| framework.expiry.unanswered() > 0);
             !silent || made.is_none_or(|made| made.framework == *id && made.role == *role)
         });
-        possible.into_iter().min_by_key(|(role, id, _)| self.rank(role, id))
+        possible.into_iter().min_by_key(|(role, id, _)| self.rank(master, agent, role, id))
     }
 
     fn offer(&self, master: &Master, agent: &AgentId, id: &FrameworkId, role: &Role) -> Option<Resources> {
@@ -107,14 +113,17 @@ impl Reference {
     }
 
     /// Shares and names on the way from the top of the tree to the framework.
-    fn rank(&self, role: &Role, id: &FrameworkId) -> Vec<(u128, String)> {
-        let mut rank = vec![
-            (self.share(|held| held.0 == *role && held.1 == *id), id.to_string()),
-            (self.share(|held| held.0 == *role), String::new()),
-        ];
+    fn rank(&self, master: &Master, agent: &AgentId, role: &Role, id: &FrameworkId) -> Vec<(u128, String)> {
+        let share = |counts: &dyn Fn(&Holding) -> bool| self.share(&self.held(counts), agent);
+        let mut rank = vec![(share(&|held| held.0 == *role && held.1 == *id), id.to_string())];
+        if let Some(owner) = self.owners.get(&(role.clone(), id.clone())) {
+            // Among equal shares, owners come after frameworks.
+            rank.push((self.share(&self.held_by(master, role, owner), agent), format!("~{owner}")));
+        }
+        rank.push((share(&|held| held.0 == *role), String::new()));
         for above in ancestors(role) {
             let weight = u128::from(self.roles[&above].weight_milli);
-            rank.push((self.share(|held| held.0.is_within(&above)) * 1000 / weight, above.to_string()));
+            rank.push((share(&|held| held.0.is_within(&above)) * 1000 / weight, above.to_string()));
         }
         rank.reverse();
         rank
@@ -124,12 +133,21 @@ impl Reference {
         self.holdings.iter().filter(|held| counts(held)).flat_map(|held| held.2.iter().cloned()).collect()
     }
 
-    fn share(&self, counts: impl Fn(&Holding) -> bool) -> u128 {
-        let held = self.held(counts);
+    fn held_by(&self, master: &Master, role: &Role, owner: &String) -> Resources {
+        let mut held =
+            self.held(|held| held.0 == *role && self.owners.get(&(role.clone(), held.1.clone())) == Some(owner));
+        let tasks = master.frameworks.iter().flat_map(|(_, framework)| framework.tasks.values());
+        let jobs = tasks.filter(|task| task.is_active() && task.role == *role).filter_map(|task| task.owned_info());
+        jobs.filter(|job| job.owner() == Some(owner)).for_each(|job| held.add(&job.resources));
+        held
+    }
+
+    fn share(&self, held: &Resources, agent: &AgentId) -> u128 {
+        let counts = |name: &ResourceName| *name != ResourceName::Gpus || self.free[agent].scalar(name) > Scalar::ZERO;
         let fraction = |(name, all): &(ResourceName, Scalar)| {
             u128::from(held.scalar(name).milli()) * 10_u128.pow(12) / u128::from(all.milli())
         };
-        self.total.quantities().iter().map(fraction).max().unwrap_or(0)
+        self.total.quantities().iter().filter(|(name, _)| counts(name)).map(fraction).max().unwrap_or(0)
     }
 
     fn room(&self, master: &Master, role: &Role) -> Limits {

@@ -3,6 +3,7 @@
 mod bounds;
 mod explaining;
 mod keeping;
+mod owners;
 mod progress;
 mod taking_back;
 
@@ -27,6 +28,8 @@ const fn secs(seconds: u64) -> Duration {
 struct Workload {
     scheduler: Scheduler,
     demand: Demand,
+    /// Equal demands for other owners. The tasks go to all owners in turn.
+    further: Vec<Demand>,
     length: Duration,
     is_old: bool,
     is_service: bool,
@@ -69,6 +72,7 @@ impl Cluster {
         self.workloads.entry(name).or_insert(Workload {
             scheduler: self.world.scheduler(name, &[name]),
             demand: Demand::new("work", &size.parse().unwrap(), count),
+            further: Vec::new(),
             length: secs(seconds),
             is_old: false,
             is_service: false,
@@ -177,7 +181,8 @@ impl Cluster {
     fn declare(&mut self, name: &str) {
         let one = &self.workloads[name];
         if !one.is_old {
-            let call = SetDemands { version: 0, demands: vec![one.demand.clone()], releases_tasks: one.releases };
+            let demands = std::iter::once(&one.demand).chain(&one.further).cloned().collect();
+            let call = SetDemands { version: 0, demands, releases_tasks: one.releases };
             self.world.call(&one.scheduler, Call::SetDemands(call)).unwrap();
         }
     }
@@ -246,6 +251,8 @@ impl Workload {
             self.demand.resources.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect();
         (info.max_completion_time, info.options.keep_place) =
             (self.demand.time_limit, self.is_service.then_some(secs(60)));
+        let turn = self.further.get(self.started % (self.further.len() + 1)).unwrap_or(&self.demand);
+        info.options.owner.clone_from(&turn.owner);
         Arc::new(info)
     }
 }

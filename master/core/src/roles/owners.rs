@@ -1,0 +1,153 @@
+//! Within a role, users are ranked before their frameworks, so that starting more schedulers gains nothing.
+//!
+//! A framework that no user has started stands for itself. If it is one of the cluster's services, its tasks also count
+//! for the users that they name, and its weight follows the number of users that it works for.
+
+use super::{
+    Roles,
+    ranking::{Member, Share},
+    shares::{ByScope, shares, weighted},
+    slots::Slot,
+};
+use crate::state::collections::Handle;
+use proto_types::{FrameworkId, Principal, Role, resources::Quantities};
+use std::collections::BTreeMap;
+
+/// A framework or an owner in one role.
+#[derive(Debug, Default)]
+pub(super) struct Client {
+    pub(super) allocated: Quantities,
+    /// For a framework. Set when it is activated.
+    pub(super) framework: Handle,
+    /// For an owner: how many frameworks are below it.
+    frameworks: u32,
+    /// For a service: its weights, and what its tasks use by the entries of their owners.
+    weights_milli: Option<ByScope<u64>>,
+    by_owner: BTreeMap<Slot, Quantities>,
+}
+
+impl Client {
+    pub(super) fn shares(&self, total: &Quantities) -> ByScope<Share> {
+        let shares = shares(&self.allocated, total);
+        self.weights_milli.map_or(shares, |weights| weighted(shares, weights))
+    }
+}
+
+/// The name of the user, as tasks and demands spell it. None for other kinds of principals.
+pub(crate) fn user_of(principal: &Principal) -> Option<&str> {
+    principal.as_str().strip_prefix("user:")
+}
+
+/// Anybody else could gain shares by inventing owners, or use up the shares of others.
+pub(crate) fn may_name_owners(principal: &Principal) -> bool {
+    principal.as_str().starts_with("service:")
+}
+
+impl Roles {
+    /// Moves the framework to the user who has started it. The caller activates it again.
+    pub(crate) fn set_owner(&mut self, role: &Role, framework: &FrameworkId, owner: Option<&str>) {
+        let slot = self.ensure_client(role, framework);
+        let (old, allocated) = (self.ranking().parent(slot), self.clients[slot as usize].allocated.clone());
+        let new = match owner {
+            Some(name) => self.ensure_owner(role, name),
+            None => self.ensure(role).own_slot,
+        };
+        if new == old {
+            return;
+        }
+        self.rankings.change(|ranking| ranking.set_parent(slot, new));
+        if owner.is_some() {
+            self.clients[new as usize].frameworks += 1;
+            self.change_client(new, |amounts| amounts.join(&allocated));
+        }
+        self.leave_owner(role, old, &allocated);
+    }
+
+    /// Changes what a service's tasks use for one user. The service must still be charged with these tasks.
+    pub(crate) fn count_for_owner(
+        &mut self,
+        role: &Role,
+        service: &FrameworkId,
+        owner: &str,
+        apply: impl Fn(&mut Quantities),
+    ) {
+        let (service, owner) = (self.ensure_client(role, service), self.ensure_owner(role, owner));
+        let parts = &mut self.clients[service as usize].by_owner;
+        let part = parts.entry(owner).or_default();
+        apply(part);
+        if part.is_empty() {
+            parts.remove(&owner);
+        }
+        self.change_client(owner, apply);
+        self.drop_owner_if_unused(role, owner);
+    }
+
+    /// The user who has started the framework with this entry.
+    pub(crate) fn owner_at(&self, slot: Slot) -> Option<&str> {
+        self.ranking().member(self.ranking().parent(slot)).owner()
+    }
+
+    /// What the tasks of the service with this entry use for each user.
+    pub(crate) fn use_by_owner(&self, slot: Slot) -> impl Iterator<Item = (&str, &Quantities)> {
+        let parts = self.clients[slot as usize].by_owner.iter();
+        parts.filter_map(|(owner, used)| Some((self.ranking().member(*owner).owner()?, used)))
+    }
+
+    /// What is allocated to each user in the role.
+    pub(crate) fn owners(&self, role: &Role) -> impl Iterator<Item = (&str, &Quantities)> + use<'_> {
+        let owners = self.nodes.get(role).into_iter().flat_map(|node| &node.owners);
+        owners.map(|(name, slot)| (name.as_str(), &self.clients[*slot as usize].allocated))
+    }
+
+    /// Replaces the weights of all services, in thousandths of one user.
+    pub(crate) fn weigh_services(&mut self, weights: &[(Slot, ByScope<u64>)]) {
+        let before = std::mem::replace(&mut self.weighted, weights.iter().map(|(slot, _)| *slot).collect());
+        let new = weights.iter().map(|(slot, weights)| (*slot, Some(*weights)));
+        for (slot, weights) in before.into_iter().map(|slot| (slot, None)).chain(new) {
+            self.clients[slot as usize].weights_milli = weights;
+            self.change_client(slot, |_| ());
+        }
+    }
+
+    pub(super) fn add_client(&mut self, role: &Role, member: &Member) -> Slot {
+        let above = self.ensure(role).own_slot;
+        let slot = self.rankings.change(|ranking| ranking.add(above, member.clone()));
+        self.clients.resize_with(self.clients.len().max(slot as usize + 1), Client::default);
+        self.clients[slot as usize] = Client::default();
+        slot
+    }
+
+    fn change_client(&mut self, slot: Slot, apply: impl Fn(&mut Quantities)) {
+        let client = &mut self.clients[slot as usize];
+        apply(&mut client.allocated);
+        self.rankings.set_shares(slot, client.shares(&self.total));
+    }
+
+    fn ensure_owner(&mut self, role: &Role, name: &str) -> Slot {
+        if let Some(slot) = self.nodes.get(role).and_then(|node| node.owners.get(name)) {
+            return *slot;
+        }
+        let slot = self.add_client(role, &Member::Owner(name.into()));
+        self.ensure(role).owners.insert(name.to_owned(), slot);
+        slot
+    }
+
+    /// A framework with these amounts is no longer below the entry `parent`.
+    pub(super) fn leave_owner(&mut self, role: &Role, parent: Slot, allocated: &Quantities) {
+        if self.ranking().member(parent).owner().is_some() {
+            self.clients[parent as usize].frameworks -= 1;
+            self.change_client(parent, |amounts| *amounts = amounts.minus(allocated));
+            self.drop_owner_if_unused(role, parent);
+        }
+    }
+
+    fn drop_owner_if_unused(&mut self, role: &Role, slot: Slot) {
+        if self.clients[slot as usize].frameworks == 0
+            && self.is_idle(slot)
+            && let Some(name) = self.ranking().member(slot).owner().map(str::to_owned)
+        {
+            self.ensure(role).owners.swap_remove(&name);
+            self.rankings.change(|ranking| ranking.remove(slot));
+        }
+    }
+}

@@ -1,0 +1,188 @@
+//! Shares of users within a role, and of different resources.
+
+use super::{AGENT, Cluster, FOREVER, Workload, framework, role, secs};
+use crate::tests::harness::principal;
+use proto_types::{FrameworkInfo, demand::Demand, scheduling::Wants};
+
+const MANY: usize = 10_000;
+const BATCH: &str = "service:batch";
+
+impl Cluster {
+    /// A framework in the role `*` with many short tasks of one cpu.
+    fn start(&mut self, name: &'static str, by: &str) -> &mut Workload {
+        self.add(name, MANY, "cpus:1", 4);
+        self.take_over(name, by)
+    }
+
+    fn take_over(&mut self, name: &str, by: &str) -> &mut Workload {
+        self.world.subscriber = principal(by);
+        let info = FrameworkInfo { id: Some(self.get(name).scheduler.id.clone()), ..framework(name, &["*"]) };
+        self.get(name).scheduler = self.world.subscribe(info, 1, Wants::default(), None);
+        self.get(name)
+    }
+
+    /// The mean number of tasks of each framework, once the shares have settled.
+    fn means<const N: usize>(&mut self, names: [&str; N]) -> [f64; N] {
+        self.run(20);
+        let mut sums = [0; N];
+        for _ in 0..80 {
+            self.tick();
+            sums.iter_mut().zip(names).for_each(|(sum, name)| *sum += self.running(name));
+        }
+        sums.map(|sum| sum as f64 / 80.0)
+    }
+}
+
+impl Workload {
+    fn work_for(&mut self, owners: &[&str]) {
+        let of = |owner: &&str| {
+            let mut demand = self.demand.clone();
+            (demand.id, demand.owner) = ((*owner).to_owned(), Some((*owner).to_owned()));
+            demand
+        };
+        let mut demands: Vec<Demand> = owners.iter().map(of).collect();
+        (self.demand, self.further) = (demands.remove(0), demands);
+    }
+}
+
+#[track_caller]
+fn assert_near<const N: usize>(means: [f64; N], expected: [u8; N]) {
+    assert!(means.iter().zip(expected).all(|(mean, tasks)| (mean - f64::from(tasks)).abs() <= 1.0), "{means:?}");
+}
+
+#[test]
+fn starting_more_schedulers_gains_nothing() {
+    for is_old in [false, true] {
+        let mut cluster = Cluster::new(3);
+        ["a", "b", "c"].into_iter().for_each(|name| cluster.start(name, "user:ann").is_old = is_old);
+        cluster.run(2);
+        cluster.start("ben", "user:ben").is_old = is_old;
+        assert_near(cluster.means(["a", "b", "c", "ben"]), [2, 2, 2, 6]);
+    }
+}
+
+#[test]
+fn schedulers_with_less_than_a_task_each_do_not_all_round_up() {
+    let mut cluster = Cluster::new(2);
+    "abcdefghij".split_inclusive(|_| true).for_each(|name| _ = cluster.start(name, "user:ann"));
+    cluster.start("ben", "user:ben");
+    assert_near(cluster.means(["ben"]), [4]);
+}
+
+#[test]
+fn without_users_each_framework_has_one_share() {
+    let mut cluster = Cluster::new(3);
+    ["a", "b"].into_iter().for_each(|name| _ = cluster.start(name, "anonymous"));
+    cluster.start("batch", BATCH).work_for(&["ann", "ben", "eve"]);
+    assert_near(cluster.means(["a", "b", "batch"]), [4, 4, 4]);
+}
+
+#[test]
+fn two_pools_of_one_user_share_equally() {
+    let mut cluster = Cluster::new(4);
+    for (name, user) in [("a", "user:ann"), ("ben", "user:ben"), ("b", "user:ann")] {
+        let pool = cluster.start(name, user);
+        (pool.length, pool.releases) = (secs(FOREVER), true);
+        cluster.run(4);
+    }
+    assert_eq!(["a", "b", "ben"].map(|name| cluster.running(name)), [4, 4, 8]);
+}
+
+#[test]
+fn a_service_gets_the_shares_of_all_users_that_it_works_for() {
+    for is_old in [false, true] {
+        let mut cluster = Cluster::new(4);
+        ["a", "b"].into_iter().for_each(|name| cluster.start(name, "user:ann").is_old = is_old);
+        cluster.run(2);
+        cluster.start("batch", BATCH).work_for(&["ben", "eve", "joe"]);
+        assert_near(cluster.means(["a", "b", "batch"]), [2, 2, 12]);
+    }
+}
+
+#[test]
+fn jobs_count_for_their_owner() {
+    let mut cluster = Cluster::new(4);
+    cluster.start("batch", BATCH).work_for(&["ann"]);
+    cluster.run(2);
+    cluster.start("ann", "user:ann");
+    cluster.start("ben", "user:ben");
+    assert_near(cluster.means(["batch", "ann", "ben"]), [4, 4, 8]);
+}
+
+#[test]
+fn a_scheduler_beside_ones_jobs_takes_nothing_from_the_jobs_of_others() {
+    let mut cluster = Cluster::new(4);
+    cluster.start("ann", "user:ann");
+    cluster.run(2);
+    cluster.start("batch", BATCH).work_for(&["ann", "ben"]);
+    let [ann, jobs] = cluster.means(["ann", "batch"]);
+    assert_near([jobs / 2.0], [8]);
+    assert!(ann > 0.0);
+}
+
+#[test]
+fn long_jobs_use_up_their_owners_share() {
+    let mut cluster = Cluster::new(4);
+    cluster.add("batch", 9, "cpus:1", FOREVER).work_for(&["ann"]);
+    cluster.take_over("batch", BATCH);
+    cluster.run(2);
+    cluster.start("ann", "user:ann");
+    cluster.start("ben", "user:ben");
+    assert_near(cluster.means(["ann", "ben"]), [0, 7]);
+}
+
+#[test]
+fn a_large_task_starts_among_the_small_ones_of_its_user() {
+    let mut cluster = Cluster::new(4);
+    cluster.start("small", "user:ann");
+    cluster.start("ben", "user:ben");
+    cluster.run(10);
+    cluster.add("large", 1, "cpus:4", 4);
+    cluster.take_over("large", "user:ann");
+    assert!(cluster.until_running("large", 1) <= secs(12));
+}
+
+#[test]
+fn a_user_cannot_name_other_owners() {
+    let mut cluster = Cluster::new(3);
+    cluster.start("ann", "user:ann").work_for(&["ben", "eve", "joe"]);
+    cluster.start("ben", "user:ben");
+    assert_near(cluster.means(["ann", "ben"]), [6, 6]);
+}
+
+#[test]
+fn a_framework_that_is_taken_over_counts_for_its_new_user() {
+    let mut cluster = Cluster::new(1);
+    cluster.start("map", "user:ann");
+    cluster.run(1);
+    cluster.take_over("map", "user:ben");
+    let owners =
+        cluster.world.master.roles.owners(&role("*")).map(|(name, has)| format!("{name} {has}")).collect::<Vec<_>>();
+    assert_eq!(owners, ["ben cpus:4"]);
+}
+
+#[test]
+fn a_gpu_job_leaves_its_role_user_and_framework_their_cpus() {
+    let starters = [None, Some(["user:ann", "user:ben"]), Some(["anonymous"; 2])];
+    for (is_old, starters) in [false, true].into_iter().flat_map(|is_old| starters.map(|by| (is_old, by))) {
+        let mut cluster = Cluster::of(&[AGENT, "cpus:4;mem:8192;gpus:1"]);
+        cluster.add("jobs", 1, "cpus:1;gpus:1", FOREVER).is_old = is_old;
+        cluster.add("map", 0, "cpus:1", 4).is_old = is_old;
+        starters.into_iter().flatten().zip(["jobs", "map"]).for_each(|(by, name)| _ = cluster.take_over(name, by));
+        cluster.until_running("jobs", 1);
+        for one in cluster.workloads.values_mut() {
+            (one.demand, one.length) = (Demand::new("work", &"cpus:1".parse().unwrap(), MANY), secs(4));
+        }
+        assert_near(cluster.means(["jobs", "map"]), [4, 4]);
+    }
+}
+
+/// The example of the paper on DRF at four times its size, where rounding a half up is not enough.
+#[test]
+fn shares_of_different_resources_grow_beyond_a_half() {
+    let mut cluster = Cluster::of(&["cpus:36;mem:73728"]);
+    cluster.add("a", MANY, "cpus:1;mem:4096", 4);
+    cluster.run(1);
+    cluster.add("b", MANY, "cpus:3;mem:1024", 4);
+    assert_near(cluster.means(["a", "b"]), [12, 8]);
+}
