@@ -707,6 +707,9 @@ fn a_wrong_demand_is_refused_with_its_field() {
     let good = || v1::Demand::from(&proto_types::demand::Demand::new("a", &"cpus:1".parse().unwrap(), 1));
     assert!(read(vec![good()]).is_ok());
     refuses(read(vec![good(); 2]), "demands[1].id", "a appears twice");
+    refuses(read(vec![v1::Demand { hosts: "n1".to_owned(), ..good() }]), "demands[0].hosts", "needs a period");
+    let resources_by_agent = vec![v1::AgentAmounts { agent_id: "a".to_owned(), resources: good().resources }];
+    refuses(read(vec![v1::Demand { resources_by_agent, ..good() }]), "demands[0].resources_by_agent", "all_at_once");
     refuses(read(vec![good(); 257]), "demands", "has 257 entries");
     refuses(read(vec![v1::Demand { id: "a\nb".to_owned(), ..good() }]), "demands[0].id", "must be one line");
     refuses(read(vec![v1::Demand { resources: Vec::new(), ..good() }]), "demands[0].resources", "must not be empty");

@@ -20,7 +20,7 @@ pub mod time;
 pub mod wording;
 
 // The folders only group the files. Programs import each module from the root.
-pub use agents::{agent, attributes, drain};
+pub use agents::{agent, attributes, drain, host_list};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, demand, offer, verdict};
 pub use protocol::{capabilities, executor_messages, files, link, reconcile, scheduling, weight};

@@ -12,8 +12,9 @@ use crate::{
     v1,
 };
 use proto_types::{
-    Resources,
+    AgentId, Resources,
     demand::{DEMAND_ID_BYTES_MAX, DEMANDS_MAX, Demand, GANG_TASKS_MAX, ReleaseRequest, SetDemands},
+    resources::Quantities,
 };
 use std::collections::BTreeSet;
 
@@ -35,6 +36,8 @@ pub(crate) fn demand(wire: v1::Demand, at: &FieldPath<'_>) -> Result<Demand, Inv
     let mut demand = Demand::new(filled(wire.id, &at.field("id"))?, &Resources::default(), wire.count as usize);
     demand.role = (!wire.role.is_empty()).then(|| role(&wire.role, &at.field("role"))).transpose()?;
     demand.resources = quantities(wire.resources, &at.field("resources"))?;
+    demand.resources_by_agent =
+        list(wire.resources_by_agent, &at.field("resources_by_agent"), agent_amounts)?.into_iter().collect();
     demand.constraints = groups(wire.constraints, &at.field("constraints"))?;
     demand.agents = ids(wire.agent_ids, &at.field("agent_ids"))?.into_iter().collect();
     demand.excluded_agents = ids(wire.excluded_agent_ids, &at.field("excluded_agent_ids"))?.into_iter().collect();
@@ -44,11 +47,24 @@ pub(crate) fn demand(wire: v1::Demand, at: &FieldPath<'_>) -> Result<Demand, Inv
     demand.replaces = ids(wire.replaces_task_ids, &at.field("replaces_task_ids"))?;
     demand.time_limit = wire.time_limit_ms.map(millis);
     demand.period = optional(wire.period, &at.field("period"), unavailability)?;
+    demand.hosts = Some(wire.hosts).filter(|hosts| !hosts.is_empty());
     demand.offer_parts = wire.offer_parts;
     demand.delayed = wire.delayed;
     demand.service = wire.service;
     demand.owner = Some(wire.owner).filter(|owner| !owner.is_empty());
     check(&demand, at).map(|()| demand)
+}
+
+fn agent_amounts(wire: v1::AgentAmounts, at: &FieldPath<'_>) -> Result<(AgentId, Quantities), Invalid> {
+    let amounts = quantities(wire.resources, &at.field("resources"))?;
+    if amounts.is_empty() {
+        return Err(at.field("resources").missing());
+    }
+    Ok((id(&wire.agent_id, &at.field("agent_id"))?, amounts))
+}
+
+fn agent_amounts_to_wire((agent, amounts): (&AgentId, &Quantities)) -> v1::AgentAmounts {
+    v1::AgentAmounts { agent_id: agent.to_string(), resources: quantities_to_wire(amounts) }
 }
 
 fn check(demand: &Demand, at: &FieldPath<'_>) -> Result<(), Invalid> {
@@ -57,6 +73,12 @@ fn check(demand: &Demand, at: &FieldPath<'_>) -> Result<(), Invalid> {
     }
     if demand.resources.is_empty() && demand.count > 0 && !demand.whole_agents && demand.period.is_none() {
         return Err(at.field("resources").invalid("must not be empty; request at least some cpus or mem"));
+    }
+    if !demand.resources_by_agent.is_empty() && !demand.all_at_once {
+        return Err(at.field("resources_by_agent").invalid("needs all_at_once; use one demand for each size"));
+    }
+    if demand.hosts.is_some() && demand.period.is_none() {
+        return Err(at.field("hosts").invalid("needs a period; use constraints or agent_ids"));
     }
     if demand.per_agent == Some(0) {
         return Err(at.field("per_agent").invalid("must be at least 1; leave it out for no limit"));
@@ -73,6 +95,7 @@ impl From<&Demand> for v1::Demand {
             id: demand.id.clone(),
             role: or_empty(demand.role.as_ref()),
             resources: quantities_to_wire(&demand.resources),
+            resources_by_agent: demand.resources_by_agent.iter().map(agent_amounts_to_wire).collect(),
             count: demand.count,
             constraints: groups_to_wire(demand.constraints.clone()),
             agent_ids: texts(&demand.agents),
@@ -83,6 +106,7 @@ impl From<&Demand> for v1::Demand {
             replaces_task_ids: texts(&demand.replaces),
             time_limit_ms: demand.time_limit.map(to_millis),
             period: demand.period.map(Into::into),
+            hosts: demand.hosts.clone().unwrap_or_default(),
             offer_parts: demand.offer_parts,
             delayed: demand.delayed,
             service: demand.service,

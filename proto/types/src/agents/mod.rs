@@ -4,4 +4,5 @@ pub mod agent;
 pub mod attributes;
 pub mod drain;
 pub(crate) mod gpu;
+pub mod host_list;
 pub(crate) mod reservation;

@@ -2,9 +2,12 @@
 
 use crate::{
     AgentId, AgentInfo, ExecutorId, OfferId, Resources, Role, TaskId, agent::Unavailability, constraints::Constraint,
-    resources::Quantities,
+    host_list::lists_host, resources::Quantities,
 };
-use std::{collections::BTreeSet, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The most demands of one framework.
 pub const DEMANDS_MAX: usize = 256;
@@ -23,6 +26,8 @@ pub struct Demand {
     pub role: Option<Role>,
     /// What each task needs. The master keeps no ports.
     pub resources: Quantities,
+    /// For a gang of uneven tasks: what a task needs on these agents. `resources` is then the mean.
+    pub resources_by_agent: BTreeMap<AgentId, Quantities>,
     /// How many tasks wait. The master ignores a demand with 0.
     pub count: u32,
     /// An agent must meet all conditions of one of these groups. Empty: the role's offer constraints apply.
@@ -44,6 +49,8 @@ pub struct Demand {
     /// Reserves all matching agents for the framework during this time, whatever `resources` says. This needs the
     /// permission `operate`.
     pub period: Option<Unavailability>,
+    /// Limits a period to the agents in this [host list](lists_host). None: all.
+    pub hosts: Option<String>,
     /// Whether the master offers the kept room before it is enough. This is for schedulers with their own backfill.
     pub offer_parts: bool,
     /// Whether the scheduler waits before it launches the tasks. The master then only keeps the places of ended tasks.
@@ -62,6 +69,7 @@ impl Demand {
             id: id.into(),
             role: None,
             resources: resources.quantities(),
+            resources_by_agent: BTreeMap::new(),
             count: u32::try_from(count).unwrap_or(u32::MAX),
             constraints: Vec::new(),
             agents: BTreeSet::new(),
@@ -72,6 +80,7 @@ impl Demand {
             replaces: Vec::new(),
             time_limit: None,
             period: None,
+            hosts: None,
             offer_parts: false,
             delayed: false,
             service: false,
@@ -85,12 +94,19 @@ impl Demand {
         Self { all_at_once: true, ..self }
     }
 
+    /// What each task needs on this agent.
+    #[must_use]
+    pub fn resources_on(&self, agent: &AgentId) -> &Quantities {
+        self.resources_by_agent.get(agent).unwrap_or(&self.resources)
+    }
+
     /// Whether the tasks may run on this agent, whatever its size.
     #[must_use]
     pub fn admits(&self, id: &AgentId, agent: &AgentInfo) -> bool {
         let holds = |group: &Vec<Constraint>| group.iter().all(|constraint| constraint.admits(agent));
         (self.agents.is_empty() || self.agents.contains(id))
             && !self.excluded_agents.contains(id)
+            && self.hosts.as_ref().is_none_or(|list| lists_host(list, &agent.hostname))
             && (self.constraints.is_empty() || self.constraints.iter().any(holds))
     }
 }

@@ -12,8 +12,8 @@ mod time;
 
 pub use apply::{AffectedJob, PolicyChange, PolicyEffect, PolicyState};
 pub use check::{InvalidPolicy, NAME_BYTES_MAX};
-pub use hosts::lists_host;
-pub use partitions::{ALL_AGENTS, AgentPartitions, PARTITION_ATTRIBUTE};
+pub use hosts::{ALL_AGENTS, lists_host};
+pub use partitions::{AgentPartitions, PARTITION_ATTRIBUTE};
 pub use time::{InvalidTime, Time, UtcTime};
 
 use crate::spec::NodeConstraint;

@@ -6,9 +6,6 @@ use proto_types::{AgentInfo, attributes::AttributeValue};
 use serde::{Deserialize, Serialize};
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
-/// The host list that means every agent.
-pub const ALL_AGENTS: &str = "ALL";
-
 /// The attribute by which an agent names its partitions, with commas between them.
 pub const PARTITION_ATTRIBUTE: &str = "partition";
 

@@ -1,0 +1,37 @@
+//! Finds a host in a list such as `n[1-500]` without expanding it, because every placement asks.
+
+/// The host list that means every agent.
+pub const ALL_AGENTS: &str = "ALL";
+
+/// Whether a host list, which may be `ALL`, has this host. Letter case does not matter, and names may lack the domain.
+#[must_use]
+pub fn lists_host(list: &str, hostname: &str) -> bool {
+    let short = hostname.split_once('.').filter(|_| hostname.parse::<std::net::Ipv4Addr>().is_err());
+    let mut is_inside = false;
+    let mut entries = list.split(|c: char| {
+        is_inside = c == '[' || (is_inside && c != ']');
+        !is_inside && (c == ',' || c.is_whitespace())
+    });
+    list.eq_ignore_ascii_case(ALL_AGENTS)
+        || entries.any(|entry| matches(entry, hostname) || short.is_some_and(|(short, _)| matches(entry, short)))
+}
+
+fn matches(entry: &str, name: &str) -> bool {
+    let Some((text, inside)) = entry.split_once('[') else { return entry.eq_ignore_ascii_case(name) };
+    let (Some((ranges, after)), Some((start, rest))) = (inside.split_once(']'), name.split_at_checked(text.len()))
+    else {
+        return false;
+    };
+    let digits = rest.bytes().take_while(u8::is_ascii_digit).count();
+    start.eq_ignore_ascii_case(text)
+        && (1..=digits)
+            .any(|end| ranges.split(',').any(|range| is_in_range(range, &rest[..end])) && matches(after, &rest[end..]))
+}
+
+/// Whether a range such as `08-12` has this number, with the same leading zeros.
+fn is_in_range(range: &str, digits: &str) -> bool {
+    let (first, last) = range.split_once('-').unwrap_or((range, range));
+    let is_padded = digits.len() == first.len() || (digits.len() > first.len() && !digits.starts_with('0'));
+    let numbers = [first, digits, last].map(|text| text.parse::<u32>().ok());
+    is_padded && numbers[0].is_some() && numbers.is_sorted()
+}
