@@ -203,3 +203,15 @@ fn a_change_of_a_server_is_stored_so_that_version_0_2_can_skip_it() {
         assert!(matches!(RegistryChange::try_from(known_fields).unwrap().fact, Fact::FrameworkConnected { .. }));
     }
 }
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(4))]
+
+    #[test]
+    fn an_offer_has_the_totals_of_its_agent(mut offer in samples::offer()) {
+        let all = "cpus:3;cpus(ml):1;mem:8;disk:9;gpus(ml):2;fpga:1;ports:[1-9];bugs:{a}";
+        std::sync::Arc::make_mut(&mut offer.agent_info).resources = all.parse().unwrap();
+        let read = proto_types::Offer::try_from(sent(&v1::Offer::from(&offer))).unwrap();
+        assert_eq!(read.agent_info.resources, "cpus:4;mem:8;disk:9;gpus:2;fpga:1;ports:[1-9]".parse().unwrap());
+    }
+}

@@ -112,7 +112,7 @@ class DrainPolicy(_Named):
 
 @dataclass(frozen=True)
 class AgentInfo:
-    """An agent's description. In an offer, `resources` has only the totals of CPUs and memory."""
+    """An agent's description. In an offer, `resources` has its totals and ports, without reservations."""
 
     hostname: str
     address: str = ""

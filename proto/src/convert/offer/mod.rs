@@ -14,7 +14,11 @@ use super::{
     text::{framework_id, id, millis, role, to_millis},
 };
 use crate::v1;
-use proto_types::{Filters, Offer, Resource, ResourceName, Resources, offer::REFUSE_MAX};
+use proto_types::{
+    Filters, Offer, Resource, ResourceName, Resources,
+    offer::REFUSE_MAX,
+    resources::{Kind, Value},
+};
 use std::sync::Arc;
 
 readable! { v1::Offer => Offer: offer; }
@@ -46,18 +50,22 @@ impl From<Filters> for v1::Filters {
 
 impl From<&Offer> for v1::Offer {
     fn from(offer: &Offer) -> Self {
-        // These two tell a scheduler whether it is offered the whole agent. The other totals would be most of the bytes.
-        let total = |name: ResourceName| Resource::scalar(name.clone(), offer.agent_info.resources.scalar(&name));
-        let size: Resources = [ResourceName::Cpus, ResourceName::Mem].into_iter().map(total).collect();
         Self {
             id: offer.id.to_string(),
             framework_id: offer.framework.to_string(),
             role: offer.role.to_string(),
             agent_id: offer.agent.to_string(),
-            agent: Some(agent_info_to_wire(&offer.agent_info, &size)),
+            agent: Some(agent_info_to_wire(&offer.agent_info, &totals(&offer.agent_info.resources))),
             resources: resources_to_wire(&offer.resources),
             unavailability: offer.unavailability.map(Into::into),
             ..Self::default()
         }
     }
+}
+
+/// What a scheduler must know to tell whether its tasks could ever run on the agent.
+fn totals(all: &Resources) -> Resources {
+    let is_sent = |one: &&Resource| matches!(one.value, Value::Scalar(_)) || one.kind.name == ResourceName::Ports;
+    let plain = |one: &Resource| Resource { kind: Kind::plain(one.kind.name.clone()), value: one.value.clone() };
+    all.iter().filter(is_sent).map(plain).collect()
 }

@@ -28,6 +28,9 @@ const RANGE: usize = 24;
 /// Of a resource, without its ranges or items.
 const RESOURCE: usize = 2 * BASE;
 
+/// Of a total: a name and a number.
+const TOTAL: usize = 32;
+
 /// Something that goes over the wire.
 pub trait Weigh {
     /// Its bytes, about.
@@ -77,8 +80,9 @@ impl Weigh for crate::demand::OfferDetails {
 
 impl Weigh for Offer {
     fn weight(&self) -> usize {
-        // Of the resources of the whole agent, an offer has only two numbers.
-        4 * BASE + self.agent_info.weight() + self.resources.weight()
+        // The agent's totals have no reservations or volumes, for which most of a resource's weight stands.
+        let totals = self.agent_info.resources.weight() - (RESOURCE - TOTAL) * self.agent_info.resources.iter().len();
+        4 * BASE + self.agent_info.weight() + totals + self.resources.weight()
     }
 }
 
