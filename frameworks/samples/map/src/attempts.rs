@@ -1,6 +1,6 @@
 //! The attempts at inputs, and the order in which they start.
 
-use proffer_framework::{TaskId, TaskState, TaskStatus};
+use proffer_framework::{Reason, TaskId, TaskState, TaskStatus};
 use std::collections::BTreeMap;
 
 /// An attempt at an input.
@@ -13,6 +13,10 @@ pub(crate) struct Attempt {
     pub(crate) losses: u32,
     /// Earlier attempts that were successors and never started. They count against no limit.
     pub(crate) unstarted: u32,
+    /// Earlier attempts that the master stopped for another role. They count against no limit either.
+    pub(crate) reclaims: u32,
+    /// Whether the master has begun to stop this attempt for another role.
+    pub(crate) is_reclaimed: bool,
     pub(crate) agent: String,
     /// The first task of its chain, if it is a successor.
     pub(crate) successor_of: Option<TaskId>,
@@ -22,7 +26,15 @@ pub(crate) struct Attempt {
 impl Attempt {
     /// The number of this attempt, which is part of the task's id.
     pub(crate) fn number(&self) -> u32 {
-        1 + self.failures + self.losses + self.unstarted
+        1 + self.failures + self.losses + self.unstarted + self.reclaims
+    }
+
+    /// After a failover of the master, only the update before the last one may say why the task was killed.
+    pub(crate) fn note(&mut self, status: &TaskStatus) {
+        self.is_reclaimed |= status.reason == Some(Reason::ContainerPreempted);
+        if status.state == TaskState::Running {
+            self.running_since.get_or_insert(status.timestamp.0);
+        }
     }
 
     /// Whether this update ends a successor that was still waiting. A drain, for example, kills those too.
@@ -44,7 +56,7 @@ impl Queue {
 
     pub(crate) fn push(&mut self, attempt: Attempt) {
         let place = (attempt.failures + attempt.losses, attempt.index);
-        self.0.insert(place, Attempt { successor_of: None, running_since: None, ..attempt });
+        self.0.insert(place, Attempt { successor_of: None, running_since: None, is_reclaimed: false, ..attempt });
     }
 
     pub(crate) fn pop(&mut self) -> Option<Attempt> {
@@ -73,6 +85,16 @@ mod tests {
         queue.push(Attempt { unstarted: 1, ..second });
         let order: Vec<_> = std::iter::from_fn(|| queue.pop()).map(|next| (next.index, next.number())).collect();
         assert_eq!(order, [(1, 2), (2, 1), (0, 2)]);
+    }
+
+    #[test]
+    fn an_attempt_stays_reclaimed_until_it_is_queued_again() {
+        let (task, mut attempt, mut queue) = (TaskId::new("t").unwrap(), Attempt::default(), Queue::default());
+        attempt.note(&TaskStatus { reason: Some(Reason::ContainerPreempted), ..report(&task, TaskState::Killing, "") });
+        attempt.note(&report(&task, TaskState::Killed, ""));
+        assert!(attempt.is_reclaimed);
+        queue.push(Attempt { reclaims: 1, ..attempt });
+        assert_eq!(queue.pop().map(|next| (next.number(), next.is_reclaimed)), Some((2, false)));
     }
 
     #[test]

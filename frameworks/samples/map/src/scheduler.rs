@@ -7,8 +7,8 @@ use crate::{
     outputs::{FetchError, Message, Outputs, Waker},
 };
 use proffer_framework::{
-    Context, Demand, ErrorChain, FrameworkId, MasterAddress, Offer, Packing, Reason, Rejection, RejectionKind,
-    Resources, Scheduler, Subject, TaskId, TaskInfo, TaskOutput, TaskState, TaskStatus,
+    Context, Demand, ErrorChain, FrameworkId, MasterAddress, Offer, Packing, Rejection, RejectionKind, Resources,
+    Scheduler, Subject, TaskId, TaskInfo, TaskOutput, TaskState, TaskStatus,
 };
 use std::{
     collections::{BTreeMap, HashMap},
@@ -299,11 +299,8 @@ impl Scheduler for MapScheduler<'_> {
     }
 
     fn update(&mut self, context: &mut Context<'_>, status: TaskStatus) {
-        if status.state == TaskState::Running {
-            if let Some(attempt) = self.launched.get_mut(&status.task) {
-                attempt.running_since.get_or_insert(status.timestamp.0);
-            }
-            return;
+        if let Some(attempt) = self.launched.get_mut(&status.task) {
+            attempt.note(&status);
         }
         if !status.state.is_terminal() && status.state != TaskState::Unknown {
             return;
@@ -313,9 +310,7 @@ impl Scheduler for MapScheduler<'_> {
         self.leave_chain(&status.task, &attempt, !is_unstarted);
         match status.state {
             _ if is_unstarted => self.queue.push(Attempt { unstarted: attempt.unstarted + 1, ..attempt }),
-            TaskState::Killed if status.reason == Some(Reason::ContainerPreempted) => {
-                self.lost(attempt, &describe(&status))
-            }
+            _ if attempt.is_reclaimed => self.queue.push(Attempt { reclaims: attempt.reclaims + 1, ..attempt }),
             TaskState::Finished | TaskState::Failed | TaskState::Killed => {
                 self.collect_output(Ended { attempt, status });
             }
