@@ -81,7 +81,7 @@ impl Master {
         };
         let lenders: Vec<_> = idle.iter().filter(can_wait).collect();
         let until = lenders.iter().filter_map(|(_, earmark)| earmark.start).min()?;
-        let (room, need) = (self.room(role), need_on(&waiting.demand, agent));
+        let (room, need) = (self.room(role), need_on(&waiting.demand, id, agent));
         let mut resources = room.beside_guarantees(agent, role, agent.free.usable_by(role));
         let fits_anyway = need.fits_in(&resources.quantities());
         let own = idle.iter().filter(|(id, _)| waiting.earmarks.contains(id));

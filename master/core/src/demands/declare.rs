@@ -155,6 +155,9 @@ impl PendingDemand {
     /// Whether earmarks for this demand would have the same sizes.
     fn continues_as(&self, new: &Demand, role: &Role) -> bool {
         let layout = |one: &Demand| (one.per_agent, one.whole_agents, one.all_at_once.then_some(one.count));
-        self.role == *role && self.demand.resources == new.resources && layout(&self.demand) == layout(new)
+        self.role == *role
+            && self.demand.resources == new.resources
+            && self.demand.resources_by_agent == new.resources_by_agent
+            && layout(&self.demand) == layout(new)
     }
 }

@@ -158,7 +158,7 @@ impl Master {
         priority: Priority,
     ) -> Option<Candidate> {
         let PendingDemand { demand, role, .. } = waiting;
-        let (need, total) = (need_on(demand, agent), agent.keepable(&agent.total, role).quantities());
+        let (need, total) = (need_on(demand, id, agent), agent.keepable(&agent.total, role).quantities());
         if need.is_empty() || !need.fits_in(&total) {
             return None;
         }
@@ -235,12 +235,15 @@ impl Master {
 }
 
 /// What one task of the demand needs on this agent.
-pub(crate) fn need_on(demand: &Demand, agent: &Agent) -> Quantities {
-    let mut need = demand.resources.clone();
+pub(crate) fn need_on(demand: &Demand, id: &AgentId, agent: &Agent) -> Quantities {
+    let mut need = demand.resources_on(id).clone();
     if demand.whole_agents {
-        for name in [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus] {
+        for name in [ResourceName::Cpus, ResourceName::Mem] {
             need.set(&name, need.get(&name).max(agent.total.scalar(&name)));
         }
+        // Reserved GPUs may never be offered to this role.
+        let gpus = ResourceName::Gpus;
+        need.set(&gpus, need.get(&gpus).max(agent.total.unreserved().scalar(&gpus)));
     }
     need
 }

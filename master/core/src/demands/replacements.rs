@@ -89,7 +89,7 @@ impl Master {
                 .intersection(&waiting.earmarks)
                 .filter(|id| id.priority == Priority::Replacement)
                 .count();
-            let need = need_on(demand, agent);
+            let need = need_on(demand, id, agent);
             let vacant = EARMARKS_MAX.saturating_sub(agent.earmarks.len() as u32);
             let most = if demand.all_at_once { per_agent(demand) } else { per_agent(demand).min(here as u32 + vacant) };
             let tasks = tasks_in(&need, &room.minus(&self.not_for_replacement(id, framework)))

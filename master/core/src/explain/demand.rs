@@ -156,12 +156,12 @@ impl Master {
     fn explain_obstacle(&self, id: &FrameworkId, waiting: &PendingDemand) -> Option<String> {
         let PendingDemand { demand, role, .. } = waiting;
         let pause = span(waiting.retry_at.max(self.demands.lists[id].paused_until).since(self.now.monotonic));
-        let fits = |agent: &Agent| {
+        let fits = |(id, agent): (_, &Agent)| {
             u64::from(
-                tasks_in(&need_on(demand, agent), &agent.total.usable_by(role).quantities()).min(per_agent(demand)),
+                tasks_in(&need_on(demand, id, agent), &agent.total.usable_by(role).quantities()).min(per_agent(demand)),
             )
         };
-        let room = || self.agents_for(id, waiting).map(|(_, agent)| fits(agent)).sum::<u64>();
+        let room = || self.agents_for(id, waiting).map(fits).sum::<u64>();
         Some(match waiting.obstacle? {
             Obstacle::NoAgents => match room() {
                 0 => "nothing is kept, because no active agent that it may use is large enough".to_owned(),
@@ -200,10 +200,10 @@ impl Master {
         let earmarked =
             earmarks.filter(|one| !one.need.fits_in(&one.collected())).filter_map(|one| self.agents.get(&one.agent));
         let has_nothing = waiting.earmarks.is_empty() && waiting.places < waiting.demand.count;
-        let others =
-            self.agents_for(id, waiting).take(if has_nothing { AGENTS_MAX } else { 0 }).map(|(_, agent)| agent);
-        let full = others.filter(|agent| !need_on(&waiting.demand, agent).fits_in(&agent.unused.quantities()));
-        self.holders_on(earmarked.take(AGENTS_MAX).chain(full))
+        let others = self.agents_for(id, waiting).take(if has_nothing { AGENTS_MAX } else { 0 });
+        let full =
+            others.filter(|(id, agent)| !need_on(&waiting.demand, id, agent).fits_in(&agent.unused.quantities()));
+        self.holders_on(earmarked.take(AGENTS_MAX).chain(full.map(|(_, agent)| agent)))
     }
 
     fn holders_on<'a>(&'a self, agents: impl Iterator<Item = &'a Agent>) -> Vec<(&'a FrameworkId, &'a Role)> {

@@ -41,7 +41,7 @@ impl<'a> Wanted<'a> {
         self.master.agents.starting_at(0).filter(move |(id, agent)| {
             agent.may_be_offered()
                 && self.demand.admits(id, &agent.info)
-                && need_on(self.demand, agent).fits_in(&agent.total.usable_by(self.role).quantities())
+                && need_on(self.demand, id, agent).fits_in(&agent.total.usable_by(self.role).quantities())
         })
     }
 
@@ -58,8 +58,8 @@ impl<'a> Wanted<'a> {
         Some(shortage)
     }
 
-    fn tasks_in(self, agent: &Agent, room: &Quantities) -> u32 {
-        tasks_in(&need_on(self.demand, agent), room).min(self.demand.per_agent.unwrap_or(u32::MAX))
+    fn tasks_in(self, id: &AgentId, agent: &Agent, room: &Quantities) -> u32 {
+        tasks_in(&need_on(self.demand, id, agent), room).min(self.demand.per_agent.unwrap_or(u32::MAX))
     }
 
     fn usable(self, agent: &Agent, resources: &Resources) -> Quantities {
@@ -87,9 +87,9 @@ impl<'a> Wanted<'a> {
         ends.sort_by_key(|(end, _)| *end);
         let (mut room, mut gains) = (self.beside_guarantees(agent), Vec::new());
         for (end, task) in ends {
-            let before = self.tasks_in(agent, &room.minus(&earlier));
+            let before = self.tasks_in(id, agent, &room.minus(&earlier));
             room.join(&self.usable(agent, &task.resources()));
-            gains.push((end, self.tasks_in(agent, &room.minus(&earlier)) - before));
+            gains.push((end, self.tasks_in(id, agent, &room.minus(&earlier)) - before));
         }
         gains
     }
@@ -104,11 +104,12 @@ impl<'a> Shortage<'a> {
         let kept = wanted.earmarks_of_others(id).fold(Quantities::default(), |sum, one| sum.plus(&one.collected()));
         let unused = wanted.usable(agent, &agent.unused);
         let rooms = [unused.minus(&kept), wanted.beside_guarantees(agent).minus(&kept), unused];
-        let [unkept, allowed, unused] = rooms.map(|room| wanted.tasks_in(agent, &room));
+        let [unkept, allowed, unused] = rooms.map(|room| wanted.tasks_in(id, agent, &room));
         self.missing = self.missing.saturating_sub(allowed);
         self.guaranteed += u32::from(allowed < unkept);
         self.kept.extend((unkept < unused).then_some(id));
-        self.busy.extend((unused < wanted.tasks_in(agent, &wanted.usable(agent, &agent.total))).then_some((id, agent)));
+        self.busy
+            .extend((unused < wanted.tasks_in(id, agent, &wanted.usable(agent, &agent.total))).then_some((id, agent)));
     }
 
     /// Says why the tasks may not use free room.

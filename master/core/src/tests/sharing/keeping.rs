@@ -22,6 +22,30 @@ fn a_large_task_and_a_gang_start_among_short_tasks() {
 }
 
 #[test]
+fn an_uneven_gang_collects_its_own_size_on_each_agent() {
+    let mut cluster = Cluster::of(&[AGENT, "cpus:1;mem:8192"]);
+    cluster.add("small", 100_000, "cpus:1", 4);
+    cluster.run(2);
+    let sizes = ["cpus:3", "cpus:1"].map(|size| size.parse::<Resources>().unwrap().quantities());
+    let sizes = cluster.agents.iter().map(|agent| agent.id.clone()).zip(sizes).collect();
+    let gang = cluster.add("gang", 2, "cpus:2", FOREVER);
+    (gang.demand.all_at_once, gang.demand.per_agent, gang.demand.resources_by_agent) = (true, Some(1), sizes);
+    gang.declines_all = true;
+    cluster.run(3);
+    assert_eq!(cluster.kept(), "cpus:4");
+}
+
+#[test]
+fn a_whole_agent_is_collected_without_the_gpus_of_another_role() {
+    let mut cluster = Cluster::of(&["cpus:4;mem:8192;gpus(ml):2"]);
+    cluster.add("small", 1, "cpus:1", 10);
+    cluster.run(1);
+    cluster.add("whole", 1, "cpus:4", FOREVER).demand.whole_agents = true;
+    cluster.run(3);
+    assert_eq!(cluster.kept(), "cpus:3;mem:8192");
+}
+
+#[test]
 fn without_a_demand_the_large_task_starves() {
     let mut cluster = busy_with_short_tasks();
     cluster.add("large", 1, "cpus:4", FOREVER).is_old = true;
