@@ -6,7 +6,7 @@ mod preemptors;
 mod waiting;
 
 use crate::{
-    Batch, Body, Job, JobId, View,
+    ANONYMOUS, Batch, Body, Job, JobId, View,
     scheduler::{placement::Shape, queue::GroupId, round::Turn},
 };
 use proto_types::{
@@ -127,6 +127,11 @@ impl Batch {
     }
 }
 
+/// The user in whose share the master counts the job.
+fn owner_of(job: &Job) -> Option<String> {
+    (job.user != ANONYMOUS).then(|| job.user.clone())
+}
+
 /// Drops the demands for which the earlier ones leave no room in the call.
 fn keep_within(demands: &mut Vec<Demand>, mut bytes: usize) {
     demands.retain(|demand| {
@@ -143,7 +148,8 @@ fn size(demand: &Demand) -> usize {
     let tasks = demand.replaces.iter().map(|task| task.as_str().len() + 4);
     let resources = demand.resources.iter().map(|(name, _)| name.to_string().len() + 24);
     let hosts = demand.constraints.iter().flatten().map(constraint_size);
-    80 + demand.id.len() + agents.chain(tasks).chain(resources).chain(hosts).sum::<usize>()
+    let owner = demand.owner.as_ref().map_or(0, |owner| owner.len() + 4);
+    80 + demand.id.len() + owner + agents.chain(tasks).chain(resources).chain(hosts).sum::<usize>()
 }
 
 /// The same for a constraint on the hostname.

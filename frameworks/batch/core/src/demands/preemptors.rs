@@ -32,6 +32,7 @@ impl Batch {
             };
             let title = if demand.all_at_once { job.title(claim.element.index) } else { job.id.to_string() };
             demand.id = format!("preempting job {title}");
+            demand.owner = super::owner_of(job);
             match demands.entry(title) {
                 Entry::Vacant(entry) => _ = entry.insert(demand),
                 Entry::Occupied(entry) => {

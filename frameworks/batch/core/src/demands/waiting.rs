@@ -1,6 +1,6 @@
 //! The demands of the first jobs in the queue. Equal jobs of a user form one demand.
 
-use super::{DemandName, REFRESH};
+use super::{DemandName, REFRESH, owner_of};
 use crate::{
     Batch, JobId,
     scheduler::{counts::Counts, limits::Need, order::Next, round::Turn},
@@ -116,6 +116,7 @@ impl Batch {
         let wanted = if demand.all_at_once { ready.min(preempting + 1) } else { ready };
         let elements = charge(counts, turn, wanted).saturating_sub(preempting);
         demand.id.clone_from(&entry.id);
+        demand.owner = self.job(turn.job).and_then(|job| owner_of(job));
         demand.count = demand.count.saturating_mul(u32::try_from(elements).unwrap_or(u32::MAX));
         (elements > 0).then_some(demand)
     }
