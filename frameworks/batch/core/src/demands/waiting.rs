@@ -37,13 +37,13 @@ impl Batch {
         self.refresh_entries(&turns);
         let (mut demands, mut names, mut counts) = (Vec::new(), Vec::new(), self.view.counts.clone());
         let claimed: Vec<JobId> = self.open_claims().map(|claim| claim.element.job).collect();
-        let (mut top_levels, mut reserved) = (BTreeMap::new(), BTreeSet::new());
+        let (mut top_level, mut reserved) = (None, BTreeSet::new());
         for turn in &turns {
             let Some(mut demand) = self.counted_demand(turn, &claimed, &mut counts) else { continue };
             let (partition, level) = (turn.group.partition.as_deref().unwrap_or_default(), turn.group.level);
-            // A job with a higher priority may take any room, so it has to see the parts.
-            demand.offer_parts = *top_levels.entry(partition).or_insert(level) > level
-                || self.competition.wants_parts(turn.job, self.now.monotonic);
+            // A job with a higher priority may take any room, also in an overlapping partition, so it has to see the parts.
+            demand.offer_parts =
+                *top_level.get_or_insert(level) > level || self.competition.wants_parts(turn.job, self.now.monotonic);
             if reserved.contains(partition) {
                 demand.excluded_agents.extend(self.nodes.agents().take(AVOIDED_MAX).cloned());
             } else if self.view.reserved.get(partition).is_some_and(|(job, _)| *job == turn.job) {

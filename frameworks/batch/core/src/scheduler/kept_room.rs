@@ -8,7 +8,7 @@ use super::{
     placement::{Demand, NodeResources, is_whole},
     round::{Round, Turn},
 };
-use crate::{Batch, JobId};
+use crate::{Batch, JobId, Spec};
 use proto_types::{ResourceName, Scalar, resources::Quantities, time::Monotonic};
 use std::{collections::BTreeMap, time::Duration};
 
@@ -51,25 +51,35 @@ impl Competition {
 }
 
 impl Batch {
-    pub(super) fn protect_kept_room(&mut self, round: &mut Round, turn: &Turn, demand: &Demand<'_>) {
+    pub(super) fn protect_kept_room(&mut self, round: &mut Round, turn: &Turn, (spec, demand): (&Spec, &Demand<'_>)) {
         let (Some(id), now) = (self.demands.id_of(turn), self.now.monotonic) else { return };
-        let has_cpus = |node: &&mut Node| {
+        let has_cpus = |(_, node): &(usize, &Node)| {
             node.declined.is_none() && node.packing.left().scalar(&ResourceName::Cpus) > Scalar::ZERO
         };
-        let parts = round.nodes.iter_mut().filter(has_cpus).map(|node| (node.kept_for(id), node));
-        let parts: Vec<(Quantities, &mut Node)> = parts.filter(|(kept, _)| !kept.is_empty()).collect();
-        let is_reserved = round.kept.iter().any(|kept| kept.job == turn.job && !kept.reservation.is_partial);
-        let competes = !is_reserved
-            || now < self.competition.unreliable_until
-            || parts.iter().any(|(_, node)| self.are_others_in_the_way(node, demand));
+        let parts = round.nodes.iter().enumerate().filter(has_cpus).map(|(index, node)| (node.kept_for(id), index));
+        let parts: Vec<(Quantities, usize)> = parts.filter(|(kept, _)| !kept.is_empty()).collect();
+        if parts.is_empty() {
+            return;
+        }
+        let competes = now < self.competition.unreliable_until
+            || parts.iter().any(|(_, index)| self.are_others_in_the_way(&round.nodes[*index], demand))
+            || !self.waits_only_for_jobs(round, turn, (spec, demand));
         let awaits_more = demand.tasks > 1 && parts.len() >= LARGE_GANG;
-        for (kept, node) in parts {
+        for (kept, index) in parts {
+            let node = &mut round.nodes[index];
             node.is_awaited |= awaits_more;
             if competes {
                 node.protected.join(&kept);
                 self.competition.jobs.insert(turn.job, now);
             }
         }
+    }
+
+    /// Whether the job has a backfill reservation, or would have one without those of overlapping partitions.
+    fn waits_only_for_jobs(&self, round: &Round, turn: &Turn, element: (&Spec, &Demand<'_>)) -> bool {
+        let alone = || self.reserve(&round.nodes, &[], element, turn.group.partition.as_deref());
+        round.kept.iter().any(|one| one.job == turn.job && !one.reservation.is_partial)
+            || (round.kept.iter().any(|one| one.job != turn.job) && alone().is_some_and(|found| !found.is_partial))
     }
 
     /// Whether fewer tasks fit after the end of all jobs on the agent than on the empty agent.

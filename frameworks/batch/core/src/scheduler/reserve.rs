@@ -20,7 +20,7 @@ impl Batch {
         partition: Option<&Arc<str>>,
     ) -> bool {
         let name = partition.map(Arc::as_ref);
-        let Some(reservation) = self.reserve(round, spec, demand, name) else {
+        let Some(reservation) = self.reserve(&round.nodes, &round.kept, (spec, demand), name) else {
             self.view.reserved.remove(name.unwrap_or_default());
             return false;
         };
@@ -31,12 +31,18 @@ impl Batch {
     }
 
     /// Finds a reservation on agents that the job may use then, and that are not kept for another partition's job.
-    fn reserve(&self, round: &Round, spec: &Spec, demand: &Demand<'_>, partition: Option<&str>) -> Option<Reservation> {
+    pub(super) fn reserve(
+        &self,
+        nodes: &[Node],
+        others: &[Kept],
+        (spec, demand): (&Spec, &Demand<'_>),
+        partition: Option<&str>,
+    ) -> Option<Reservation> {
         let now_ms = self.now.wall.0;
         let closed_at = |start_ms| -> BTreeSet<AgentId> {
             // Without a policy, a round does not look at all agents.
             if partition.is_none()
-                && round.kept.is_empty()
+                && others.is_empty()
                 && self.view.policy.reservations.is_empty()
                 && self.view.outages.is_empty()
             {
@@ -45,19 +51,18 @@ impl Batch {
             let agents = self.known.iter().filter(|(agent, info)| {
                 !self.view.is_in_service(&info.hostname)
                     || !self.view.may_use(spec, partition, agent, info, start_ms)
-                    || round.kept.iter().any(|kept| kept.reservation.needs(agent))
+                    || others.iter().any(|other| other.reservation.needs(agent))
             });
             agents.map(|(agent, _)| agent.clone()).collect()
         };
         let mut closed = closed_at(now_ms);
         // Lent room goes back to the demand for which the master keeps it.
-        closed.extend(round.nodes.iter().filter(|node| node.deadline_ms.is_some()).map(|node| node.agent.clone()));
+        closed.extend(nodes.iter().filter(|node| node.deadline_ms.is_some()).map(|node| node.agent.clone()));
         for _ in 0..RESERVATIONS_TRIED {
             let found = if closed.is_empty() {
-                Reservation::find(demand, &round.nodes, &self.known, self.end_times())
+                Reservation::find(demand, nodes, &self.known, self.end_times())
             } else {
-                let nodes: Vec<Node> =
-                    round.nodes.iter().filter(|node| !closed.contains(&node.agent)).cloned().collect();
+                let nodes: Vec<Node> = nodes.iter().filter(|node| !closed.contains(&node.agent)).cloned().collect();
                 let mut known = self.known.clone();
                 known.retain(|agent, _| !closed.contains(agent));
                 let coming = self.end_times().filter(|end_time| !closed.contains(&end_time.agent));

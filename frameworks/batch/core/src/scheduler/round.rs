@@ -239,7 +239,7 @@ impl Batch {
             if self.keep_place(round, job.id, (spec, demand), partition.as_ref()) {
                 self.claim(job, *level, needs);
             }
-            self.protect_kept_room(round, turn, demand);
+            self.protect_kept_room(round, turn, (spec, demand));
         }
     }
 
