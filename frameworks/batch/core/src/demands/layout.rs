@@ -1,4 +1,4 @@
-//! Describes an element as equal tasks, which is all that a demand can say. Sizes that vary are rounded up.
+//! Describes an element as equal tasks on any agents, with sizes rounded up, or else exactly on chosen agents.
 
 use crate::{Batch, Spec, scheduler::placement::Demand as Needs};
 use proto_types::{
@@ -6,7 +6,7 @@ use proto_types::{
     demand::{Demand, GANG_TASKS_MAX},
     resources::Quantities,
 };
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// A demand names at most this many agents beyond one for each of its tasks.
 const AGENTS_MAX: usize = 500;
@@ -81,8 +81,12 @@ fn anywhere(spec: &Spec, usable: &[Place<'_>], agents: usize) -> Option<Demand> 
     let (count, tasks, per_agent) = parts(spec, u32::try_from(agents).ok()?);
     let large = || usable.iter().filter(|place| place.tasks >= tasks);
     let size = largest(large().map(|place| needs.amounts_on(place.info, tasks)));
-    let suitable = large().filter(|place| size.fits_in(&place.info.resources.quantities()));
-    if suitable.take(agents).count() < agents {
+    let fits = |place: &Place<'_>| {
+        let total = place.info.resources.quantities();
+        let fits = size.iter().map(|(name, amount)| total.get(name).milli() / amount.milli().max(1)).min();
+        fits.unwrap_or(0).min(per_agent.unwrap_or(count).into())
+    };
+    if large().map(fits).sum::<u64>() < u64::from(count) {
         return None;
     }
     equal_tasks(spec, size, count, per_agent)
@@ -108,17 +112,13 @@ fn parts(spec: &Spec, agents: u32) -> (u32, u32, Option<u32>) {
 /// The demand of an element whose agents are chosen.
 pub(super) fn at_places(spec: &Spec, places: &[Place<'_>]) -> Option<Demand> {
     let (needs, agents) = (Needs::of(spec), u32::try_from(places.len()).ok()?);
-    let most = places.iter().map(|place| place.tasks).max()?;
-    let amounts = |place: &Place<'_>| needs.amounts_on(place.info, place.tasks);
-    let mut demand = if needs.exclusive {
-        equal_tasks(spec, spec.least_resources().quantities(), agents, Some(1))
-    } else if places.iter().all(|place| place.tasks == most) {
-        equal_tasks(spec, largest(places.iter().map(amounts)), agents, Some(1))
-    } else {
-        let size = largest(places.iter().map(|place| divided(&amounts(place), place.tasks)));
-        equal_tasks(spec, size, needs.tasks, Some(most))
-    }?;
-    demand.agents = places.iter().map(|place| place.id.clone()).collect();
+    let size = |place: &Place<'_>| (place.id.clone(), needs.amounts_on(place.info, place.tasks));
+    let mut sizes: BTreeMap<AgentId, Quantities> = places.iter().map(size).collect();
+    let total = sizes.values().fold(Quantities::default(), |sum, size| sum.plus(size));
+    let mut demand = equal_tasks(spec, divided(&total, agents), agents, Some(1))?;
+    demand.agents = sizes.keys().cloned().collect();
+    sizes.retain(|_, size| *size != demand.resources);
+    demand.resources_by_agent = sizes;
     Some(demand)
 }
 
@@ -142,6 +142,6 @@ pub(super) fn largest(sizes: impl IntoIterator<Item = Quantities>) -> Quantities
 }
 
 fn divided(amounts: &Quantities, parts: u32) -> Quantities {
-    let part = |amount: Scalar| Scalar::from_milli(amount.milli().div_ceil(parts.max(1).into()));
+    let part = |amount: Scalar| Scalar::from_milli(amount.milli() / u64::from(parts.max(1)));
     amounts.iter().map(|(name, amount)| (name.clone(), part(*amount))).collect()
 }
