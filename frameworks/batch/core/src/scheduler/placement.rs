@@ -5,7 +5,6 @@ use crate::{
     slurm::{GpuSpread, Memory, hostlist},
     spec::NodeConstraint,
 };
-pub(crate) use framework_core::placement::is_whole;
 use proto_types::{AgentInfo, ResourceName, Scalar, resources::Quantities};
 use std::{
     cmp::Reverse,
@@ -282,6 +281,11 @@ impl<'a> Demand<'a> {
         spread.sort_unstable();
         (left == 0).then_some(spread)
     }
+}
+
+/// Whether nothing runs on the agent. GPUs do not tell, because they may be reserved for another role.
+pub(crate) fn is_whole(agent: &AgentInfo, free: &Quantities) -> bool {
+    [ResourceName::Cpus, ResourceName::Mem].iter().all(|name| free.get(name) >= agent.resources.scalar(name))
 }
 
 /// So many tasks on each named host. None if one has no room for them, or is named twice.
