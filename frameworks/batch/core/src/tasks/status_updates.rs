@@ -71,18 +71,19 @@ impl Batch {
             }
             return self.acknowledge_late(status);
         };
+        if status.reason == Some(Reason::ContainerPreempted)
+            && let Some(attempt) = self.attempts.get_mut(&id.element)
+        {
+            // Its other tasks may fail or succeed because of this one's signal, and may report that first.
+            attempt.cause.take_if(|cause| cause.verdict == Verdict::Ended(Outcome::Failed));
+            attempt.cause.get_or_insert_with(|| TaskEnd::of(&status));
+        }
         if is_over {
             let last = TaskEnd::of(&status);
             if let Some(attempt) = self.attempts.get_mut(&id.element) {
                 attempt.terminal_updates.push(status);
             }
             return self.end_rank(id, last);
-        }
-        if status.reason == Some(Reason::ContainerPreempted)
-            && let Some(attempt) = self.attempts.get_mut(&id.element).filter(|attempt| !attempt.is_done)
-        {
-            // Its other tasks may fail or succeed first, because of this one's signal.
-            attempt.cause.get_or_insert_with(|| TaskEnd::of(&status));
         }
         let state = match status.state {
             TaskState::Running | TaskState::Killing => RankState::Running,
