@@ -15,7 +15,8 @@ use crate::{
 use durable_core::{Effect, Machine, Outbox};
 use imbl::{OrdMap, OrdSet};
 use proto_types::{
-    AgentId, AgentInfo, FrameworkId, Now, Offer, OfferId, SchedulerEvent, TaskId, demand::OfferDetails, time::Monotonic,
+    AgentId, AgentInfo, FrameworkId, Now, OfferId, SchedulerEvent, TaskId, demand::OfferDetails, problem::Problem,
+    scheduling::Refusal, time::Monotonic,
 };
 use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
@@ -79,6 +80,8 @@ pub struct View {
     pub(crate) counts: crate::scheduler::counts::Counts,
     /// The demands of waiting jobs.
     pub(crate) demands: Arc<Vec<DemandName>>,
+    /// Set while the framework has periods, but lacks the permission for them.
+    pub(crate) refused_periods: Option<Arc<Problem>>,
     /// Whether demands depend on [`Input::Agents`] now.
     pub needs_agents: bool,
     pub framework: Option<FrameworkId>,
@@ -125,7 +128,7 @@ pub struct Batch {
     pub(crate) chains: BTreeMap<TaskId, ChainProgress>,
     pub(crate) nodes: Nodes,
     /// The details of the offers that come next.
-    offer_details: BTreeMap<OfferId, OfferDetails>,
+    pub(crate) offer_details: BTreeMap<OfferId, OfferDetails>,
     pub(crate) demands: Demands,
     pub(crate) competition: Competition,
     pub(crate) aging: Aging,
@@ -272,11 +275,12 @@ impl Batch {
             SchedulerEvent::Disconnected { .. } => {
                 // The next master may be of another release.
                 (self.view.subscribed, self.holds_offers) = (false, false);
-                self.demands.allow_periods(true);
+                self.view.refused_periods = None;
             }
             SchedulerEvent::DemandsUnsupported => self.holds_offers = true,
-            // Periods need a permission, and the other demands must not fail with them.
-            SchedulerEvent::Refused { call: "SetDemands", .. } => self.demands.allow_periods(false),
+            SchedulerEvent::Refused { call: "SetDemands", refusal: Refusal::Unauthorized(why) } => {
+                self.on_periods_refused(&why);
+            }
             SchedulerEvent::OfferDetails(all) => {
                 self.offer_details = all.into_iter().map(|details| (details.offer.clone(), details)).collect();
             }
@@ -323,7 +327,7 @@ impl Batch {
             chains: BTreeMap::new(),
             nodes: Nodes::default(),
             offer_details: BTreeMap::new(),
-            demands: Demands::new(now.monotonic),
+            demands: Demands::default(),
             competition: Competition::default(),
             aging: Aging::default(),
             known: BTreeMap::new(),
@@ -345,23 +349,6 @@ impl Batch {
             pacing: OfferPacing::default(),
             reconciled: now.monotonic,
             forgot: now.monotonic,
-        }
-    }
-
-    fn on_offers(&mut self, offers: &[Offer]) {
-        for offer in offers {
-            if self.decline_out_of_service(offer) {
-                continue;
-            }
-            // Together with a new agent there may be room for what did not fit on the others.
-            self.has_changes |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
-            self.note_partitions(&offer.agent_info);
-            self.compare_with_declined(offer);
-            self.view.maintenance.offered(offer);
-            let node = self.nodes.add(offer, self.now.monotonic);
-            if let Some(details) = self.offer_details.remove(&offer.id) {
-                node.add_details(details, self.now.wall.0);
-            }
         }
     }
 

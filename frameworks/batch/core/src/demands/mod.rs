@@ -13,6 +13,7 @@ use proto_types::{
     AgentId, AgentInfo,
     constraints::{Constraint, Predicate},
     demand::{DEMANDS_MAX, Demand},
+    resources::Quantities,
     time::Monotonic,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
@@ -23,9 +24,6 @@ const BYTES_MAX: usize = 240 << 10;
 /// Demands are compared with the agents again after this time.
 const REFRESH: Duration = Duration::from_secs(5);
 
-/// A new leader waits this long for the agents' full hostnames. The master keeps the earlier periods meanwhile.
-const AGENTS_TIMEOUT: Duration = Duration::from_secs(3);
-
 #[derive(Debug, Default)]
 pub(crate) struct Demands {
     /// Whether the next tick builds the list again.
@@ -35,10 +33,8 @@ pub(crate) struct Demands {
     waiting: BTreeMap<(GroupId, Arc<Shape>), waiting::Entry>,
     periods: Vec<Demand>,
     periods_expire: Monotonic,
-    are_periods_refused: bool,
     /// The master's latest list. Empty: it has not arrived.
     agents: BTreeMap<AgentId, Arc<AgentInfo>>,
-    began: Monotonic,
 }
 
 /// The demand that stands for a job and for equal ones behind it.
@@ -50,10 +46,6 @@ pub(crate) struct DemandName {
 }
 
 impl Demands {
-    pub(crate) fn new(now: Monotonic) -> Self {
-        Self { began: now, ..Self::default() }
-    }
-
     pub(crate) fn id_of(&self, turn: &Turn) -> Option<&str> {
         self.waiting.get(&(turn.id, Arc::clone(&turn.shape))).map(|entry| entry.id.as_str())
     }
@@ -63,10 +55,6 @@ impl Demands {
             self.agents = agents;
             self.invalidate();
         }
-    }
-
-    pub(crate) const fn allow_periods(&mut self, are_allowed: bool) {
-        self.are_periods_refused = !are_allowed;
     }
 
     /// The agents, or the rules for their use, have changed.
@@ -87,20 +75,11 @@ impl View {
 
 impl Batch {
     pub(crate) fn needs_agents(&self) -> bool {
-        !self.holds_offers && (!self.queue.is_empty() || self.has_reservations())
-    }
-
-    fn has_reservations(&self) -> bool {
-        self.view.policy.reservations.values().any(|one| one.end.0 > self.now.wall.0)
+        !self.holds_offers && !self.queue.is_empty()
     }
 
     pub(crate) fn state_demands_on_tick(&mut self) {
-        let Demands { stated, agents, began, .. } = &self.demands;
-        let awaits_agents = stated.is_none()
-            && self.has_reservations()
-            && agents.is_empty()
-            && self.now.monotonic < *began + AGENTS_TIMEOUT;
-        if self.view.subscribed && self.demands.is_changed && !awaits_agents {
+        if self.view.subscribed && self.demands.is_changed {
             self.state_demands();
         }
     }
@@ -110,7 +89,8 @@ impl Batch {
         if self.now.monotonic >= self.demands.periods_expire {
             (self.demands.periods, self.demands.periods_expire) = (self.periods(), self.now.monotonic + REFRESH);
         }
-        let mut all = if self.demands.are_periods_refused { Vec::new() } else { self.demands.periods.clone() };
+        self.view.refused_periods.take_if(|_| self.demands.periods.is_empty());
+        let mut all = if self.view.refused_periods.is_some() { Vec::new() } else { self.demands.periods.clone() };
         all.extend(self.demands_of_preemptors());
         all.extend(self.demands_of_queue());
         keep_within(&mut all, BYTES_MAX);
@@ -146,8 +126,10 @@ fn keep_within(demands: &mut Vec<Demand>, mut bytes: usize) {
 fn size(demand: &Demand) -> usize {
     let agents = demand.agents.iter().chain(&demand.excluded_agents).map(|agent| agent.as_str().len() + 4);
     let tasks = demand.replaces.iter().map(|task| task.as_str().len() + 4);
-    let resources = demand.resources.iter().map(|(name, _)| name.to_string().len() + 24);
-    let hosts = demand.constraints.iter().flatten().map(constraint_size);
+    let amounts = |all: &Quantities| all.iter().map(|(name, _)| name.to_string().len() + 24).sum::<usize>();
+    let by_agent = demand.resources_by_agent.iter().map(|(agent, all)| agent.as_str().len() + 8 + amounts(all));
+    let resources = by_agent.chain([amounts(&demand.resources)]);
+    let hosts = demand.constraints.iter().flatten().map(constraint_size).chain(demand.hosts.as_ref().map(String::len));
     let owner = demand.owner.as_ref().map_or(0, |owner| owner.len() + 4);
     80 + demand.id.len() + owner + agents.chain(tasks).chain(resources).chain(hosts).sum::<usize>()
 }

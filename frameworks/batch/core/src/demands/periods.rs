@@ -1,19 +1,16 @@
 //! Keeps other frameworks off broken nodes and off the policy's reservations.
 
 use super::{BYTES_MAX, constraint_size, keep_within};
-use crate::{
-    Batch,
-    policy::{ALL_AGENTS, Reservation, lists_host},
-    slurm::hostlist,
-};
+use crate::{Batch, policy::Reservation};
 use proto_types::{
     Resources,
     agent::Unavailability,
     constraints::{Constraint, Predicate, Selector},
     demand::Demand,
+    problem::{Problem, ProblemKind, Severity},
     time::Wall,
 };
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The master learns of this many reservations, the earliest first.
 const RESERVATIONS_MAX: usize = 48;
@@ -28,25 +25,38 @@ impl Batch {
         let mut coming: Vec<_> =
             self.view.policy.reservations.iter().filter(|(_, one)| one.end.0 > self.now.wall.0).collect();
         coming.sort_by_key(|(_, one)| one.start.0);
-        let reserved = coming.into_iter().take(RESERVATIONS_MAX).filter_map(|(name, one)| self.period_of(name, one));
+        let reserved = coming.into_iter().take(RESERVATIONS_MAX).filter_map(|(name, one)| period_of(name, one));
         let mut all = broken.into_iter().chain(reserved).collect();
         keep_within(&mut all, BYTES_MAX * 2 / 3);
         all
     }
 
-    fn period_of(&self, name: &str, reservation: &Reservation) -> Option<Demand> {
-        let Reservation { start, end, agents, .. } = reservation;
-        let period = Unavailability { start: Wall(start.0), end: Some(Wall(end.0)) };
-        let demand = during(format!("reservation {name}"), period);
-        if agents.eq_ignore_ascii_case(ALL_AGENTS) {
-            return Some(demand);
+    /// Periods need a permission, and the other demands must not fail with them.
+    pub(crate) fn on_periods_refused(&mut self, why: &str) {
+        let problem = Problem {
+            kind: ProblemKind::Security,
+            severity: Severity::Warning,
+            since: self.now.wall,
+            subjects: Vec::new(),
+            title: "Other frameworks can use nodes that are reserved or down".to_owned(),
+            reason: format!(
+                "The master does not let the batch framework reserve agents: {why}. Give its user the permission \
+                 operate, and restart the framework."
+            ),
+            remedy: "proffer user list".to_owned(),
+        };
+        if !self.demands.periods.is_empty() {
+            self.view.refused_periods.get_or_insert_with(|| Arc::new(problem));
         }
-        // The master compares whole hostnames, but the list may lack their domains.
-        let hosts = self.all_agents().map(|(_, info)| &info.hostname);
-        let present: BTreeSet<&String> = hosts.filter(|host| lists_host(agents, host)).collect();
-        let absent = hostlist::expand(agents).unwrap_or_default().into_iter().filter(|name| !present.contains(name));
-        on_hosts(demand, present.iter().copied().cloned().chain(absent))
     }
+}
+
+/// None without hosts, because an empty list reserves all agents.
+fn period_of(name: &str, Reservation { start, end, agents, .. }: &Reservation) -> Option<Demand> {
+    let period = Unavailability { start: Wall(start.0), end: Some(Wall(end.0)) };
+    let mut demand = during(format!("reservation {name}"), period);
+    demand.hosts = Some(agents.clone());
+    (!agents.is_empty()).then_some(demand)
 }
 
 fn during(id: String, period: Unavailability) -> Demand {
@@ -55,7 +65,7 @@ fn during(id: String, period: Unavailability) -> Demand {
     demand
 }
 
-/// None without hosts, because a demand without constraints reserves all agents.
+/// Outages name exact hostnames. None without hosts, because a demand without constraints reserves all agents.
 fn on_hosts(mut demand: Demand, hosts: impl Iterator<Item = String>) -> Option<Demand> {
     let mut bytes = 0;
     for host in hosts {

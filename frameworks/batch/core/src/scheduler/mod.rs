@@ -13,6 +13,7 @@ pub(crate) mod kept_room;
 pub(crate) mod limits;
 pub(crate) mod maintenance;
 pub(crate) mod nodes;
+mod offers;
 pub(crate) mod order;
 pub mod pilots;
 pub(crate) mod placement;

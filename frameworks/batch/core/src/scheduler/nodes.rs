@@ -107,6 +107,16 @@ impl Nodes {
         node
     }
 
+    pub(super) fn has_unlimited_offers(&self, agent: &AgentId) -> bool {
+        self.0.get(agent).is_some_and(|node| !node.offers.is_empty() && node.deadline_ms.is_none())
+    }
+
+    /// Forgets an agent's lent room, and returns its offers.
+    pub(super) fn remove_lent(&mut self, agent: &AgentId) -> Vec<OfferId> {
+        let is_lent = self.0.get(agent).is_some_and(|node| node.deadline_ms.is_some());
+        is_lent.then(|| self.0.remove(agent)).flatten().map(|node| node.offers).unwrap_or_default()
+    }
+
     /// Forgets an agent's declined room. Returns when it was declined, and its amounts.
     pub(crate) fn remove_declined(&mut self, agent: &AgentId) -> Option<(Monotonic, Quantities)> {
         let at = self.0.get(agent)?.declined?.at;

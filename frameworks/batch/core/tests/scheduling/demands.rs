@@ -5,7 +5,7 @@ use crate::{
     usage_limits::{apply, submit},
     world::World,
 };
-use batch_core::{Command, Input, WantedState, policy::UtcTime};
+use batch_core::{Command, Input, ProblemChecker, WantedState, policy::UtcTime};
 use proto_types::{AgentId, SchedulerEvent, demand::Demand, scheduling::Refusal};
 use serde_json::json;
 
@@ -95,8 +95,56 @@ fn reservations_and_nodes_that_are_down_bind_other_frameworks() {
     assert_eq!(after(&mut world, 1), "ba");
     world.list_agents();
     assert_eq!([after(&mut world, 1), after(&mut world, 25)], ["ba", "b"]);
-    submit(&mut world, "ann", json!({}));
-    let refusal = Refusal::Invalid { field: String::new(), message: String::new() };
-    world.input(Input::Scheduler(SchedulerEvent::Refused { call: "SetDemands", refusal }));
-    assert_eq!([after(&mut world, 1), admitted(&world, &world.demands[0])], ["", "a"]);
+}
+
+#[test]
+fn only_a_refused_permission_drops_the_periods_and_that_is_a_problem() {
+    let invalid = Refusal::Invalid { field: String::new(), message: String::new() };
+    for (refusal, demands, problems) in [(invalid, 2, 0), (Refusal::Unauthorized("no".to_owned()), 1, 1)] {
+        let mut world = full();
+        let listed = |world: &World| ProblemChecker::default().stuck(&world.view(), world.now).len();
+        set(&mut world, "b", WantedState::Down);
+        submit(&mut world, "ann", json!({}));
+        world.pass(1);
+        world.input(Input::Scheduler(SchedulerEvent::Refused { call: "SetDemands", refusal }));
+        world.pass(1);
+        assert_eq!((world.demands.len(), listed(&world)), (demands, problems));
+        set(&mut world, "b", WantedState::Resume);
+        world.pass(1);
+        assert_eq!(listed(&world), 0);
+    }
+}
+
+#[test]
+fn a_reservation_binds_agents_that_join_later_under_any_of_their_names() {
+    let mut world = full();
+    let [start, end] = [0, 20_000].map(|after| UtcTime(world.now.wall.0 + after).to_string());
+    let course = json!({"start": start, "end": end, "agents": "A,n[1-2]", "users": ["ann"]});
+    apply(&mut world, json!({"reservations": {"course": course}}));
+    world.pass(1);
+    for name in ["N2.lab", "n3.lab"] {
+        world.join(name, SIZE);
+    }
+    assert_eq!(admitted(&world, &world.demands[0]), "Na");
+}
+
+#[test]
+fn an_uneven_gang_demands_what_it_needs_on_each_agent() {
+    let cases = [
+        (json!({"memory": {"per_node": 3000}}), ["cpus:4;mem:3000", "cpus:1;mem:3000"]),
+        (json!({"memory": "all"}), ["cpus:4;mem:4000", "cpus:1;mem:3000"]),
+        (json!({"memory": "share"}), ["cpus:4;mem:4000", "cpus:1;mem:3000"]),
+    ];
+    for (slurm, expected) in cases {
+        let agents = [("a", SIZE), ("b", "cpus:1;mem:3000")];
+        let mut world = World::new(&agents);
+        agents.iter().for_each(|(name, size)| world.occupy(name, size));
+        world.list_agents();
+        world.submit("ann", &json!({"script": "#!/bin/sh", "mem": 0, "tasks": 5, "slurm": slurm}).to_string());
+        world.pass(1);
+        let one = &world.demands[0];
+        let sizes = agents.map(|(name, _)| one.resources_on(&AgentId::new(name).unwrap()).to_string());
+        assert_eq!(sizes, expected, "{slurm}");
+        assert_eq!((one.count, one.per_agent, one.all_at_once), (2, Some(1), true));
+    }
 }

@@ -1,7 +1,7 @@
 //! Jobs beside other frameworks: offers, kept room and reclaimed tasks.
 
 use crate::{
-    usage_limits::{finish, runs, submit},
+    usage_limits::{apply, finish, runs, submit},
     world::World,
 };
 use batch_core::Input;
@@ -24,6 +24,18 @@ fn a_waiting_gang_holds_offers_only_if_the_master_has_no_demands() {
         finish(&mut world, first);
         assert_eq!((runs(&world, gang), runs(&world, later)), (1, 0));
     }
+}
+
+#[test]
+fn demands_name_the_owners_of_their_jobs() {
+    let mut world = World::new(&[("a", SIZE)]);
+    world.occupy("a", SIZE);
+    for user in ["ann", "ben"] {
+        submit(&mut world, user, json!({}));
+    }
+    world.pass(1);
+    let owners: Vec<_> = world.demands.iter().map(|demand| demand.owner.as_deref()).collect();
+    assert_eq!(owners, [Some("ann"), Some("ben")]);
 }
 
 #[test]
@@ -124,4 +136,72 @@ fn a_job_that_arrives_during_a_failover_of_the_master_revives_offers() {
     world.input(Input::Scheduler(SchedulerEvent::Subscribed { framework: "f".parse().unwrap(), resumed: false }));
     world.pass(1);
     assert_eq!(runs(&world, job), 1);
+}
+
+fn with_overlapping_partitions() -> World {
+    let mut world = World::new(&[("a", SIZE)]);
+    apply(&mut world, json!({"partitions": {"p": {"agents": "ALL", "default": true}, "q": {"agents": "ALL"}}}));
+    world
+}
+
+#[test]
+fn a_job_of_an_overlapping_partition_does_not_count_as_another_framework() {
+    let mut world = with_overlapping_partitions();
+    let jobs = [json!({"time_limit_seconds": 100}), json!({"cpus": 4}), json!({"cpus": 4, "partition": "q"})];
+    let [running, first, second] = jobs.map(|job| submit(&mut world, "ann", job));
+    world.pass(1);
+    world.keep_for("a", 1);
+    world.pass(3);
+    assert!(world.demands.iter().all(|demand| demand.offer_parts));
+    let short = submit(&mut world, "ann", json!({"time_limit_seconds": 50}));
+    finish(&mut world, short);
+    finish(&mut world, running);
+    assert_eq!((runs(&world, first), runs(&world, second)), (1, 0));
+}
+
+#[test]
+fn an_urgent_job_sees_the_room_that_is_kept_for_another_partition() {
+    let mut world = with_overlapping_partitions();
+    world.occupy("a", SIZE);
+    submit(&mut world, "ann", json!({"cpus": 4}));
+    world.pass(1);
+    world.keep("a");
+    world.vacate("a", "cpus:1;mem:4000");
+    world.pass(2);
+    assert!(!world.demands[0].offer_parts);
+    submit(&mut world, "ann", json!({"cpus": 2, "partition": "q", "priority": 1}));
+    world.pass(1);
+    assert!(world.demands[1].offer_parts);
+}
+
+#[test]
+fn the_time_limit_of_a_lent_offer_does_not_bind_other_offers_of_its_agent() {
+    let (own, lent) = (("cpus:3;mem:1", None), ("cpus:1;mem:1", Some(60)));
+    for parts in [[own, lent], [lent, own]] {
+        let mut world = World::new(&[("a", SIZE)]);
+        world.occupy("a", SIZE);
+        let jobs = [json!({"cpus": 3}), json!({}), json!({"time_limit_seconds": 60})];
+        let jobs = jobs.map(|job| submit(&mut world, "ann", job));
+        world.offer_together("a", parts);
+        assert_eq!(jobs.map(|job| runs(&world, job)), [1, 0, 1]);
+    }
+}
+
+#[test]
+fn gpus_that_the_role_never_gets_do_not_keep_an_exclusive_job_waiting() {
+    let mut world = World::new(&[("a", "cpus:4;mem:4000;gpus(ml):2")]);
+    let job = submit(&mut world, "ann", json!({"exclusive": true}));
+    assert_eq!(runs(&world, job), 1);
+}
+
+#[test]
+fn a_reclaimed_gang_runs_again_although_another_task_reports_its_end_first() {
+    for state in [TaskState::Failed, TaskState::Finished] {
+        let mut world = World::new(&["a", "b"].map(|name| (name, "cpus:1;mem:9;ports:[1-9]")));
+        let job = submit(&mut world, "ann", json!({"nodes": 2, "starts": "first"}));
+        world.end("1.1.0", state, None);
+        world.end("1.1.1", TaskState::Killed, Some(Reason::ContainerPreempted));
+        world.settle();
+        assert_eq!((world.running(), world.job(job).elements[&0].failures), (vec!["1.2.0", "1.2.1"], 0), "{state}");
+    }
 }

@@ -336,12 +336,29 @@ impl World {
 
     /// The master keeps the agent's room for the first demand.
     pub(crate) fn keep(&mut self, agent: &str) {
-        self.agents.get_mut(agent).unwrap().kept_for = Some(self.demands[0].id.clone());
+        self.keep_for(agent, 0);
+    }
+
+    pub(crate) fn keep_for(&mut self, agent: &str, demand: usize) {
+        self.agents.get_mut(agent).unwrap().kept_for = Some(self.demands[demand].id.clone());
     }
 
     /// The master offers the agent only for tasks that end within this time.
     pub(crate) fn lend(&mut self, agent: &str, seconds: u64) {
         self.agents.get_mut(agent).unwrap().lent_for = Some(Duration::from_secs(seconds));
+    }
+
+    /// Offers occupied room in one event. Each part may be lent for some seconds.
+    pub(crate) fn offer_together(&mut self, agent: &str, parts: [(&str, Option<u64>); 2]) {
+        let (mut offers, mut details) = (Vec::new(), Vec::new());
+        for (resources, seconds) in parts {
+            self.vacate(agent, resources);
+            self.agents.get_mut(agent).unwrap().lent_for = seconds.map(Duration::from_secs);
+            self.make_offers(&mut offers, &mut details);
+        }
+        self.told.extend([SchedulerEvent::OfferDetails(details), SchedulerEvent::Offers(offers)].map(Input::Scheduler));
+        self.agents.get_mut(agent).unwrap().lent_for = Some(Duration::ZERO);
+        self.settle();
     }
 
     pub(crate) fn unanswered_offers(&self) -> usize {
@@ -416,6 +433,17 @@ impl World {
     /// Offers what is free; false: nothing is to be offered.
     fn offer(&mut self) -> bool {
         let (mut offers, mut details) = (Vec::new(), Vec::new());
+        self.make_offers(&mut offers, &mut details);
+        self.offered += offers.len();
+        let any = !offers.is_empty();
+        if any {
+            self.told.push_back(Input::Scheduler(SchedulerEvent::OfferDetails(details)));
+            self.told.push_back(Input::Scheduler(SchedulerEvent::Offers(offers)));
+        }
+        any
+    }
+
+    fn make_offers(&mut self, offers: &mut Vec<Offer>, details: &mut Vec<OfferDetails>) {
         for (name, agent) in self.agents.iter_mut().filter(|_| !self.suppressed) {
             let now = self.now.monotonic;
             let is_refused =
@@ -445,13 +473,6 @@ impl World {
                 break;
             }
         }
-        self.offered += offers.len();
-        let any = !offers.is_empty();
-        if any {
-            self.told.push_back(Input::Scheduler(SchedulerEvent::OfferDetails(details)));
-            self.told.push_back(Input::Scheduler(SchedulerEvent::Offers(offers)));
-        }
-        any
     }
 
     /// Time passes, in steps of a second.

@@ -75,9 +75,11 @@ impl View {
 }
 
 impl ProblemChecker {
-    /// The problems of jobs that make no progress. It leaves out jobs that the latest examination found impossible.
+    /// The problems of jobs that make no progress, and of refused periods. It leaves out jobs that the latest
+    /// examination found impossible.
     pub fn stuck(&mut self, view: &View, now: Now) -> Vec<Problem> {
-        unknown_tasks_problem(view).into_iter().chain(self.stalled_queue(view, now)).collect()
+        let refused = view.refused_periods.as_deref().cloned();
+        unknown_tasks_problem(view).into_iter().chain(self.stalled_queue(view, now)).chain(refused).collect()
     }
 
     fn stalled_queue(&mut self, view: &View, now: Now) -> Option<Problem> {

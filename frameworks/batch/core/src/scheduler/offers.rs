@@ -1,0 +1,43 @@
+//! Takes in offers. Lent offers never join the others of their agent, because their time limit binds a whole launch.
+
+use super::set_aside::REFUSE_NEEDED;
+use crate::Batch;
+use proto_types::Offer;
+use std::sync::Arc;
+
+impl Batch {
+    pub(crate) fn on_offers(&mut self, offers: &[Offer]) {
+        let is_lent = |offer: &&Offer| self.offer_details.get(&offer.id).is_some_and(|one| one.time_limit.is_some());
+        let (lent, unlimited): (Vec<&Offer>, Vec<&Offer>) = offers.iter().partition(is_lent);
+        for offer in unlimited {
+            let held = self.nodes.remove_lent(&offer.agent);
+            self.decline(held, REFUSE_NEEDED);
+            self.add_offer(offer);
+        }
+        if lent.iter().any(|offer| self.nodes.has_unlimited_offers(&offer.agent)) {
+            self.begin_jobs();
+        }
+        for offer in lent {
+            if self.nodes.has_unlimited_offers(&offer.agent) {
+                self.decline(vec![offer.id.clone()], REFUSE_NEEDED);
+            } else {
+                self.add_offer(offer);
+            }
+        }
+    }
+
+    fn add_offer(&mut self, offer: &Offer) {
+        if self.decline_out_of_service(offer) {
+            return;
+        }
+        // Together with a new agent there may be room for what did not fit on the others.
+        self.has_changes |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
+        self.note_partitions(&offer.agent_info);
+        self.compare_with_declined(offer);
+        self.view.maintenance.offered(offer);
+        let node = self.nodes.add(offer, self.now.monotonic);
+        if let Some(details) = self.offer_details.remove(&offer.id) {
+            node.add_details(details, self.now.wall.0);
+        }
+    }
+}
