@@ -1,6 +1,6 @@
 //! Describes an element as equal tasks on any agents, with sizes rounded up, or else exactly on chosen agents.
 
-use crate::{Batch, Spec, scheduler::placement::Demand as Needs};
+use crate::{Batch, Spec, scheduler::placement::Needs};
 use proto_types::{
     AgentId, AgentInfo, Resources, Scalar,
     demand::{Demand, GANG_TASKS_MAX},

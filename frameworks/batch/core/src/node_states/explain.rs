@@ -3,7 +3,7 @@
 use super::Outage;
 use crate::{
     Job, View,
-    scheduler::placement::{Demand, NodeResources},
+    scheduler::placement::{Needs, NodeResources},
     slurm::hostlist,
 };
 use proto_types::{
@@ -48,19 +48,19 @@ impl View {
         if self.outages.is_empty() {
             return None;
         }
-        let demand = Demand::of(&job.spec);
+        let needs = Needs::of(&job.spec);
         let is_eligible = |info: &&AgentInfo| {
             job.spec.partition().is_none() || job.spec.partitions().any(|name| self.in_partition(name, info))
         };
         let fit =
-            |info: &AgentInfo| demand.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true });
+            |info: &AgentInfo| needs.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true });
         let (others, out): (Vec<&AgentInfo>, Vec<&AgentInfo>) =
             agents.iter().copied().filter(is_eligible).partition(|info| self.is_in_service(&info.hostname));
         let hosts: Vec<&str> =
             out.into_iter().filter(|info| fit(info) > 0).map(|info| info.hostname.as_str()).collect();
         let reason = &self.outages.get(*hosts.first()?)?.reason.text;
         let fits: Vec<(usize, u32)> = others.iter().copied().map(fit).enumerate().collect();
-        let has_place = !fits.is_empty() && demand.place(&fits, others.iter().copied()).is_some();
+        let has_place = !fits.is_empty() && needs.place(&fits, others.iter().copied()).is_some();
         (!has_place)
             .then(|| format!("it needs nodes that are out of service: {:.200} ({reason})", hostlist::compress(&hosts)))
     }

@@ -1,7 +1,7 @@
 //! Bounds the wait of a wide job that the smaller jobs of lighter users keep passing. Each partition promotes one such
 //! job at a time, and for at most half of the time, so fair share still decides in between.
 
-use super::{backfill::could_fit, limits::Size, order::Next, placement::Demand, queue::Group};
+use super::{backfill::could_fit, limits::Size, order::Next, placement::Needs, queue::Group};
 use crate::{Batch, JobId, Spec};
 use proto_types::time::Monotonic;
 use std::{
@@ -76,7 +76,7 @@ impl Batch {
         for (partition, jobs) in self.wide_jobs() {
             let slot = self.aging.partitions.entry(partition).or_default();
             let fits =
-                |id: &&JobId| self.view.jobs.get(*id).is_some_and(|job| could_fit(&Demand::of(&job.spec), &self.known));
+                |id: &&JobId| self.view.jobs.get(*id).is_some_and(|job| could_fit(&Needs::of(&job.spec), &self.known));
             let tried: Vec<JobId> = jobs.into_iter().filter(|job| Some(*job) > slot.skipped).take(TRIED_MAX).collect();
             match tried.iter().find(fits) {
                 Some(job) => slot.job = Some((*job, Stage::Waiting)),

@@ -3,7 +3,7 @@
 
 use super::{
     nodes::Node,
-    placement::{Demand, NodeResources, is_whole},
+    placement::{Needs, NodeResources, is_whole},
 };
 use proto_types::{AgentId, AgentInfo, resources::Quantities};
 use std::{collections::BTreeMap, sync::Arc};
@@ -40,15 +40,15 @@ struct FutureNode {
 }
 
 impl Reservation {
-    /// What is kept for a demand, given what will be over when, the soonest first: agents on which it can be met at the earliest, by what is offered and by what runs now.
+    /// What is kept for an element, given what will be over when, the soonest first: agents on which it can start at the earliest, by what is offered and by what runs now.
     /// None: not even when all of that is over.
     pub(crate) fn find(
-        demand: &Demand<'_>,
+        needs: &Needs<'_>,
         nodes: &[Node],
         known: &BTreeMap<AgentId, Arc<AgentInfo>>,
         mut coming: impl Iterator<Item = EndTime>,
     ) -> Option<Self> {
-        if !could_fit(demand, known) {
+        if !could_fit(needs, known) {
             return None;
         }
         let mut now: BTreeMap<AgentId, FutureNode> = nodes
@@ -61,7 +61,7 @@ impl Reservation {
         // More ends give more room. So their number is doubled until it is enough, and then narrowed down by halves.
         let (mut end_times, mut few) = (Vec::new(), 0);
         let mut place = loop {
-            if let Some(found) = place(demand, &after(&now, &end_times)) {
+            if let Some(found) = place(needs, &after(&now, &end_times)) {
                 break found;
             }
             few = end_times.len() + 1;
@@ -73,13 +73,13 @@ impl Reservation {
                 end_times.push(end_time);
             }
             if end_times.len() < few {
-                return Self::partial(demand, nodes, known);
+                return Self::partial(needs, nodes, known);
             }
         };
         let mut enough = end_times.len();
         while few < enough {
             let half = few.midpoint(enough);
-            match self::place(demand, &after(&now, &end_times[..half])) {
+            match self::place(needs, &after(&now, &end_times[..half])) {
                 Some(found) => (enough, place) = (half, found),
                 None => few = half + 1,
             }
@@ -91,15 +91,15 @@ impl Reservation {
     /// Tasks that start together may have to wait for what others have. All agents are noted that would do for some of them,
     /// so that one day there are enough at once; nobody else is kept from using them. None if there would not be enough even if
     /// nobody had anything.
-    fn partial(demand: &Demand<'_>, nodes: &[Node], known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> Option<Self> {
+    fn partial(needs: &Needs<'_>, nodes: &[Node], known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> Option<Self> {
         let empty = |info: &Arc<AgentInfo>| FutureNode { info: Arc::clone(info), free: info.resources.quantities() };
         let all = known.iter().map(|(agent, info)| (agent.clone(), empty(info))).collect();
-        if demand.tasks == 1 || place(demand, &all).is_none() {
+        if needs.tasks == 1 || place(needs, &all).is_none() {
             return None;
         }
         let spare = nodes.iter().filter_map(|node| {
             let free = node.packing.left().quantities();
-            let fits = demand.fits(&NodeResources { info: &node.info, free: &free, is_whole: node.is_whole });
+            let fits = needs.fits(&NodeResources { info: &node.info, free: &free, is_whole: node.is_whole });
             (fits > 0).then(|| (node.agent.clone(), free))
         });
         let spare: BTreeMap<AgentId, Quantities> = spare.collect();
@@ -133,13 +133,13 @@ impl Reservation {
 }
 
 /// Whether the agents would have enough room if they were empty. This spares a job that never fits the walk over all releases.
-pub(super) fn could_fit(demand: &Demand<'_>, known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> bool {
-    let mut missing = demand.tasks;
+pub(super) fn could_fit(needs: &Needs<'_>, known: &BTreeMap<AgentId, Arc<AgentInfo>>) -> bool {
+    let mut missing = needs.tasks;
     known.values().any(|info| {
         let free = info.resources.quantities();
         // Masters of earlier releases don't tell an agent's total resources.
         let fits =
-            if free.is_empty() { missing } else { demand.fits(&NodeResources { info, free: &free, is_whole: true }) };
+            if free.is_empty() { missing } else { needs.fits(&NodeResources { info, free: &free, is_whole: true }) };
         missing = missing.saturating_sub(fits);
         missing == 0
     })
@@ -156,21 +156,20 @@ fn after(now: &BTreeMap<AgentId, FutureNode>, end_times: &[EndTime]) -> BTreeMap
     then
 }
 
-/// The agents on which a demand has its place, with what is left of them; none: there is none.
-fn place(demand: &Demand<'_>, agents: &BTreeMap<AgentId, FutureNode>) -> Option<BTreeMap<AgentId, Quantities>> {
+/// The agents on which an element has its place, with what is left of them; none: there is none.
+fn place(needs: &Needs<'_>, agents: &BTreeMap<AgentId, FutureNode>) -> Option<BTreeMap<AgentId, Quantities>> {
     let fits: Vec<(usize, u32)> = agents
         .values()
         .map(|one| {
-            demand.fits(&NodeResources { info: &one.info, free: &one.free, is_whole: is_whole(&one.info, &one.free) })
+            needs.fits(&NodeResources { info: &one.info, free: &one.free, is_whole: is_whole(&one.info, &one.free) })
         })
         .enumerate()
         .collect();
-    let spread: BTreeMap<usize, u32> =
-        demand.place(&fits, agents.values().map(|one| &*one.info))?.into_iter().collect();
+    let spread: BTreeMap<usize, u32> = needs.place(&fits, agents.values().map(|one| &*one.info))?.into_iter().collect();
     let left = agents.iter().enumerate().filter_map(|(index, (agent, one))| {
         let count = *spread.get(&index)?;
         let left =
-            if demand.exclusive { Quantities::default() } else { one.free.minus(&demand.amounts_on(&one.info, count)) };
+            if needs.exclusive { Quantities::default() } else { one.free.minus(&needs.amounts_on(&one.info, count)) };
         Some((agent.clone(), left))
     });
     Some(left.collect())
@@ -202,7 +201,7 @@ mod tests {
         let nodes = nodes.take();
         let known = nodes.iter().map(|node| (node.agent.clone(), Arc::clone(&node.info))).collect();
         let spec: Spec = serde_json::from_str(spec).unwrap();
-        Reservation::find(&Demand::of(&spec), &nodes, &known, end_times.into_iter())
+        Reservation::find(&Needs::of(&spec), &nodes, &known, end_times.into_iter())
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::{
     maintenance::Maintenance,
-    placement::{Demand, NodeResources, Shape, is_whole},
+    placement::{Needs, NodeResources, Shape, is_whole},
 };
 use crate::{Element, ElementId, Ending, Job, Phase, RankId, View, tasks::launch::unreserved};
 use durable_core::dry_run::{Scenario, TaskOutcome, TaskOutcomes};
@@ -66,12 +66,12 @@ impl View {
 
 /// Frees what an element has on the agents that stay, because all its tasks end together.
 fn release(scenario: &mut Scenario, job: &Job, element: &Element) {
-    let demand = Demand::of(&job.spec);
+    let needs = Needs::of(&job.spec);
     for rank in &element.ranks {
         let Some(agent) = scenario.agents.get_mut(rank.agent.as_str()) else { continue };
         match job.spec.exclusive {
             true => agent.free = agent.info.resources.clone(),
-            false => agent.free.add(&unreserved(&demand.amounts_on(&agent.info, job.spec.pieces_at(rank)))),
+            false => agent.free.add(&unreserved(&needs.amounts_on(&agent.info, job.spec.pieces_at(rank)))),
         }
     }
 }
@@ -84,8 +84,8 @@ impl RemainingAgent {
     }
 
     /// Takes the resources of so many pieces.
-    fn take(&mut self, demand: &Demand<'_>, pieces: u32) -> Resources {
-        let needed = if demand.exclusive { self.free.clone() } else { demand.amounts_on(&self.info, pieces) };
+    fn take(&mut self, needs: &Needs<'_>, pieces: u32) -> Resources {
+        let needed = if needs.exclusive { self.free.clone() } else { needs.amounts_on(&self.info, pieces) };
         let taken = self.packing.take(&unreserved(&needed)).unwrap_or_default();
         self.free = self.packing.left().quantities();
         taken
@@ -106,8 +106,8 @@ impl<'a> Simulation<'a> {
             _ if job.is_held(index) => return unplaceable("is held, so it would wait until it is released"),
             _ => {}
         }
-        let demand = Demand::of(&job.spec);
-        let Some(spread) = self.place(job, &demand) else {
+        let needs = Needs::of(&job.spec);
+        let Some(spread) = self.place(job, &needs) else {
             let agents = count(self.places.len() as u64, "remaining agent");
             let constrained = if job.spec.constraints.is_empty() { "" } else { " within its constraints" };
             let maintenance = self.maintenance.explain(job, self.now_ms).map(|why| format!("; {why}"));
@@ -117,8 +117,8 @@ impl<'a> Simulation<'a> {
         let mut outcomes = Vec::new();
         for (at, pieces) in spread {
             let place = &mut self.places[at];
-            let (tasks, each) = if demand.needs_port { (1, pieces) } else { (pieces, 1) };
-            outcomes.extend((0..tasks).map(|_| TaskOutcome::Moves(place.agent.clone(), place.take(&demand, each))));
+            let (tasks, each) = if needs.needs_port { (1, pieces) } else { (pieces, 1) };
+            outcomes.extend((0..tasks).map(|_| TaskOutcome::Moves(place.agent.clone(), place.take(&needs, each))));
         }
         // One task stands for all pieces on its agent, so the element may now have fewer tasks.
         outcomes.resize(element.ranks.len(), TaskOutcome::Unneeded);
@@ -126,7 +126,7 @@ impl<'a> Simulation<'a> {
     }
 
     /// How many pieces go to which place.
-    fn place(&mut self, job: &'a Job, demand: &Demand<'_>) -> Option<Vec<(usize, u32)>> {
+    fn place(&mut self, job: &'a Job, needs: &Needs<'_>) -> Option<Vec<(usize, u32)>> {
         if self.unplaceable.contains(&*job.shape) {
             return None;
         }
@@ -136,13 +136,13 @@ impl<'a> Simulation<'a> {
                 && job.spec.partition().is_none_or(|name| self.view.in_partition(name, info))
                 && self.view.policy.reservations_admit(&job.spec, info, self.now_ms);
             let fit =
-                if is_open { demand.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) } else { 0 };
+                if is_open { needs.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) } else { 0 };
             fits.push((at, fit));
-            if demand.nodes.is_none() && fit >= demand.tasks {
+            if needs.nodes.is_none() && fit >= needs.tasks {
                 break;
             }
         }
-        let spread = demand.place(&fits, self.places.iter().take(fits.len()).map(|place| &*place.info));
+        let spread = needs.place(&fits, self.places.iter().take(fits.len()).map(|place| &*place.info));
         if spread.is_none() {
             self.unplaceable.insert(&job.shape);
         }

@@ -5,7 +5,7 @@
 
 use super::{
     nodes::Node,
-    placement::{Demand, NodeResources, is_whole},
+    placement::{Needs, NodeResources, is_whole},
     round::{Round, Turn},
 };
 use crate::{Batch, JobId, Spec};
@@ -51,7 +51,7 @@ impl Competition {
 }
 
 impl Batch {
-    pub(super) fn protect_kept_room(&mut self, round: &mut Round, turn: &Turn, (spec, demand): (&Spec, &Demand<'_>)) {
+    pub(super) fn protect_kept_room(&mut self, round: &mut Round, turn: &Turn, (spec, needs): (&Spec, &Needs<'_>)) {
         let (Some(id), now) = (self.demands.id_of(turn), self.now.monotonic) else { return };
         let has_cpus = |(_, node): &(usize, &Node)| {
             node.declined.is_none() && node.packing.left().scalar(&ResourceName::Cpus) > Scalar::ZERO
@@ -62,9 +62,9 @@ impl Batch {
             return;
         }
         let competes = now < self.competition.unreliable_until
-            || parts.iter().any(|(_, index)| self.are_others_in_the_way(&round.nodes[*index], demand))
-            || !self.waits_only_for_jobs(round, turn, (spec, demand));
-        let awaits_more = demand.tasks > 1 && parts.len() >= LARGE_GANG;
+            || parts.iter().any(|(_, index)| self.are_others_in_the_way(&round.nodes[*index], needs))
+            || !self.waits_only_for_jobs(round, turn, (spec, needs));
+        let awaits_more = needs.tasks > 1 && parts.len() >= LARGE_GANG;
         for (kept, index) in parts {
             let node = &mut round.nodes[index];
             node.is_awaited |= awaits_more;
@@ -76,15 +76,15 @@ impl Batch {
     }
 
     /// Whether the job has a backfill reservation, or would have one without those of overlapping partitions.
-    fn waits_only_for_jobs(&self, round: &Round, turn: &Turn, element: (&Spec, &Demand<'_>)) -> bool {
+    fn waits_only_for_jobs(&self, round: &Round, turn: &Turn, element: (&Spec, &Needs<'_>)) -> bool {
         let alone = || self.reserve(&round.nodes, &[], element, turn.group.partition.as_deref());
         round.kept.iter().any(|one| one.job == turn.job && !one.reservation.is_partial)
             || (round.kept.iter().any(|one| one.job != turn.job) && alone().is_some_and(|found| !found.is_partial))
     }
 
     /// Whether fewer tasks fit after the end of all jobs on the agent than on the empty agent.
-    fn are_others_in_the_way(&self, node: &Node, demand: &Demand<'_>) -> bool {
+    fn are_others_in_the_way(&self, node: &Node, needs: &Needs<'_>) -> bool {
         let (info, free) = (&*node.info, &self.used_on(&node.agent).plus(&node.packing.left().quantities()));
-        demand.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) < demand.fits_empty(info)
+        needs.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }) < needs.fits_empty(info)
     }
 }

@@ -1,6 +1,6 @@
 //! Planned maintenance and drains. A job starts only where it can end before the maintenance.
 
-use super::placement::{Demand, NodeResources};
+use super::placement::{Needs, NodeResources};
 use crate::{Job, Spec, status::pending_reason::span_ms};
 use imbl::OrdMap;
 use proto_types::{AgentId, AgentInfo, Offer, agent::Unavailability, drain::AgentNotices, wording::count};
@@ -74,11 +74,11 @@ impl Maintenance {
 
     /// The agents that could run a task of the job now, if they had no maintenance.
     fn obstacles<'a>(&'a self, job: &'a Job, now_ms: u64) -> impl Iterator<Item = (&'a AgentInfo, Unavailability)> {
-        let demand = Demand::of(&job.spec);
+        let needs = Needs::of(&job.spec);
         // Masters of earlier releases do not tell all of an agent's resources.
         let suits = move |info: &AgentInfo| {
             let free = info.resources.quantities();
-            free.is_empty() || demand.fits(&NodeResources { info, free: &free, is_whole: true }) > 0
+            free.is_empty() || needs.fits(&NodeResources { info, free: &free, is_whole: true }) > 0
         };
         let all = self.planned.values().map(|(info, planned)| (&**info, *planned));
         all.filter(move |(info, planned)| overlaps(*planned, &job.spec, now_ms) && suits(info))

@@ -1,7 +1,7 @@
 //! Plans pilots: agents that run as jobs of another cluster. It packs the waiting jobs onto the nodes that such a cluster
 //! has, and tells how many pilots of which size they need.
 
-use super::placement::{Demand, NodeResources, Shape, is_whole};
+use super::placement::{Needs, NodeResources, Shape, is_whole};
 use crate::{
     Caller, Job, JobId, Spec, View,
     listing::{Amounts, Part, Reason, Row, Selection, State},
@@ -155,11 +155,11 @@ impl Node {
     }
 
     /// How many of the tasks fit.
-    fn fits(&self, spec: &Spec, demand: &Demand<'_>) -> u32 {
+    fn fits(&self, spec: &Spec, needs: &Needs<'_>) -> u32 {
         if spec.time_limit_seconds.is_none_or(|limit| limit > self.seconds) {
             return 0;
         }
-        demand.fits(&NodeResources { info: &self.info, free: &self.free, is_whole: is_whole(&self.info, &self.free) })
+        needs.fits(&NodeResources { info: &self.info, free: &self.free, is_whole: is_whole(&self.info, &self.free) })
     }
 
     /// The resources of the planned jobs, rounded up.
@@ -204,8 +204,8 @@ impl<'a> Planner<'a> {
         if self.comparisons > COMPARISONS_MAX || shape.is_some_and(|shape| self.unplaced.contains(shape)) {
             return;
         }
-        let demand = Demand::of(spec);
-        let kind = match self.kind_for(spec, &demand) {
+        let needs = Needs::of(spec);
+        let kind = match self.kind_for(spec, &needs) {
             Ok(kind) => kind,
             Err(cause) => {
                 let request = self.request;
@@ -218,7 +218,7 @@ impl<'a> Planner<'a> {
             if self.comparisons > COMPARISONS_MAX {
                 break;
             }
-            if !self.place(spec, &demand, kind, &mut full) {
+            if !self.place(spec, &needs, kind, &mut full) {
                 self.unplaced.extend(shape);
                 break;
             }
@@ -227,7 +227,7 @@ impl<'a> Planner<'a> {
     }
 
     /// The first kind of node on which the job could run if it had all pilots for itself.
-    fn kind_for(&mut self, spec: &Spec, demand: &Demand<'_>) -> Result<usize, Cause> {
+    fn kind_for(&mut self, spec: &Spec, needs: &Needs<'_>) -> Result<usize, Cause> {
         let own = self.request.unix_user.as_str();
         match spec.time_limit_seconds {
             None => return Err(Cause::NoTimeLimit),
@@ -238,22 +238,22 @@ impl<'a> Planner<'a> {
             }
             _ => {}
         }
-        let nodes = self.request.most.min(demand.tasks as usize);
+        let nodes = self.request.most.min(needs.tasks as usize);
         let mut compared = 0;
         let found = self.kinds.iter().position(|kind| {
             compared += nodes;
             let is_member =
                 spec.partition().is_none() || spec.partitions().any(|name| self.view.in_partition(name, &kind.info));
-            let fit = if is_member { kind.fits(spec, demand) } else { 0 };
+            let fit = if is_member { kind.fits(spec, needs) } else { 0 };
             let fits: Vec<(usize, u32)> = (0..nodes).map(|at| (at, fit)).collect();
-            fit > 0 && demand.place(&fits, std::iter::repeat_n(&kind.info, nodes)).is_some()
+            fit > 0 && needs.place(&fits, std::iter::repeat_n(&kind.info, nodes)).is_some()
         });
         self.comparisons += compared;
         found.ok_or(Cause::NoNode)
     }
 
     /// Places one element, on as few further nodes as it needs. Returns whether there was room.
-    fn place(&mut self, spec: &Spec, demand: &Demand<'_>, kind: usize, full: &mut usize) -> bool {
+    fn place(&mut self, spec: &Spec, needs: &Needs<'_>, kind: usize, full: &mut usize) -> bool {
         let (before, most) = (self.nodes.len(), self.request.most.saturating_sub(self.request.busy));
         // The nodes with room, and how many tasks fit on each.
         let (mut roomy, mut fits) = (Vec::<usize>::new(), Vec::<(usize, u32)>::new());
@@ -262,17 +262,17 @@ impl<'a> Planner<'a> {
                 self.nodes.push(self.kinds[kind].clone());
             }
             self.comparisons += 1 + roomy.len();
-            let fit = self.nodes[at].fits(spec, demand);
+            let fit = self.nodes[at].fits(spec, needs);
             if fit == 0 {
                 *full += usize::from(at == *full && at < before);
                 continue;
             }
             fits.push((roomy.len(), fit));
             roomy.push(at);
-            let Some(spread) = demand.place(&fits, roomy.iter().map(|at| &self.nodes[*at].info)) else { continue };
+            let Some(spread) = needs.place(&fits, roomy.iter().map(|at| &self.nodes[*at].info)) else { continue };
             for (position, tasks) in spread {
                 let node = &mut self.nodes[roomy[position]];
-                let taken = if demand.exclusive { node.free.clone() } else { demand.amounts_on(&node.info, tasks) };
+                let taken = if needs.exclusive { node.free.clone() } else { needs.amounts_on(&node.info, tasks) };
                 (node.free, node.is_used) = (node.free.minus(&taken), true);
             }
             return true;

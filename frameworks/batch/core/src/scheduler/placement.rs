@@ -16,7 +16,7 @@ const MEM_PER_CPU_UNKNOWN: u64 = 512;
 
 /// What one element needs.
 #[derive(Debug, Clone, PartialEq)]
-pub(crate) struct Demand<'a> {
+pub(crate) struct Needs<'a> {
     /// What each task needs.
     amounts: Quantities,
     /// What it needs once on each agent.
@@ -85,7 +85,7 @@ impl Shape {
     }
 }
 
-/// What an agent has for a demand.
+/// What an agent has for an element.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct NodeResources<'a> {
     pub(crate) info: &'a AgentInfo,
@@ -93,7 +93,7 @@ pub(crate) struct NodeResources<'a> {
     pub(crate) is_whole: bool,
 }
 
-impl<'a> Demand<'a> {
+impl<'a> Needs<'a> {
     /// What an element of this job needs.
     pub(crate) fn of(spec: &'a Spec) -> Self {
         let (each, once) = spec.needs();
@@ -147,7 +147,7 @@ impl<'a> Demand<'a> {
             || !self.counted.is_empty()
     }
 
-    /// The same demand on as many of so many agents as it may use.
+    /// The same needs on as many of so many agents as it may use.
     pub(crate) fn widened(&self, agents: u32) -> Self {
         let most = self.nodes_max.or(self.nodes).unwrap_or(u32::MAX).min(self.tasks).min(agents);
         let may_widen = !self.spreads_gpus && most > self.nodes.unwrap_or(1);
@@ -317,7 +317,7 @@ mod tests {
         let free = "cpus:4;mem:2000".parse::<Resources>().unwrap().quantities();
         let info = AgentInfo::default();
         let fits =
-            |text: &str, is_whole| Demand::of(&spec(text)).fits(&NodeResources { info: &info, free: &free, is_whole });
+            |text: &str, is_whole| Needs::of(&spec(text)).fits(&NodeResources { info: &info, free: &free, is_whole });
         assert_eq!(fits(r#"{"tasks": 9, "cpus": 1, "mem": 600}"#, true), 3);
         assert_eq!(fits(r#"{"tasks": 2, "cpus": 1, "mem": 0}"#, true), 2);
         assert_eq!(fits(r#"{"tasks": 9, "cpus": 1, "mem": 0, "tasks_per_node": 1}"#, true), 1);
@@ -330,7 +330,7 @@ mod tests {
     fn tasks_are_spread_as_asked() {
         let spread = |text: &str, fits: &[u32]| {
             let fits: Vec<(usize, u32)> = fits.iter().copied().enumerate().collect();
-            Demand::of(&spec(text)).spread(&fits)
+            Needs::of(&spec(text)).spread(&fits)
         };
         assert_eq!(spread(r#"{"tasks": 4}"#, &[2, 4, 9]), Some(vec![(1, 4)]));
         assert_eq!(spread(r#"{"tasks": 4}"#, &[2, 1, 3]), Some(vec![(0, 1), (2, 3)]));

@@ -2,7 +2,7 @@
 
 use super::{
     order::Candidate,
-    placement::{Demand, NodeResources, Shape, is_whole},
+    placement::{Needs, NodeResources, Shape, is_whole},
     queue::Level,
 };
 use crate::{Batch, ElementId, Phase, Spec, View, policy::Preemption, tasks::attempts::RankState};
@@ -67,7 +67,7 @@ pub(super) struct Room {
 
 /// The search of one element: what each agent would have free, and how many of its tasks would fit there.
 struct Search<'a, 'spec> {
-    demand: Demand<'spec>,
+    needs: Needs<'spec>,
     agents: &'a [PlannedAgent],
     is_usable: Vec<bool>,
     free: Vec<Quantities>,
@@ -142,7 +142,7 @@ impl Plan {
         // The more important ones are spared first.
         chosen.reverse();
         chosen.retain(|(position, _)| !search.spare(&self.running[*position], &places));
-        let (demand, free) = (search.demand, search.free);
+        let (needs, free) = (search.needs, search.free);
         let victims = chosen.into_iter().map(|(position, how)| (self.running.remove(position), how.clone()));
         let victims: Vec<(Running, Preemption)> = victims.collect();
         for (at, _) in victims.iter().flat_map(|(victim, _)| &victim.held) {
@@ -152,7 +152,7 @@ impl Plan {
         let mut needs_idle_room = false;
         for (at, tasks) in &used {
             let agent = &mut self.agents[*at];
-            let needed = if demand.exclusive { agent.free.clone() } else { demand.amounts_on(&agent.info, *tasks) };
+            let needed = if needs.exclusive { agent.free.clone() } else { needs.amounts_on(&agent.info, *tasks) };
             needs_idle_room |= !needed.fits_in(&agent.free.minus(&agent.idle));
             agent.free = agent.free.minus(&needed);
         }
@@ -168,7 +168,7 @@ impl Plan {
 impl<'a, 'spec> Search<'a, 'spec> {
     fn new(spec: &'spec Spec, agents: &'a [PlannedAgent], is_usable: impl Fn(&PlannedAgent) -> bool) -> Self {
         let mut search = Self {
-            demand: Demand::of(spec),
+            needs: Needs::of(spec),
             agents,
             is_usable: agents.iter().map(is_usable).collect(),
             free: agents.iter().map(|agent| agent.free.clone()).collect(),
@@ -182,7 +182,7 @@ impl<'a, 'spec> Search<'a, 'spec> {
     fn count(&mut self, at: usize) {
         let (info, free) = (&*self.agents[at].info, &self.free[at]);
         let room = NodeResources { info, free, is_whole: is_whole(info, free) };
-        let fits = if self.is_usable[at] { self.demand.fits(&room) } else { 0 };
+        let fits = if self.is_usable[at] { self.needs.fits(&room) } else { 0 };
         self.total = self.total - u64::from(self.fits[at].1) + u64::from(fits);
         self.fits[at].1 = fits;
     }
@@ -201,7 +201,7 @@ impl<'a, 'spec> Search<'a, 'spec> {
 
     fn place(&self) -> Option<Vec<(usize, u32)>> {
         let agents = self.agents.iter().map(|agent| &*agent.info);
-        (self.total >= u64::from(self.demand.tasks)).then(|| self.demand.place(&self.fits, agents))?
+        (self.total >= u64::from(self.needs.tasks)).then(|| self.needs.place(&self.fits, agents))?
     }
 
     /// Lets an attempt go on if these places do not need its resources. Returns whether it does go on.

@@ -3,7 +3,7 @@
 use super::{
     backfill::{NEVER, Reservation},
     nodes::Node,
-    placement::Demand,
+    placement::Needs,
     round::{Kept, RESERVATIONS_TRIED, Round},
 };
 use crate::{Batch, JobId, Spec};
@@ -16,11 +16,11 @@ impl Batch {
         &mut self,
         round: &mut Round,
         job: JobId,
-        (spec, demand): (&Spec, &Demand<'_>),
+        (spec, needs): (&Spec, &Needs<'_>),
         partition: Option<&Arc<str>>,
     ) -> bool {
         let name = partition.map(Arc::as_ref);
-        let Some(reservation) = self.reserve(&round.nodes, &round.kept, (spec, demand), name) else {
+        let Some(reservation) = self.reserve(&round.nodes, &round.kept, (spec, needs), name) else {
             self.view.reserved.remove(name.unwrap_or_default());
             return false;
         };
@@ -35,7 +35,7 @@ impl Batch {
         &self,
         nodes: &[Node],
         others: &[Kept],
-        (spec, demand): (&Spec, &Demand<'_>),
+        (spec, needs): (&Spec, &Needs<'_>),
         partition: Option<&str>,
     ) -> Option<Reservation> {
         let now_ms = self.now.wall.0;
@@ -60,13 +60,13 @@ impl Batch {
         closed.extend(nodes.iter().filter(|node| node.deadline_ms.is_some()).map(|node| node.agent.clone()));
         for _ in 0..RESERVATIONS_TRIED {
             let found = if closed.is_empty() {
-                Reservation::find(demand, nodes, &self.known, self.end_times())
+                Reservation::find(needs, nodes, &self.known, self.end_times())
             } else {
                 let nodes: Vec<Node> = nodes.iter().filter(|node| !closed.contains(&node.agent)).cloned().collect();
                 let mut known = self.known.clone();
                 known.retain(|agent, _| !closed.contains(agent));
                 let coming = self.end_times().filter(|end_time| !closed.contains(&end_time.agent));
-                Reservation::find(demand, &nodes, &known, coming)
+                Reservation::find(needs, &nodes, &known, coming)
             }?;
             // By the time that the reservation starts, it may be too late for more agents.
             let start_ms = if found.at_ms == NEVER { now_ms } else { found.at_ms.max(now_ms) };

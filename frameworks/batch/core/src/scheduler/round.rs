@@ -9,7 +9,7 @@ use super::{
     limits::Size,
     nodes::Node,
     order::Order,
-    placement::{Demand, NodeResources, Shape},
+    placement::{Needs, NodeResources, Shape},
     queue::{Group, GroupId, Level},
 };
 use crate::{
@@ -82,7 +82,7 @@ pub(crate) struct Turn {
 /// An element that looks for a place.
 struct Search<'a> {
     spec: &'a Spec,
-    demand: &'a Demand<'a>,
+    needs: &'a Needs<'a>,
     turn: &'a Turn,
     ends_ms: u64,
 }
@@ -195,15 +195,15 @@ impl Batch {
             return StartResult::Done;
         };
         let spec = job.spec_of(index);
-        let demand = Demand::of(&spec);
+        let needs = Needs::of(&spec);
         let ends_ms =
             spec.time_limit_seconds.map_or(NEVER, |limit| round.now_ms.saturating_add(limit.saturating_mul(1000)));
-        let search = Search { spec: &spec, demand: &demand, turn, ends_ms };
+        let search = Search { spec: &spec, needs: &needs, turn, ends_ms };
         // A strategy is a preference, so it must not make a job wait that could start on fewer or other agents.
         let preferred = spec.strategy.and_then(|strategy| round.find_by(strategy.0, &self.view, &search));
-        let preferred = preferred.filter(|places| self.excess(round, (&job, &demand), &turn.group, places).is_none());
+        let preferred = preferred.filter(|places| self.excess(round, (&job, &needs), &turn.group, places).is_none());
         if let Some(places) = preferred.or_else(|| round.find(&self.view, &search)) {
-            if self.is_oversized(round, (&job, &demand), &turn.group, &places) {
+            if self.is_oversized(round, (&job, &needs), &turn.group, &places) {
                 return StartResult::Done;
             }
             self.end_waiting(job.id);
@@ -212,7 +212,7 @@ impl Batch {
                 round.kept.retain(|kept| kept.job != job.id);
                 round.partitions.values_mut().for_each(|blocked| _ = blocked.shapes.remove(&turn.shape));
             }
-            self.launch(round, &job, ElementId { job: job.id, index }, &demand, &places, ends_ms);
+            self.launch(round, &job, ElementId { job: job.id, index }, &needs, &places, ends_ms);
             round.rankings.note_used(&places);
             return StartResult::Begun;
         }
@@ -225,10 +225,10 @@ impl Batch {
 
     /// Keeps room for an element that has no place among the offers.
     fn wait_for_room(&mut self, round: &mut Round, job: &Job, search: &Search<'_>) {
-        let Search { spec, demand, turn, .. } = *search;
-        let Group { partition, level, needs, .. } = &*turn.group;
+        let Search { spec, needs, turn, .. } = *search;
+        let Group { partition, level, .. } = &*turn.group;
         let places = round.find_with_declined(&self.view, search);
-        let places = places.filter(|places| self.excess(round, (job, demand), &turn.group, places).is_none());
+        let places = places.filter(|places| self.excess(round, (job, needs), &turn.group, places).is_none());
         for (index, _) in places.into_iter().flatten() {
             (round.nodes[index].is_awaited, round.nodes[index].is_taken) = (true, true);
         }
@@ -236,10 +236,10 @@ impl Batch {
         let may_keep = round.kept.iter().all(|kept| kept.partition != *partition && kept.job != job.id);
         if may_keep && round.blocked_in(partition.as_ref()).tried < RESERVATIONS_TRIED {
             round.blocked_in(partition.as_ref()).tried += 1;
-            if self.keep_place(round, job.id, (spec, demand), partition.as_ref()) {
-                self.claim(job, *level, needs);
+            if self.keep_place(round, job.id, (spec, needs), partition.as_ref()) {
+                self.claim(job, *level, &turn.group.needs);
             }
-            self.protect_kept_room(round, turn, (spec, demand));
+            self.protect_kept_room(round, turn, (spec, needs));
         }
     }
 
@@ -247,31 +247,31 @@ impl Batch {
     fn excess(
         &self,
         round: &Round,
-        (job, demand): (&Job, &Demand<'_>),
+        (job, needs): (&Job, &Needs<'_>),
         group: &Group,
         places: &[(usize, u32)],
     ) -> Option<Shortage> {
-        if demand.tasks == 1 && !demand.exclusive {
+        if needs.tasks == 1 && !needs.exclusive {
             return None;
         }
-        let amounts = places.iter().map(|(index, tasks)| match demand.exclusive {
+        let amounts = places.iter().map(|(index, tasks)| match needs.exclusive {
             true => round.free[*index].clone(),
-            false => demand.amounts_on(&round.nodes[*index].info, *tasks),
+            false => needs.amounts_on(&round.nodes[*index].info, *tasks),
         });
         let size = || Size::of_amounts(amounts);
-        let needs = self.view.policy.running_needs(&job.user, &job.spec, group.partition.as_deref(), size);
-        self.view.counts.shortage(job.id, group.level, &needs)
+        let charges = self.view.policy.running_needs(&job.user, &job.spec, group.partition.as_deref(), size);
+        self.view.counts.shortage(job.id, group.level, &charges)
     }
 
     /// Whether an element would exceed a limit at these places. If so, it waits for that limit.
     fn is_oversized(
         &mut self,
         round: &Round,
-        (job, demand): (&Job, &Demand<'_>),
+        (job, needs): (&Job, &Needs<'_>),
         group: &Group,
         places: &[(usize, u32)],
     ) -> bool {
-        let Some(shortage) = self.excess(round, (job, demand), group, places) else { return false };
+        let Some(shortage) = self.excess(round, (job, needs), group, places) else { return false };
         self.give_up_reservation(job.id);
         self.claim_against(job, group.level, &shortage);
         self.view.counts.oversized.insert(job.id, shortage.need);
@@ -329,15 +329,15 @@ impl Round {
 
     /// Where the tasks of an element have their place, and how many of them at each; none: not all have one.
     fn find(&mut self, view: &View, search: &Search<'_>) -> Option<Vec<(usize, u32)>> {
-        let demand = search.demand;
-        if demand.tasks == 1 && !demand.exclusive {
+        let needs = search.needs;
+        if needs.tasks == 1 && !needs.exclusive {
             return self.find_one(view, search).map(|index| vec![(index, 1)]);
         }
         // All or nothing is said of whole offers, so those that others use already will not do.
         let is_free = |index: usize| self.nodes[index].launched.is_empty();
         let fit = |index| if is_free(index) { self.fit(view, index, search) } else { 0 };
         let fits: Vec<_> = (0..self.nodes.len()).map(|index| (index, fit(index))).collect();
-        let found = self.place(demand, &fits);
+        let found = self.place(needs, &fits);
         self.is_gang_blocked |= found.is_none() && !(0..self.nodes.len()).all(is_free);
         found
     }
@@ -350,12 +350,12 @@ impl Round {
         let fit = |index: usize| {
             if self.nodes[index].launched.is_empty() { self.planned_fit(view, index, search) } else { 0 }
         };
-        self.place(search.demand, &(0..self.nodes.len()).map(fit).enumerate().collect::<Vec<_>>())
+        self.place(search.needs, &(0..self.nodes.len()).map(fit).enumerate().collect::<Vec<_>>())
     }
 
     /// Uses agents with GPUs only if the others are not enough.
-    fn place(&self, demand: &Demand<'_>, fits: &[(usize, u32)]) -> Option<Vec<(usize, u32)>> {
-        let among = |count: usize| demand.place(&fits[..count], self.nodes[..count].iter().map(|node| &*node.info));
+    fn place(&self, needs: &Needs<'_>, fits: &[(usize, u32)]) -> Option<Vec<(usize, u32)>> {
+        let among = |count: usize| needs.place(&fits[..count], self.nodes[..count].iter().map(|node| &*node.info));
         let without_gpus = self.nodes.partition_point(|node| !node.has_gpus());
         (1..fits.len()).contains(&without_gpus).then(|| among(without_gpus)).flatten().or_else(|| among(fits.len()))
     }
@@ -379,17 +379,17 @@ impl Round {
 
     /// The same for room that may be declined.
     fn planned_fit(&self, view: &View, index: usize, search: &Search<'_>) -> u32 {
-        let (node, Search { spec, demand, turn, ends_ms }) = (&self.nodes[index], search);
+        let (node, Search { spec, needs, turn, ends_ms }) = (&self.nodes[index], search);
         if node.is_taken || node.deadline_ms.is_some_and(|deadline| *ends_ms > deadline) {
             return 0;
         }
-        let lacks_port = demand.needs_port && node.packing.left().ports().is_empty();
+        let lacks_port = needs.needs_port && node.packing.left().ports().is_empty();
         if lacks_port || !view.may_use(spec, turn.group.partition.as_deref(), &node.agent, &node.info, self.now_ms) {
             return 0;
         }
         let unprotected = (!node.protected.is_empty()).then(|| self.free[index].minus(&node.protected));
         let is_whole = node.is_whole && unprotected.is_none();
-        let room = |free| demand.fits(&NodeResources { info: &node.info, free, is_whole });
+        let room = |free| needs.fits(&NodeResources { info: &node.info, free, is_whole });
         let spares = self.kept.iter().filter_map(|kept| kept.reservation.spare(&node.agent, *ends_ms));
         spares.chain(&unprotected).fold(room(&self.free[index]), |fits, spare| fits.min(room(spare)))
     }

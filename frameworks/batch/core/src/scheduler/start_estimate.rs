@@ -2,10 +2,10 @@
 
 use super::{
     backfill::NEVER,
-    placement::{Demand, NodeResources, is_whole},
+    placement::{Needs, NodeResources, is_whole},
 };
 use crate::{Cluster, Job, JobId, Spec, View};
-use proto_types::{AgentId, AgentInfo, ResourceName, Resources, demand, resources::Quantities, time::Wall};
+use proto_types::{AgentId, AgentInfo, ResourceName, Resources, demand::Demand, resources::Quantities, time::Wall};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
@@ -65,12 +65,12 @@ impl View {
         {
             return StartEstimate::Never { why };
         }
-        let (demand, ends) = (Demand::of(&job.spec), self.ends(agents));
+        let (needs, ends) = (Needs::of(&job.spec), self.ends(agents));
         let partitions = self.partitions_for(&job.spec);
         let place_at = |at_ms: u64| {
             partitions.iter().find_map(|partition| {
                 let open = agents.iter().filter(|one| self.may_use(&job.spec, *partition, &one.id, one.info, at_ms));
-                place(&demand, open.map(|agent| (agent.info, free_at(agent, &ends, at_ms))).collect())
+                place(&needs, open.map(|agent| (agent.info, free_at(agent, &ends, at_ms))).collect())
             })
         };
         let scheduled = job.spec.schedule.as_ref().and_then(|schedule| schedule.next(now.0));
@@ -85,7 +85,7 @@ impl View {
         let (start_ms, (hosts, cpus)) = starting(earliest).or_else(later).unwrap_or_else(|| {
             let on_empty = |partition: &Option<&str>| {
                 let own = cluster.agents.iter().filter(|info| self.is_among(&job.spec, *partition, info));
-                place(&demand, own.map(|info| (info, info.resources.quantities())).collect())
+                place(&needs, own.map(|info| (info, info.resources.quantities())).collect())
             };
             (None, partitions.iter().find_map(on_empty).unwrap_or_default())
         });
@@ -101,10 +101,10 @@ impl View {
         hosts: u32,
         agents: &[FreeAgent<'_>],
         now: Wall,
-    ) -> Option<demand::Demand> {
+    ) -> Option<Demand> {
         spec.admit_further_hosts();
         self.complete(user, &mut spec, now.0).ok()?;
-        let (needs, partitions) = (Demand::of(&spec), self.partitions_for(&spec));
+        let (needs, partitions) = (Needs::of(&spec), self.partitions_for(&spec));
         let is_open = |one: &&FreeAgent<'_>| {
             needs.fits_empty(one.info) > 0
                 && partitions.iter().any(|partition| self.may_use(&spec, *partition, &one.id, one.info, now.0))
@@ -112,7 +112,7 @@ impl View {
         let open: Vec<_> = agents.iter().filter(is_open).collect();
         let (parts, per_agent) =
             if needs.is_divisible() { (spec.pieces(), spec.tasks_per_node) } else { (hosts, Some(1)) };
-        let mut planned = demand::Demand::new("the job", &Resources::default(), parts as usize);
+        let mut planned = Demand::new("the job", &Resources::default(), parts as usize);
         planned.resources = needs.amounts_on(open.first()?.info, spec.pieces().checked_div(parts)?);
         planned.agents = open.iter().map(|agent| agent.id.clone()).collect();
         (planned.per_agent, planned.whole_agents) = (per_agent, spec.exclusive);
@@ -123,12 +123,12 @@ impl View {
         let infos: BTreeMap<&str, &AgentInfo> = agents.iter().map(|agent| (agent.id.as_str(), agent.info)).collect();
         let mut ends = Ends::new();
         for job in self.unended().filter(|job| job.tally.active > 0) {
-            let (Some(limit), demand) = (job.spec.time_limit_seconds, Demand::of(&job.spec)) else { continue };
+            let (Some(limit), needs) = (job.spec.time_limit_seconds, Needs::of(&job.spec)) else { continue };
             for element in job.elements.values().filter(|element| element.is_active() && !element.waits_on_agent()) {
                 let at_ms = element.running_ms.unwrap_or(element.begun_ms).saturating_add(limit.saturating_mul(1000));
                 for rank in &element.ranks {
                     let Some(info) = infos.get(rank.agent.as_str()) else { continue };
-                    let amounts = taken(&demand, info, job.spec.pieces_at(rank));
+                    let amounts = taken(&needs, info, job.spec.pieces_at(rank));
                     ends.entry(rank.agent.as_str()).or_default().push((at_ms, amounts));
                 }
             }
@@ -138,8 +138,8 @@ impl View {
 }
 
 /// The resources that so many pieces take on an agent.
-fn taken(demand: &Demand<'_>, info: &AgentInfo, pieces: u32) -> Quantities {
-    if demand.exclusive { info.resources.quantities() } else { demand.amounts_on(info, pieces) }
+fn taken(needs: &Needs<'_>, info: &AgentInfo, pieces: u32) -> Quantities {
+    if needs.exclusive { info.resources.quantities() } else { needs.amounts_on(info, pieces) }
 }
 
 fn free_at(agent: &FreeAgent<'_>, ends: &Ends<'_>, at_ms: u64) -> Quantities {
@@ -150,10 +150,10 @@ fn free_at(agent: &FreeAgent<'_>, ends: &Ends<'_>, at_ms: u64) -> Quantities {
 }
 
 /// The hostnames and the cpus of a placement on these agents.
-fn place(demand: &Demand<'_>, agents: Vec<(&AgentInfo, Quantities)>) -> Option<(Vec<String>, u64)> {
+fn place(needs: &Needs<'_>, agents: Vec<(&AgentInfo, Quantities)>) -> Option<(Vec<String>, u64)> {
     let fits =
-        agents.iter().map(|(info, free)| demand.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }));
-    let places = demand.place(&fits.enumerate().collect::<Vec<_>>(), agents.iter().map(|(info, _)| *info))?;
-    let cpus = places.iter().map(|(at, pieces)| taken(demand, agents[*at].0, *pieces).get(&ResourceName::Cpus).milli());
+        agents.iter().map(|(info, free)| needs.fits(&NodeResources { info, free, is_whole: is_whole(info, free) }));
+    let places = needs.place(&fits.enumerate().collect::<Vec<_>>(), agents.iter().map(|(info, _)| *info))?;
+    let cpus = places.iter().map(|(at, pieces)| taken(needs, agents[*at].0, *pieces).get(&ResourceName::Cpus).milli());
     Some((places.iter().map(|(at, _)| agents[*at].0.hostname.clone()).collect(), cpus.sum::<u64>().div_ceil(1000)))
 }

@@ -4,7 +4,7 @@ use super::problems::amounts;
 use crate::{
     Job, JobId, Outcome, View,
     dependencies::DependencyState,
-    scheduler::placement::{Demand, NodeResources},
+    scheduler::placement::{Needs, NodeResources},
     spec::{Condition, Dependency},
 };
 use proto_types::{AgentInfo, Now, ResourceName, Resources, wording};
@@ -172,11 +172,12 @@ impl Job {
     /// Why the job would not fit on these agents even if they were empty, with numbers. None if it would.
     #[must_use]
     pub fn unsatisfiable<'a>(&self, agents: impl Iterator<Item = &'a AgentInfo> + Clone) -> Option<String> {
-        let demand = Demand::of(&self.spec);
-        let fit =
-            |info: &AgentInfo| demand.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true });
+        let element = Needs::of(&self.spec);
+        let fit = |info: &AgentInfo| {
+            element.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true })
+        };
         let fits: Vec<(usize, u32)> = agents.clone().map(fit).enumerate().collect();
-        if fits.is_empty() || demand.place(&fits, agents.clone()).is_some() {
+        if fits.is_empty() || element.place(&fits, agents.clone()).is_some() {
             return None;
         }
         let most = |name| agents.clone().map(|info| info.resources.scalar(&name)).max().unwrap_or_default();

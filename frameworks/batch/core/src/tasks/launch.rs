@@ -3,7 +3,7 @@
 use super::{attempts, successors::ChainHead};
 use crate::{
     Batch, Element, ElementId, Job, JobId, Phase,
-    scheduler::{nodes::Node, placement::Demand, round::Round},
+    scheduler::{nodes::Node, placement::Needs, round::Round},
     tasks::{Attempt, Placement},
 };
 use framework_core::Packing;
@@ -24,7 +24,7 @@ impl Batch {
         round: &mut Round,
         job: &Job,
         id: ElementId,
-        demand: &Demand<'_>,
+        needs: &Needs<'_>,
         places: &[(usize, u32)],
         ends_ms: u64,
     ) {
@@ -33,18 +33,18 @@ impl Batch {
         let mut at = Vec::new();
         for (number, (index, tasks)) in (0_u32..).zip(places) {
             let node = &mut round.nodes[*index];
-            placements.extend(place_tasks(node, number, *tasks, demand, &key));
+            placements.extend(place_tasks(node, number, *tasks, needs, &key));
             at.resize(placements.len(), *index);
             round.free[*index] = node.packing.left().quantities();
             for kept in &mut round.kept {
-                kept.reservation.use_up(&node.agent, &demand.amounts_on(&node.info, *tasks), ends_ms);
+                kept.reservation.use_up(&node.agent, &needs.amounts_on(&node.info, *tasks), ends_ms);
             }
         }
         let may_have_successors = job.successors() > 0
             && !job.has_grown(id.index)
             && at.iter().all(|index| round.nodes[*index].deadline_ms.is_none());
         let task = self.begin_attempt(round, id, (&placements, &at), key, None);
-        if demand.tasks > 1 || job.spec.exclusive {
+        if needs.tasks > 1 || job.spec.exclusive {
             places.iter().for_each(|(index, _)| round.nodes[*index].is_taken = true);
             round.gangs.push(Gang(places.iter().map(|(index, _)| *index).collect()));
         } else if let Some((task, placement)) = task.zip(placements.pop()).filter(|_| may_have_successors) {
@@ -108,10 +108,10 @@ impl Batch {
 }
 
 /// Takes what tasks need out of what a node has: a placement for each, or one for all that are started by another task.
-fn place_tasks(place: &mut Node, node: u32, tasks: u32, demand: &Demand<'_>, key: &str) -> Vec<Placement> {
-    let (count, slots) = if demand.needs_port { (1, tasks) } else { (tasks, 1) };
-    let needed = unreserved(&demand.amounts_on(&place.info, slots));
-    let slots = if demand.spreads_gpus { 1 } else { slots };
+fn place_tasks(place: &mut Node, node: u32, tasks: u32, needs: &Needs<'_>, key: &str) -> Vec<Placement> {
+    let (count, slots) = if needs.needs_port { (1, tasks) } else { (tasks, 1) };
+    let needed = unreserved(&needs.amounts_on(&place.info, slots));
+    let slots = if needs.spreads_gpus { 1 } else { slots };
     let placement = |_| {
         // It fits, as was found out just before.
         let resources = place.packing.take(&needed).unwrap_or_else(|| needed.clone());
@@ -119,13 +119,13 @@ fn place_tasks(place: &mut Node, node: u32, tasks: u32, demand: &Demand<'_>, key
     };
     let mut placements: Vec<Placement> = (0..count).map(placement).collect();
     if let Some(first) = placements.first_mut() {
-        if demand.needs_port
+        if needs.needs_port
             && let Some((port, taken)) = take_port(&mut place.packing, key, node)
         {
             first.port = Some(port);
             first.resources.add(&taken);
         }
-        if demand.exclusive {
+        if needs.exclusive {
             let rest = unreserved(&place.packing.left().quantities());
             first.resources.add(&place.packing.take(&rest).unwrap_or_default());
         }

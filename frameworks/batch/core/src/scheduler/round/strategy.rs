@@ -38,7 +38,7 @@ impl Round {
         view: &View,
         search: &Search<'_>,
     ) -> Option<Vec<(usize, u32)>> {
-        if search.demand.tasks == 1 && !search.demand.exclusive {
+        if search.needs.tasks == 1 && !search.needs.exclusive {
             self.find_one_by(strategy, view, search).map(|index| vec![(index, 1)])
         } else {
             self.find_gang_by(strategy, view, search)
@@ -75,14 +75,14 @@ impl Round {
         let ranked: Vec<(usize, u32)> =
             unused.map(|index| (index, self.fit(view, index, search))).filter(|(_, fit)| *fit > 0).collect();
         let agents = u32::try_from(ranked.len()).unwrap_or(u32::MAX);
-        let demand = if strategy == Strategy::Spread { search.demand.widened(agents) } else { search.demand.clone() };
+        let needs = if strategy == Strategy::Spread { search.needs.widened(agents) } else { search.needs.clone() };
         // `place` takes the agents with the most room, and the first among equals. Room beyond an even share is hidden
         // from it at first, so that the strategy's order decides.
         let place = |most: u32| {
             let fits: Vec<(usize, u32)> = ranked.iter().map(|(_, fit)| most.min(*fit)).enumerate().collect();
-            demand.place(&fits, ranked.iter().map(|(index, _)| &*self.nodes[*index].info))
+            needs.place(&fits, ranked.iter().map(|(index, _)| &*self.nodes[*index].info))
         };
-        let evenly = demand.nodes.and_then(|nodes| place(demand.tasks.div_ceil(nodes.max(1))));
+        let evenly = needs.nodes.and_then(|nodes| place(needs.tasks.div_ceil(nodes.max(1))));
         let places = evenly.or_else(|| place(u32::MAX))?;
         Some(places.into_iter().map(|(position, tasks)| (ranked[position].0, tasks)).collect())
     }

@@ -2,7 +2,7 @@
 
 use crate::{
     Job, JobId, View,
-    scheduler::placement::{Demand, NodeResources},
+    scheduler::placement::{Needs, NodeResources},
 };
 use proto_types::{
     AgentInfo, ResourceName, Role, Scalar,
@@ -67,7 +67,7 @@ impl Cluster {
         }
         job.unsatisfiable(agents.iter().copied())?;
         let all = count(agents.len() as u64, "agent");
-        let demand = Demand::of(&job.spec);
+        let needs = Needs::of(&job.spec);
         let admits = |agent: &&AgentInfo| job.spec.constraints.iter().all(|constraint| constraint.admits(agent));
         let admitted: Vec<&AgentInfo> = agents.into_iter().filter(admits).collect();
         let constraints = job.spec.constraints.iter().map(ToString::to_string).collect::<Vec<_>>().join(" and ");
@@ -81,9 +81,8 @@ impl Cluster {
             let (needed, most) = (amount(name, *needed), amount(name, most(name)));
             return Some(format!("It needs {needed} on one agent, but the largest agent{like} has {most}."));
         }
-        let fit = |info: &&AgentInfo| {
-            demand.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true })
-        };
+        let fit =
+            |info: &&AgentInfo| needs.fits(&NodeResources { info, free: &info.resources.quantities(), is_whole: true });
         let fits: Vec<u64> = admitted.iter().map(fit).filter(|fit| *fit > 0).map(u64::from).collect();
         if let Some(nodes) = job.spec.nodes.filter(|nodes| *nodes as usize > fits.len()) {
             let (needed, suitable) = (count(nodes.into(), "agent"), fits.len());
