@@ -78,8 +78,9 @@ impl Batch {
     /// Whether the job has a backfill reservation, or would have one without those of overlapping partitions.
     fn waits_only_for_jobs(&self, round: &Round, turn: &Turn, element: (&Spec, &Needs<'_>)) -> bool {
         let alone = || self.reserve(&round.nodes, &[], element, turn.group.partition.as_deref());
-        round.kept.iter().any(|one| one.job == turn.job && !one.reservation.is_partial)
-            || (round.kept.iter().any(|one| one.job != turn.job) && alone().is_some_and(|found| !found.is_partial))
+        round.reservations.iter().any(|one| one.job == turn.job && !one.reservation.is_partial)
+            || (round.reservations.iter().any(|one| one.job != turn.job)
+                && alone().is_some_and(|found| !found.is_partial))
     }
 
     /// Whether fewer tasks fit after the end of all jobs on the agent than on the empty agent.

@@ -4,7 +4,7 @@ use super::{
     backfill::{NEVER, Reservation},
     nodes::Node,
     placement::Needs,
-    round::{Kept, RESERVATIONS_TRIED, Round},
+    round::{PartitionReservation, RESERVATIONS_TRIED, Round},
 };
 use crate::{Batch, JobId, Spec};
 use proto_types::AgentId;
@@ -20,13 +20,13 @@ impl Batch {
         partition: Option<&Arc<str>>,
     ) -> bool {
         let name = partition.map(Arc::as_ref);
-        let Some(reservation) = self.reserve(&round.nodes, &round.kept, (spec, needs), name) else {
+        let Some(reservation) = self.reserve(&round.nodes, &round.reservations, (spec, needs), name) else {
             self.view.reserved.remove(name.unwrap_or_default());
             return false;
         };
         let at_ms = Some(reservation.at_ms).filter(|at| *at != NEVER);
         self.view.reserved.insert(name.unwrap_or_default().to_owned(), (job, at_ms));
-        round.kept.push(Kept { job, partition: partition.cloned(), reservation });
+        round.reservations.push(PartitionReservation { job, partition: partition.cloned(), reservation });
         true
     }
 
@@ -34,7 +34,7 @@ impl Batch {
     pub(super) fn reserve(
         &self,
         nodes: &[Node],
-        others: &[Kept],
+        others: &[PartitionReservation],
         (spec, needs): (&Spec, &Needs<'_>),
         partition: Option<&str>,
     ) -> Option<Reservation> {

@@ -41,8 +41,8 @@ pub(crate) struct Round {
     pub(crate) free: Vec<Quantities>,
     now_ms: u64,
     pub(crate) gangs: Vec<Gang>,
-    /// What is kept for the first job of each partition that has no place.
-    pub(crate) kept: Vec<Kept>,
+    /// The backfill reservations, for the first job of each partition that has no place.
+    pub(crate) reservations: Vec<PartitionReservation>,
     /// The launched tasks that may get successors.
     pub(crate) chain_heads: Vec<ChainHead>,
     partitions: BTreeMap<Option<Arc<str>>, Blocked>,
@@ -57,7 +57,7 @@ pub(crate) struct Round {
 }
 
 /// The backfill reservation of one partition.
-pub(crate) struct Kept {
+pub(crate) struct PartitionReservation {
     pub(crate) job: JobId,
     pub(crate) partition: Option<Arc<str>>,
     pub(crate) reservation: Reservation,
@@ -209,7 +209,7 @@ impl Batch {
             self.end_waiting(job.id);
             self.aging.note_start(&turn.group, &spec, self.now.monotonic);
             if self.choose_partition(&job, partition.as_deref()) {
-                round.kept.retain(|kept| kept.job != job.id);
+                round.reservations.retain(|one| one.job != job.id);
                 round.partitions.values_mut().for_each(|blocked| _ = blocked.shapes.remove(&turn.shape));
             }
             self.launch(round, &job, ElementId { job: job.id, index }, &needs, &places, ends_ms);
@@ -233,7 +233,7 @@ impl Batch {
             (round.nodes[index].is_awaited, round.nodes[index].is_taken) = (true, true);
         }
         round.blocked_in(partition.as_ref()).shapes.insert(Arc::clone(&turn.shape));
-        let may_keep = round.kept.iter().all(|kept| kept.partition != *partition && kept.job != job.id);
+        let may_keep = round.reservations.iter().all(|one| one.partition != *partition && one.job != job.id);
         if may_keep && round.blocked_in(partition.as_ref()).tried < RESERVATIONS_TRIED {
             round.blocked_in(partition.as_ref()).tried += 1;
             if self.keep_place(round, job.id, (spec, needs), partition.as_ref()) {
@@ -301,7 +301,7 @@ impl Round {
             free,
             now_ms,
             gangs: Vec::new(),
-            kept: Vec::new(),
+            reservations: Vec::new(),
             chain_heads: Vec::new(),
             partitions: BTreeMap::new(),
             turns: 0,
@@ -390,7 +390,7 @@ impl Round {
         let unprotected = (!node.protected.is_empty()).then(|| self.free[index].minus(&node.protected));
         let is_whole = node.is_whole && unprotected.is_none();
         let room = |free| needs.fits(&NodeResources { info: &node.info, free, is_whole });
-        let spares = self.kept.iter().filter_map(|kept| kept.reservation.spare(&node.agent, *ends_ms));
+        let spares = self.reservations.iter().filter_map(|one| one.reservation.spare(&node.agent, *ends_ms));
         spares.chain(&unprotected).fold(room(&self.free[index]), |fits, spare| fits.min(room(spare)))
     }
 }

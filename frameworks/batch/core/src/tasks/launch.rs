@@ -36,8 +36,8 @@ impl Batch {
             placements.extend(place_tasks(node, number, *tasks, needs, &key));
             at.resize(placements.len(), *index);
             round.free[*index] = node.packing.left().quantities();
-            for kept in &mut round.kept {
-                kept.reservation.use_up(&node.agent, &needs.amounts_on(&node.info, *tasks), ends_ms);
+            for one in &mut round.reservations {
+                one.reservation.use_up(&node.agent, &needs.amounts_on(&node.info, *tasks), ends_ms);
             }
         }
         let may_have_successors = job.successors() > 0

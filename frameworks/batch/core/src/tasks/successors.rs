@@ -4,7 +4,7 @@
 use super::attempts::Attempt;
 use crate::{
     Batch, Element, ElementId, Job, JobId,
-    scheduler::round::{Kept, Round, TURNS_MAX},
+    scheduler::round::{PartitionReservation, Round, TURNS_MAX},
     tasks::Placement,
 };
 use proto_types::{TaskId, time::Wall};
@@ -89,11 +89,11 @@ impl Batch {
         let mut chain_heads = std::mem::take(&mut round.chain_heads);
         chain_heads.retain(|first| {
             let partition = self.job(first.element.job).and_then(|job| job.spec.partition());
-            let is_in_the_way = |kept: &Kept| {
-                kept.partition.as_deref().is_none_or(|name| Some(name) == partition)
-                    || kept.reservation.needs(&round.nodes[first.node].agent)
+            let is_in_the_way = |one: &PartitionReservation| {
+                one.partition.as_deref().is_none_or(|name| Some(name) == partition)
+                    || one.reservation.needs(&round.nodes[first.node].agent)
             };
-            !round.kept.iter().any(|kept| kept.job != first.element.job && is_in_the_way(kept))
+            !round.reservations.iter().any(|one| one.job != first.element.job && is_in_the_way(one))
         });
         let count = chain_heads.len() as u64;
         // Chains of different lengths end at different times, so the others work while one waits for its next offer.

@@ -14,8 +14,9 @@ const REFUSE: Duration = Duration::from_secs(60);
 
 impl Batch {
     pub(super) fn use_offers(&mut self, round: Round) {
-        let Round { nodes, gangs, kept, is_gang_blocked, now_ms, .. } = round;
-        let is_needed = |node: &Node| node.is_awaited || kept.iter().any(|one| one.reservation.needs(&node.agent));
+        let Round { nodes, gangs, reservations, is_gang_blocked, now_ms, .. } = round;
+        let is_needed =
+            |node: &Node| node.is_awaited || reservations.iter().any(|one| one.reservation.needs(&node.agent));
         // The end of a reservation of the policy opens its agents.
         let ends = self.view.policy.reservations.values().filter_map(|one| one.end.0.checked_sub(now_ms + 1));
         let longest = ends.map(|left| Duration::from_millis(left + 1)).fold(REFUSE, Duration::min);
