@@ -387,7 +387,7 @@ impl From<(Epoch, ToAgent)> for v1::MasterMessage {
                 task_ids: texts(tasks),
                 grace_ms: policy.grace.map(to_millis),
                 max_grace_ms: max_grace.map(to_millis),
-                reclaims: *reclaims,
+                reclaims,
                 drain_ms: policy.drain.map(to_millis),
             }),
             ToAgent::Acknowledge(acknowledgements) => {
