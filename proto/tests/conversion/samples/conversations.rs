@@ -34,10 +34,11 @@ fn wants(roles: Vec<Role>) -> impl Strategy<Value = Wants> {
     let suppressed = prop::sample::subsequence(roles.clone(), 0..=roles.len());
     let constraints = btree_map(prop::sample::select(roles), offer_constraints(), 0..3);
     let credit = (1..=CREDIT_MAX, 1..=CREDIT_MAX).prop_map(|(offers, updates)| Credit { offers, updates });
-    (suppressed, constraints, credit).prop_map(|(suppressed, constraints, credit)| Wants {
+    (suppressed, constraints, credit, any::<bool>()).prop_map(|(suppressed, constraints, credit, small_offers)| Wants {
         suppressed,
         constraints,
         credit,
+        small_offers,
     })
 }
 
