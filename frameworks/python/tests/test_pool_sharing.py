@@ -1,5 +1,7 @@
 """A pool gives room back to other frameworks and to drains."""
 
+import os
+
 import pytest
 
 import proffer
@@ -38,6 +40,26 @@ def test_a_newcomer_gets_its_share_after_one_call_and_gives_it_back(cluster):
         (evidence / "rest").touch()
         assert [future.exception() for future in backlog] == [None] * 6
     assert len(runs(evidence, "busy")) == 6
+
+
+def test_an_idle_worker_stops_instead_of_a_released_one_with_a_long_call(cluster):
+    evidence = cluster.directory
+
+    def call():
+        record(evidence, "busy")
+        wait_for(evidence, os.environ["PROFFER_TASK_ID"])
+
+    with start_pool(cluster, 2, retries=0) as busy:
+        calls = [busy.submit(call) for _ in range(2)]
+        until("the cluster is full", lambda: len(runs(evidence, "busy")) == 2)
+        with start_pool(cluster) as newcomer:
+            await_requests(busy, "_released_tasks")
+            [released] = busy._dispatcher._workers._released_tasks
+            [other] = {f"worker-{number}" for number in busy._dispatcher._workers._workers} - {released}
+            (evidence / other).touch()
+            until("the newcomer has a worker", lambda: newcomer.stats().workers)
+        (evidence / released).touch()
+        assert [future.exception() for future in calls] == [None] * 2
 
 
 def test_a_drain_that_lets_jobs_finish_waits_only_for_the_running_call(cluster):

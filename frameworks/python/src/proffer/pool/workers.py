@@ -59,6 +59,8 @@ class Workers:
         self._leaving: set[int] = set()
         """Workers that no longer count, but may still have calls."""
         self._released_tasks: set[str] = set()
+        self._answered_tasks: set[str] = set()
+        """Released tasks instead of which an idle worker has stopped."""
         self._draining_agents: set[str] = set()
         self._must_review_room = False
         self._failed_tries = 0
@@ -92,6 +94,8 @@ class Workers:
                 self._on_failure(worker, Crash(f"cannot be reached: {worker.silent[1]}"))
             elif worker.is_ready and now >= worker.active_at + self._settings.idle_timeout and self._is_spare(worker):
                 self.stop(worker.number)
+        if self._released_tasks and not (self._assignments.waiting or self._must_review_room):
+            self._stop_idle_instead()
 
     def check(self, number: int) -> None:
         """Stops a worker that is used up, or that runs an interrupted call."""
@@ -143,6 +147,7 @@ class Workers:
 
     def on_release(self, requests: list[ReleaseRequest]) -> None:
         self._released_tasks = {request.task_id for request in requests}
+        self._answered_tasks &= self._released_tasks
         self._must_review_room = True
 
     def on_agent_notices(self, notices: list[AgentNotice], snapshot: bool) -> None:
@@ -227,6 +232,17 @@ class Workers:
                 self._assignments.retire(worker.number, is_drained or task_id(worker.number) in self._released_tasks)
             if self._assignments.is_used_up(worker.number) if worker.is_ready else is_drained:
                 self.stop(worker.number)
+
+    def _stop_idle_instead(self) -> None:
+        """The master cannot see which workers have calls. An idle one on the same agent frees the same room at once."""
+        idle: dict[str, list[int]] = {}
+        for worker in self._workers.values():
+            if worker.is_ready and self._assignments.oldest_job(worker.number) is None:
+                idle.setdefault(worker.agent_id, []).append(worker.number)
+        for task in self._released_tasks - self._answered_tasks:
+            if (released := self._find(task)) and (others := idle.get(released.agent_id)):
+                self._answered_tasks.add(task)
+                self.stop(others.pop())
 
     def _on_ended(self, worker: _Worker, status: TaskStatus) -> None:
         job = self._assignments.oldest_job(worker.number) if worker.is_ready else None
