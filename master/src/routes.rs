@@ -79,7 +79,7 @@ const ACCESS: [Route; 12] = [
     call!("Backup", "ReadBackup", Administrator).changes("create backup").stream(),
 ];
 
-const MONITORING: [Route; 17] = [
+const MONITORING: [Route; 18] = [
     call!("Status", "GetStatus", View),
     call!("Status", "Announce", Machine),
     call!("Status", "RemoveServer", Operate).changes("remove server"),

@@ -3,8 +3,8 @@
 mod access;
 mod agent;
 mod backup;
-pub(crate) mod demands;
-mod denied;
+mod demands;
+pub(crate) mod denied;
 mod disconnect;
 mod discovery;
 mod dry_run;
