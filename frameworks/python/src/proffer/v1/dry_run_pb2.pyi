@@ -7,6 +7,28 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 
 DESCRIPTOR: _descriptor.FileDescriptor
 
+class DemandExplanation(_message.Message):
+    __slots__ = ["held_by_others", "needs", "room", "withheld"]
+    HELD_BY_OTHERS_FIELD_NUMBER: _ClassVar[int]
+    NEEDS_FIELD_NUMBER: _ClassVar[int]
+    ROOM_FIELD_NUMBER: _ClassVar[int]
+    WITHHELD_FIELD_NUMBER: _ClassVar[int]
+    held_by_others: bool
+    needs: str
+    room: str
+    withheld: bool
+    def __init__(self, needs: _Optional[str] = ..., room: _Optional[str] = ..., held_by_others: bool = ..., withheld: bool = ...) -> None: ...
+
+class DemandProgress(_message.Message):
+    __slots__ = ["demand_id", "framework_id", "stalled"]
+    DEMAND_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    STALLED_FIELD_NUMBER: _ClassVar[int]
+    demand_id: str
+    framework_id: str
+    stalled: bool
+    def __init__(self, framework_id: _Optional[str] = ..., demand_id: _Optional[str] = ..., stalled: bool = ...) -> None: ...
+
 class DryRun(_message.Message):
     __slots__ = ["moves"]
     MOVES_FIELD_NUMBER: _ClassVar[int]
@@ -20,6 +42,18 @@ class DryRunWithoutRequest(_message.Message):
     agent_ids: _containers.RepeatedScalarFieldContainer[str]
     proposals: _containers.RepeatedCompositeFieldContainer[Proposal]
     def __init__(self, agent_ids: _Optional[_Iterable[str]] = ..., proposals: _Optional[_Iterable[_Union[Proposal, _Mapping]]] = ...) -> None: ...
+
+class ExplainDemandRequest(_message.Message):
+    __slots__ = ["demand_id", "framework_id", "name_others", "planned"]
+    DEMAND_ID_FIELD_NUMBER: _ClassVar[int]
+    FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
+    NAME_OTHERS_FIELD_NUMBER: _ClassVar[int]
+    PLANNED_FIELD_NUMBER: _ClassVar[int]
+    demand_id: str
+    framework_id: str
+    name_others: bool
+    planned: _types_pb2.Demand
+    def __init__(self, framework_id: _Optional[str] = ..., demand_id: _Optional[str] = ..., planned: _Optional[_Union[_types_pb2.Demand, _Mapping]] = ..., name_others: bool = ...) -> None: ...
 
 class FreeResources(_message.Message):
     __slots__ = ["agent", "agent_id", "free", "unavailability"]
@@ -50,12 +84,14 @@ class ListFreeResourcesRequest(_message.Message):
     def __init__(self, without_agent_ids: _Optional[_Iterable[str]] = ..., roles: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class ListFreeResourcesResponse(_message.Message):
-    __slots__ = ["agents", "headrooms"]
+    __slots__ = ["agents", "demands", "headrooms"]
     AGENTS_FIELD_NUMBER: _ClassVar[int]
+    DEMANDS_FIELD_NUMBER: _ClassVar[int]
     HEADROOMS_FIELD_NUMBER: _ClassVar[int]
     agents: _containers.RepeatedCompositeFieldContainer[FreeResources]
+    demands: _containers.RepeatedCompositeFieldContainer[DemandProgress]
     headrooms: _containers.RepeatedCompositeFieldContainer[Headroom]
-    def __init__(self, agents: _Optional[_Iterable[_Union[FreeResources, _Mapping]]] = ..., headrooms: _Optional[_Iterable[_Union[Headroom, _Mapping]]] = ...) -> None: ...
+    def __init__(self, agents: _Optional[_Iterable[_Union[FreeResources, _Mapping]]] = ..., headrooms: _Optional[_Iterable[_Union[Headroom, _Mapping]]] = ..., demands: _Optional[_Iterable[_Union[DemandProgress, _Mapping]]] = ...) -> None: ...
 
 class Move(_message.Message):
     __slots__ = ["estimated", "reason", "task", "to"]

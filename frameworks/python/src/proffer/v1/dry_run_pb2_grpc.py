@@ -25,6 +25,11 @@ class DryRunServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_dry__run__pb2.ListFreeResourcesRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_dry__run__pb2.ListFreeResourcesResponse.FromString,
                 )
+        self.ExplainDemand = channel.unary_unary(
+                '/proffer.v1.DryRunService/ExplainDemand',
+                request_serializer=proffer_dot_v1_dot_dry__run__pb2.ExplainDemandRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_dry__run__pb2.DemandExplanation.FromString,
+                )
 
 
 class DryRunServiceServicer(object):
@@ -45,6 +50,13 @@ class DryRunServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ExplainDemand(self, request, context):
+        """Says who holds the room of a demand, what is kept, and when enough is free. Needs the permission view.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_DryRunServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -57,6 +69,11 @@ def add_DryRunServiceServicer_to_server(servicer, server):
                     servicer.ListFreeResources,
                     request_deserializer=proffer_dot_v1_dot_dry__run__pb2.ListFreeResourcesRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_dry__run__pb2.ListFreeResourcesResponse.SerializeToString,
+            ),
+            'ExplainDemand': grpc.unary_unary_rpc_method_handler(
+                    servicer.ExplainDemand,
+                    request_deserializer=proffer_dot_v1_dot_dry__run__pb2.ExplainDemandRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_dry__run__pb2.DemandExplanation.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(

@@ -33,6 +33,12 @@ class DryRunServiceStub:
     ]
     """Lists the free resources of the remaining agents. For frameworks."""
 
+    ExplainDemand: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.dry_run_pb2.ExplainDemandRequest,
+        proffer.v1.dry_run_pb2.DemandExplanation,
+    ]
+    """Says who holds the room of a demand, what is kept, and when enough is free. Needs the permission view."""
+
 class DryRunServiceAsyncStub:
     """For operators, and for frameworks that answer dry runs themselves."""
 
@@ -47,6 +53,12 @@ class DryRunServiceAsyncStub:
         proffer.v1.dry_run_pb2.ListFreeResourcesResponse,
     ]
     """Lists the free resources of the remaining agents. For frameworks."""
+
+    ExplainDemand: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.dry_run_pb2.ExplainDemandRequest,
+        proffer.v1.dry_run_pb2.DemandExplanation,
+    ]
+    """Says who holds the room of a demand, what is kept, and when enough is free. Needs the permission view."""
 
 class DryRunServiceServicer(metaclass=abc.ABCMeta):
     """For operators, and for frameworks that answer dry runs themselves."""
@@ -66,5 +78,13 @@ class DryRunServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.dry_run_pb2.ListFreeResourcesResponse, collections.abc.Awaitable[proffer.v1.dry_run_pb2.ListFreeResourcesResponse]]:
         """Lists the free resources of the remaining agents. For frameworks."""
+
+    @abc.abstractmethod
+    def ExplainDemand(
+        self,
+        request: proffer.v1.dry_run_pb2.ExplainDemandRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.dry_run_pb2.DemandExplanation, collections.abc.Awaitable[proffer.v1.dry_run_pb2.DemandExplanation]]:
+        """Says who holds the room of a demand, what is kept, and when enough is free. Needs the permission view."""
 
 def add_DryRunServiceServicer_to_server(servicer: DryRunServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -12,8 +12,11 @@ import grpc.aio
 import proffer.v1.rehearsal_pb2
 import typing
 from proffer.v1.dry_run_pb2 import (
+    DemandExplanation as DemandExplanation,
+    DemandProgress as DemandProgress,
     DryRun as DryRun,
     DryRunWithoutRequest as DryRunWithoutRequest,
+    ExplainDemandRequest as ExplainDemandRequest,
     FreeResources as FreeResources,
     Headroom as Headroom,
     ListFreeResourcesRequest as ListFreeResourcesRequest,

@@ -82,6 +82,14 @@ TASK_STATE_UNSPECIFIED: TaskState
 TASK_UNKNOWN: TaskState
 TASK_UNREACHABLE: TaskState
 
+class AgentAmounts(_message.Message):
+    __slots__ = ["agent_id", "resources"]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_FIELD_NUMBER: _ClassVar[int]
+    agent_id: str
+    resources: _containers.RepeatedCompositeFieldContainer[Resource]
+    def __init__(self, agent_id: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ...) -> None: ...
+
 class AgentDrain(_message.Message):
     __slots__ = ["deadline_ms", "let_jobs_finish", "maintenance", "mark_gone", "max_grace_ms"]
     DEADLINE_MS_FIELD_NUMBER: _ClassVar[int]
@@ -208,19 +216,21 @@ class ContainerStatus(_message.Message):
     def __init__(self, container_id: _Optional[str] = ..., pid: _Optional[int] = ..., ip_address: _Optional[str] = ...) -> None: ...
 
 class Demand(_message.Message):
-    __slots__ = ["agent_ids", "all_at_once", "constraints", "count", "delayed", "excluded_agent_ids", "id", "offer_parts", "owner", "per_agent", "period", "replaces_task_ids", "resources", "role", "service", "time_limit_ms", "whole_agents"]
+    __slots__ = ["agent_ids", "all_at_once", "constraints", "count", "delayed", "excluded_agent_ids", "hosts", "id", "offer_parts", "owner", "per_agent", "period", "replaces_task_ids", "resources", "resources_by_agent", "role", "service", "time_limit_ms", "whole_agents"]
     AGENT_IDS_FIELD_NUMBER: _ClassVar[int]
     ALL_AT_ONCE_FIELD_NUMBER: _ClassVar[int]
     CONSTRAINTS_FIELD_NUMBER: _ClassVar[int]
     COUNT_FIELD_NUMBER: _ClassVar[int]
     DELAYED_FIELD_NUMBER: _ClassVar[int]
     EXCLUDED_AGENT_IDS_FIELD_NUMBER: _ClassVar[int]
+    HOSTS_FIELD_NUMBER: _ClassVar[int]
     ID_FIELD_NUMBER: _ClassVar[int]
     OFFER_PARTS_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
     PERIOD_FIELD_NUMBER: _ClassVar[int]
     PER_AGENT_FIELD_NUMBER: _ClassVar[int]
     REPLACES_TASK_IDS_FIELD_NUMBER: _ClassVar[int]
+    RESOURCES_BY_AGENT_FIELD_NUMBER: _ClassVar[int]
     RESOURCES_FIELD_NUMBER: _ClassVar[int]
     ROLE_FIELD_NUMBER: _ClassVar[int]
     SERVICE_FIELD_NUMBER: _ClassVar[int]
@@ -232,6 +242,7 @@ class Demand(_message.Message):
     count: int
     delayed: bool
     excluded_agent_ids: _containers.RepeatedScalarFieldContainer[str]
+    hosts: str
     id: str
     offer_parts: bool
     owner: str
@@ -239,11 +250,12 @@ class Demand(_message.Message):
     period: Unavailability
     replaces_task_ids: _containers.RepeatedScalarFieldContainer[str]
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
+    resources_by_agent: _containers.RepeatedCompositeFieldContainer[AgentAmounts]
     role: str
     service: bool
     time_limit_ms: int
     whole_agents: bool
-    def __init__(self, id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., count: _Optional[int] = ..., constraints: _Optional[_Iterable[_Union[ConstraintGroup, _Mapping]]] = ..., agent_ids: _Optional[_Iterable[str]] = ..., excluded_agent_ids: _Optional[_Iterable[str]] = ..., per_agent: _Optional[int] = ..., all_at_once: bool = ..., whole_agents: bool = ..., replaces_task_ids: _Optional[_Iterable[str]] = ..., time_limit_ms: _Optional[int] = ..., period: _Optional[_Union[Unavailability, _Mapping]] = ..., offer_parts: bool = ..., delayed: bool = ..., service: bool = ..., owner: _Optional[str] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., count: _Optional[int] = ..., constraints: _Optional[_Iterable[_Union[ConstraintGroup, _Mapping]]] = ..., agent_ids: _Optional[_Iterable[str]] = ..., excluded_agent_ids: _Optional[_Iterable[str]] = ..., per_agent: _Optional[int] = ..., all_at_once: bool = ..., whole_agents: bool = ..., replaces_task_ids: _Optional[_Iterable[str]] = ..., time_limit_ms: _Optional[int] = ..., period: _Optional[_Union[Unavailability, _Mapping]] = ..., offer_parts: bool = ..., delayed: bool = ..., service: bool = ..., owner: _Optional[str] = ..., hosts: _Optional[str] = ..., resources_by_agent: _Optional[_Iterable[_Union[AgentAmounts, _Mapping]]] = ...) -> None: ...
 
 class Directory(_message.Message):
     __slots__ = ["path", "read_only", "source", "volume_id"]
