@@ -141,6 +141,7 @@ fn a_job_that_arrives_during_a_failover_of_the_master_revives_offers() {
 fn with_overlapping_partitions() -> World {
     let mut world = World::new(&[("a", SIZE)]);
     apply(&mut world, json!({"partitions": {"p": {"agents": "ALL", "default": true}, "q": {"agents": "ALL"}}}));
+    world.list_agents();
     world
 }
 
