@@ -127,6 +127,9 @@ fn demand() -> BoxedStrategy<Demand> {
             (demand.agents, demand.excluded_agents) = (agents.into_iter().collect(), excluded.into_iter().collect());
             (demand.time_limit, demand.period) = times;
             [demand.all_at_once, demand.whole_agents, demand.offer_parts, demand.delayed, demand.service] = flags;
+            demand.hosts = demand.period.map(|_| "n[1-4]".to_owned());
+            let uneven = demand.agents.iter().filter(|_| demand.all_at_once);
+            demand.resources_by_agent = uneven.map(|agent| (agent.clone(), demand.resources.times(2))).collect();
             demand
         })
         .boxed()
