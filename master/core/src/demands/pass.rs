@@ -193,7 +193,7 @@ impl Master {
     }
 
     /// The role, or the nearest one above it, whose guarantee covers `need` if it then has the amounts of `after`.
-    pub(super) fn guaranteeing_role(
+    pub(crate) fn guaranteeing_role(
         &self,
         role: &Role,
         need: &Quantities,

@@ -25,6 +25,7 @@ use proto_types::{
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
+    time::Duration,
 };
 
 /// The holders of a demand's room are looked for on this many agents.
@@ -124,7 +125,19 @@ impl Master {
             holders: self.holders_on(shortage.busy.iter().take(AGENTS_MAX).map(|(_, agent)| *agent)),
             start: shortage.end(),
         });
-        self.describe_findings(wanted, findings.unwrap_or_default(), audience)
+        let mut findings = findings.unwrap_or_default();
+        findings.kept.extend(self.explain_reclaim(wanted, &findings.holders));
+        self.describe_findings(wanted, findings, audience)
+    }
+
+    /// None unless the tasks are within a guarantee, and a holder is reclaimable.
+    fn explain_reclaim(&self, wanted: Wanted<'_>, holders: &[(&FrameworkId, &Role)]) -> Option<String> {
+        let need = wanted.demand.resources.times(wanted.demand.count);
+        let after = |role: &Role| self.roles.get(role).map(|node| node.allocated.plus(&need)).unwrap_or_default();
+        let guaranteed = self.guaranteeing_role(wanted.role, &need, after)?;
+        let others = holders.iter().filter(|(_, role)| !role.is_within(&guaranteed));
+        let grace = others.filter_map(|(_, role)| self.roles.reclaimable(role)).max()?;
+        Some(format!("its guarantee may stop reclaimable tasks, which get {} to end", span(grace)))
     }
 
     fn describe_findings(&self, wanted: Wanted<'_>, findings: Findings<'_>, audience: &Audience) -> DemandExplanation {
@@ -132,7 +145,7 @@ impl Master {
         let held =
             (!holders.is_empty()).then(|| format!("tasks of {} hold the room", self.list_for(audience, &holders)));
         let start = start.filter(|start| *start > self.now.wall);
-        let start = start.map(|start| format!("enough is free within {}", span(self.time_until(start))));
+        let start = start.map(|start| format!("enough is free within {}", span(rounded_up(self.time_until(start)))));
         DemandExplanation {
             needs: needs(wanted.demand),
             is_held_by_others: holders.iter().any(|(holder, _)| *holder != wanted.framework),
@@ -244,6 +257,12 @@ impl Master {
         let name = self.name_for(audience, framework);
         Some(name.map_or_else(|| "another framework".to_owned(), |name| format!("{name} ({demand})")))
     }
+}
+
+/// [`span`] rounds down to its unit, which would promise too much.
+fn rounded_up(time: Duration) -> Duration {
+    let unit = [86_400, 3600, 60].into_iter().find(|unit| time.as_secs() >= 2 * unit).unwrap_or(1);
+    Duration::from_secs(time.as_secs().next_multiple_of(unit))
 }
 
 fn needs(demand: &Demand) -> String {

@@ -66,12 +66,18 @@ impl<'a> Wanted<'a> {
         agent.keepable(resources, self.role).quantities()
     }
 
-    /// The unused room that the guarantees of other roles leave.
-    fn beside_guarantees(self, agent: &Agent) -> Quantities {
-        match self.master.roles.reclaimable(self.role) {
-            Some(_) => self.usable(agent, &agent.unused),
-            None => self.usable(agent, &agent.without_guarantees(agent.unused.clone(), self.role)),
+    /// The part of an agent's `room` that the guarantees of other roles need: what is placed there, or free nowhere else.
+    fn guaranteed_on(self, agent: &Agent, room: &Resources) -> Quantities {
+        let Master { roles, agents, .. } = self.master;
+        if !roles.has_guarantees() || roles.reclaimable(self.role).is_some() {
+            return Quantities::default();
         }
+        let mut elsewhere = agents.free.clone();
+        elsewhere.subtract_unreserved(&agent.free);
+        let placed = agent.unused.minus(&agent.without_guarantees(agent.unused.clone(), self.role)).quantities();
+        let all = placed.plus(&roles.withheld_from(self.role).minus(&elsewhere).minus(&placed));
+        // Guarantees take no reserved resources.
+        all.minus(&all.minus(&room.unreserved().quantities()))
     }
 
     fn earmarks_of_others(self, agent: &AgentId) -> impl Iterator<Item = &'a Earmark> + use<'a> {
@@ -80,12 +86,14 @@ impl<'a> Wanted<'a> {
 
     /// The times at which ending tasks make room on an agent, each with the number of further tasks that fit then.
     fn gains(self, id: &AgentId, agent: &Agent) -> Vec<(Wall, u32)> {
-        let earlier = self.earmarks_of_others(id).fold(Quantities::default(), |sum, earmark| sum.plus(&earmark.need));
+        let earlier = self
+            .earmarks_of_others(id)
+            .fold(self.guaranteed_on(agent, &agent.total), |sum, earmark| sum.plus(&earmark.need));
         let tasks = self.master.charged_tasks(agent);
         let mut ends: Vec<_> =
             tasks.filter_map(|(key, task)| Some((self.master.latest_end(key, task)?, task))).collect();
         ends.sort_by_key(|(end, _)| *end);
-        let (mut room, mut gains) = (self.beside_guarantees(agent), Vec::new());
+        let (mut room, mut gains) = (self.usable(agent, &agent.unused), Vec::new());
         for (end, task) in ends {
             let before = self.tasks_in(id, agent, &room.minus(&earlier));
             room.join(&self.usable(agent, &task.resources()));
@@ -103,7 +111,8 @@ impl<'a> Shortage<'a> {
         }
         let kept = wanted.earmarks_of_others(id).fold(Quantities::default(), |sum, one| sum.plus(&one.collected()));
         let unused = wanted.usable(agent, &agent.unused);
-        let rooms = [unused.minus(&kept), wanted.beside_guarantees(agent).minus(&kept), unused];
+        let rooms =
+            [unused.minus(&kept), unused.minus(&kept).minus(&wanted.guaranteed_on(agent, &agent.unused)), unused];
         let [unkept, allowed, unused] = rooms.map(|room| wanted.tasks_in(id, agent, &room));
         self.missing = self.missing.saturating_sub(allowed);
         self.guaranteed += u32::from(allowed < unkept);

@@ -45,7 +45,7 @@ async fn only_viewers_learn_whose_framework_holds_the_room() -> Result<()> {
     let bob = cluster.add_user("bob", &format!("--may jobs,deploy:/shop,framework:bob --unix-user {user}")).await?;
     site.connected(1).await?;
     site.run("role set mergers --guarantee cpus:32").await?;
-    let test_job = "job submit --test-only --cpus 2 -- true";
+    let test_job = "job submit --test-only -c 2 -- true";
     let blocked = prints(site, &bob, test_job, "is guaranteed to other roles").await?;
     assert!(blocked.contains("to start at Unknown"), "{blocked}");
     let _holder = run(site, &ann, "--name takeover --role mergers --cpus 32")?;

@@ -35,14 +35,30 @@ fn a_dry_run_names_the_holder_and_the_time_that_the_real_demand_gets() {
 }
 
 #[test]
-fn a_guarantee_that_blocks_free_room_is_named() {
+fn a_dry_run_within_a_guarantee_mentions_reclaimable_tasks() {
     let mut cluster = Cluster::new(1);
-    cluster.guarantee("web", "cpus:3");
-    cluster.add("own", 1, "cpus:2", FOREVER);
-    cluster.run(2);
-    for query in [planned(1, "cpus:2"), DemandQuery::Waiting("work".to_owned())] {
-        let why = explain(&mut cluster, query, false);
-        assert!(why.is_withheld && why.room.contains("on 1 agent is guaranteed to other roles"), "{why:?}");
+    cluster.guarantee("own", "cpus:2");
+    cluster.reclaimable("jobs", 30);
+    cluster.add("jobs", 4, "cpus:1", 300).demand.time_limit = Some(secs(300));
+    cluster.add("own", 0, "cpus:2", FOREVER);
+    cluster.run(3);
+    let held = "tasks of jobs (role jobs) hold the room; enough is free within 5 minutes";
+    assert_eq!(explain(&mut cluster, planned(1, "cpus:3"), true).room, held);
+    let within = explain(&mut cluster, planned(1, "cpus:2"), true).room;
+    assert_eq!(within, format!("its guarantee may stop reclaimable tasks, which get 30 s to end; {held}"));
+}
+
+#[test]
+fn a_guarantee_that_blocks_free_room_is_named() {
+    for (agents, guarantee) in [(1, "cpus:3"), (2, "cpus:7")] {
+        let mut cluster = Cluster::new(agents);
+        cluster.guarantee("web", guarantee);
+        cluster.add("own", 1, "cpus:2", FOREVER);
+        cluster.run(2);
+        for query in [planned(1, "cpus:2"), DemandQuery::Waiting("work".to_owned())] {
+            let why = explain(&mut cluster, query, false);
+            assert!(why.is_withheld && why.room.contains("is guaranteed to other roles"), "{why:?}");
+        }
     }
 }
 
