@@ -35,7 +35,8 @@ impl LeaderFactory for DockerLeaderFactory {
         let (options, member) = (&self.options, instance.member.clone());
         let config = Config { cluster: Arc::new(move || member.cluster()), ..options.core() };
         let builder = instance.framework(&options.instance, objects.epoch().0).roles([&options.role]);
-        let framework = builder.build().map_err(Error::Framework)?;
+        // Node executors must also start on full agents.
+        let framework = builder.small_offers().build().map_err(Error::Framework)?;
         let stored = objects.list("").map(|(key, object)| (key, &*object.value));
         let core = Pool::recover(config.clone(), stored, framework_durable::now())
             .map_err(|error| Error::Stored(error.into()))?;
@@ -51,6 +52,7 @@ impl LeaderFactory for DockerLeaderFactory {
         let term = Arc::new(Term {
             ports: Ports::start(engines.clone(), common.views(), ip, common.over()),
             common,
+            member: instance.member.clone(),
             engines,
             in_flight: InFlight::default(),
             execs: Execs::default(),

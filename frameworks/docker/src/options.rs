@@ -93,10 +93,14 @@ impl Options {
     }
 }
 
-/// Agents refuse another command under the id of a running executor, so the id depends on the user too.
+/// Raise this when the node executor's definition or its tunnel changes within one version.
+const EXECUTOR_REVISION: u32 = 2;
+
+/// The master refuses another definition under the id of a running executor, so the id depends on the user too.
 fn executor_id(user: &str) -> ExecutorId {
     let suffix = if user == "root" { String::new() } else { format!("-{}", &proffer_client::secrets::hash(user)[..8]) };
-    ExecutorId::new(format!("docker-node-{VERSION}{suffix}")).expect("a version and a hash are a valid id")
+    ExecutorId::new(format!("docker-node-{VERSION}-r{EXECUTOR_REVISION}{suffix}"))
+        .expect("a version and a hash are a valid id")
 }
 
 fn cpus(text: &str) -> Result<Scalar, String> {
@@ -125,6 +129,11 @@ mod tests {
     fn parse(flags: &str) -> Result<Config, String> {
         let line = Line::try_parse_from(["docker"].into_iter().chain(flags.split_whitespace()));
         line.map(|line| line.options.core()).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn the_executor_has_another_id_than_the_one_that_held_memory() {
+        assert_ne!(executor_id("root").as_str(), "docker-node-0.4.0");
     }
 
     #[test]

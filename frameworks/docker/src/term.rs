@@ -7,14 +7,23 @@ use crate::{
     options::Names,
     ports::Ports,
 };
-use docker_front_core::{Amounts, Answer, Command, Node, NodeState, View};
+use docker_front_core::{Amounts, Answer, Command, Node, NodeState, Refusal, View};
 use framework_durable::{backup::Release, proxy::RequestError};
-use proto_types::problem::Problem;
-use std::{ops::Deref, sync::Arc};
+use membership::Member;
+use proffer_proto::v1::{
+    ExplainSubjectRequest, explain_subject_request::Subject, operator_service_client::OperatorServiceClient,
+};
+use proto_types::{AgentId, problem::Problem};
+use std::{ops::Deref, sync::Arc, time::Duration};
+use tokio::time::timeout;
+
+/// How long a refusal waits for the master's explanation.
+const EXPLAIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub(crate) struct Term {
     /// The view, and the ways to the driver and the master.
     pub(crate) common: framework_durable::Term<View, Message>,
+    pub(crate) member: Member,
     pub(crate) engines: Engines,
     pub(crate) ports: Ports,
     pub(crate) in_flight: InFlight,
@@ -40,7 +49,23 @@ impl Term {
     /// # Errors
     /// Why it was not done, or that nobody knows yet.
     pub(crate) async fn ask(&self, command: Command) -> Result<Answer, Failure> {
-        Ok(self.request(|answer| Message::Command { command, answer }).await??)
+        let answer = self.request(|answer| Message::Command { command, answer }).await?;
+        if let Err(Refusal::NoRoom { message, agent: Some(agent) }) = &answer
+            && let Some(cause) = Box::pin(self.why_not_offered(agent)).await
+        {
+            return Err(Failure::unavailable(format!("{message}; agent {}: {cause}", self.view().hostname(agent))));
+        }
+        Ok(answer?)
+    }
+
+    /// Only the master knows that an agent is deactivated, drained or reserved.
+    async fn why_not_offered(&self, agent: &AgentId) -> Option<String> {
+        let asked = self.member.ask(|channel| {
+            let request = ExplainSubjectRequest { subject: Some(Subject::AgentId(agent.to_string())) };
+            async move { OperatorServiceClient::new(channel).explain_subject(request).await }
+        });
+        let mut reasons = timeout(EXPLAIN_TIMEOUT, asked).await.ok()?.ok()?.reasons.into_iter();
+        reasons.find(|reason| ["duty", "reserved"].contains(&reason.code.as_str())).map(|reason| reason.message)
     }
 
     /// Starts the node executors at the pool's first request, and waits for those that have not reported in this term yet.

@@ -61,7 +61,10 @@ pub enum Refusal {
     Conflict(String),
     #[error("Bind for 0.0.0.0:{0} failed: port is already allocated")]
     PortTaken(u16),
-    /// There is no room, or an agent is away.
+    /// `agent` is set if the container can run on no other.
+    #[error("{message}")]
+    NoRoom { message: String, agent: Option<AgentId> },
+    /// The master or a suitable agent is missing.
     #[error("{0}")]
     Unavailable(String),
 }
@@ -90,7 +93,7 @@ impl Refusal {
             Self::NotFound(_) => 404,
             Self::Conflict(_) => 409,
             Self::PortTaken(_) => 500,
-            Self::Unavailable(_) => 503,
+            Self::NoRoom { .. } | Self::Unavailable(_) => 503,
         }
     }
 }

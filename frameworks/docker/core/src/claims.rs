@@ -111,6 +111,7 @@ impl Pool {
             progress.claim_from = now + backoff(progress.failures.0, Duration::from_secs(30));
         }
         progress.starting_until = progress.starting_until.min(now + SETTLE);
+        self.expect_replacement(&key, task);
         self.change(&key, |container| container.claim = None);
     }
 

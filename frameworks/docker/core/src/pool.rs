@@ -111,6 +111,7 @@ impl Pool {
         match event {
             SchedulerEvent::Subscribed { framework, resumed } => self.on_subscribed(framework, resumed),
             SchedulerEvent::Disconnected { .. } => self.view.subscribed = false,
+            SchedulerEvent::DemandsUnsupported => self.demands.are_unsupported = true,
             SchedulerEvent::OfferDetails(details) => self.offers.on_details(details),
             SchedulerEvent::Offers(offers) => offers.iter().for_each(|offer| self.on_offer(offer)),
             SchedulerEvent::Rescinded(offers) => self.on_rescinded(&offers),
@@ -122,8 +123,7 @@ impl Pool {
             SchedulerEvent::Message { .. }
             | SchedulerEvent::AgentNotices(_)
             | SchedulerEvent::Refused { .. }
-            | SchedulerEvent::Release(_)
-            | SchedulerEvent::DemandsUnsupported => {}
+            | SchedulerEvent::Release(_) => {}
         }
     }
 
@@ -133,6 +133,7 @@ impl Pool {
             self.view.framework = Some(framework);
         }
         self.view.subscribed = true;
+        self.demands.are_unsupported = false;
         self.subscribed_at = self.now.monotonic;
         self.offers.on_subscribed(resumed);
         self.reconcile();

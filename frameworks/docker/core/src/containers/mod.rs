@@ -41,7 +41,7 @@ pub(crate) struct Containers {
     pub(crate) to_review: BTreeSet<Key>,
     pub(crate) neighbours: Neighbours,
     pub(crate) ports: Ports,
-    /// The containers with a restart policy that run without a claim.
+    /// The containers without a claim whose room the master should keep.
     pub(crate) keeping_place: BTreeSet<Key>,
     timers: BTreeSet<(Monotonic, Key)>,
     by_agent: BTreeMap<AgentId, BTreeSet<Key>>,
@@ -66,6 +66,8 @@ pub(crate) struct Progress {
     pub(crate) queued: Option<Order>,
     /// The claim of another container, whose room it gets for its first claim.
     pub(crate) replaces: Option<TaskId>,
+    /// Its last claim, and until when that room waits for a replacement.
+    pub(crate) ended_claim: Option<(TaskId, Monotonic)>,
     /// The number of claims in a row that failed, and the last reason.
     pub(crate) failures: (u32, String),
     /// No claim is launched before this time.
@@ -160,6 +162,7 @@ impl Pool {
             }
         }
         self.view.unclaimed.remove(key);
+        self.containers.keeping_place.remove(key);
         self.replace(key, None);
         self.add_node(&container.agent).containers -= 1;
     }
@@ -189,11 +192,6 @@ impl Pool {
                 let node = self.add_node(&container.agent);
                 node.claims = if is_added { node.claims + 1 } else { node.claims - 1 };
             }
-        }
-        if new.as_ref().is_some_and(|new| new.has_restart_policy && new.state.runs() && new.claim.is_none()) {
-            self.containers.keeping_place.insert(key.clone());
-        } else {
-            self.containers.keeping_place.remove(key);
         }
         match new.filter(|new| new.is_active() && !new.ports.is_empty()) {
             Some(new) if !self.view.published.contains_key(key) => drop(self.view.published.insert(key.clone(), new)),

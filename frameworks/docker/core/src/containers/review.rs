@@ -65,6 +65,7 @@ impl Pool {
         if container.is_starting && !has_starts && deadlines.has_passed(self.progress(key).starting_until) {
             self.change(key, |container| container.is_starting = false);
         }
+        self.review_kept_place(container, deadlines);
         let needs_adoption = self.review_unclaimed(container, is_current, deadlines);
         let progress = self.progress(key);
         let is_replacing = progress.replaces.is_some() && !deadlines.has_passed(progress.hold_until);
@@ -79,6 +80,17 @@ impl Pool {
         if is_current {
             self.review_idle_claim(container, has_starts, deadlines);
             self.review_age(container, deadlines);
+        }
+    }
+
+    fn review_kept_place(&mut self, container: &Container, deadlines: &mut Deadlines) {
+        let progress = self.progress(&container.key);
+        progress.ended_claim.take_if(|(_, until)| container.claim.is_some() || deadlines.has_passed(*until));
+        let will_claim_again = container.has_restart_policy && container.state.runs() && container.claim.is_none();
+        if will_claim_again || progress.ended_claim.is_some() {
+            self.containers.keeping_place.insert(container.key.clone());
+        } else {
+            self.containers.keeping_place.remove(&container.key);
         }
     }
 
@@ -98,7 +110,8 @@ impl Pool {
                 self.reply(request, Ok(Answer::Done));
             }
         } else if deadlines.has_passed(deadline) {
-            let refusal = self.refuse_for_room((&container.name, &container.owner), self.why_unclaimed(container));
+            let (agent, why) = (Some(container.agent.clone()), self.why_unclaimed(container));
+            let refusal = self.refuse_for_room((&container.name, &container.owner), agent, why);
             self.refuse_starts(key, &refusal);
         }
     }

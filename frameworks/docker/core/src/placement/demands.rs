@@ -10,7 +10,7 @@ use super::{
 };
 use crate::{Action, Amounts, Container, Pool};
 use proto_types::{
-    AgentId,
+    AgentId, TaskId,
     attributes::DOCKER_ENGINE,
     constraints::{Constraint, Predicate, Selector},
     demand::{DEMAND_ID_BYTES_MAX, DEMANDS_MAX, Demand},
@@ -37,11 +37,17 @@ pub(crate) struct Demands {
     waiters: BTreeMap<String, Order>,
     refresh_at: Monotonic,
     sent: Option<Vec<Demand>>,
+    /// Whether the master is too old to keep room.
+    pub(crate) are_unsupported: bool,
 }
 
 impl Demands {
     pub(super) fn waiter(&self, id: &str) -> Option<Order> {
         self.waiters.get(id).copied()
+    }
+
+    pub(super) fn waiter_replacing(&self, task: &TaskId) -> Option<Order> {
+        self.by_waiter.iter().find_map(|(order, demand)| demand.as_ref()?.replaces.contains(task).then_some(*order))
     }
 }
 
@@ -97,6 +103,15 @@ impl Pool {
         demand
     }
 
+    /// While the old container holds its room, the new one only lacks the difference.
+    fn demand_of_replacement(&self, new: &NewContainer, old: &Container) -> Option<Demand> {
+        let ended = self.ended_claim(&old.key);
+        let lacking = if ended.is_some() { new.placement.amounts } else { new.placement.amounts.beyond(old.amounts) };
+        let mut demand = demand(&new.name, lacking, [old.agent.clone()].into());
+        demand.replaces.extend(ended.cloned());
+        (lacking != Amounts::default()).then_some(demand)
+    }
+
     /// It lists the agents, because the master knows neither their engines nor Swarm's conditions.
     fn demand_of_new(&self, new: &NewContainer) -> Option<Demand> {
         let amounts = new.placement.amounts;
@@ -104,8 +119,7 @@ impl Pool {
         // A new leader does not know the size of an agent before its first offer.
         allowed.retain(|one| one.node.info.resources.is_empty() || covers(&one.node.info.resources, amounts));
         if let Some(old) = self.replaced_by(new).filter(|old| allowed.iter().any(|one| one.node.id == old.agent)) {
-            let growth = amounts.beyond(old.amounts);
-            return (growth != Amounts::default()).then(|| demand(&new.name, growth, [old.agent.clone()].into()));
+            return self.demand_of_replacement(new, old);
         }
         // In a large pool, each container names other agents.
         let first = new.seed.checked_rem(allowed.len() as u64)?;
@@ -119,7 +133,7 @@ impl Pool {
         Some(demand(&new.name, amounts, agents.collect()))
     }
 
-    /// Full agents are not offered, and an executor only starts with an offer.
+    /// An executor only starts with an offer, and other frameworks may hold all of them.
     fn demand_for_first_executor(&self) -> Option<Demand> {
         (self.executors.has_requests() && self.view.nodes.is_empty()).then(|| {
             let mut demand = Demand::new("node executor", &START_CPUS.resources(), 1);

@@ -2,7 +2,7 @@
 
 use super::{launch::task, room::Room};
 use crate::{Amounts, Pool};
-use proto_types::{AgentId, Resources, TaskId};
+use proto_types::{AgentId, Resource, ResourceName, Resources, Scalar, TaskId};
 use std::sync::Arc;
 
 pub(super) const START_CPUS: Amounts = Amounts { millicpus: 100, mem: 0, gpus: 0 };
@@ -14,6 +14,7 @@ fn take_any(Room { left, kept }: &mut Room) -> Option<Resources> {
         .or_else(|| left.take_port().map(|(_, port)| port))
         .or_else(|| left.take(&cpus))
         .or_else(|| left.take(&Amounts::default().with_min_mem().resources()))
+        .or_else(|| left.take(&Resources::from_iter([Resource::scalar(ResourceName::Disk, Scalar::from_units(1))])))
 }
 
 impl Pool {

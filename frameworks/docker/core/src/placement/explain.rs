@@ -3,21 +3,26 @@
 use super::{offers::covers, ports::PortShortage, queue::NewContainer, room::Room};
 use crate::{Amounts, ClaimState, Container, Node, Pool, Refusal, amounts::describe};
 use framework_core::Packing;
-use proto_types::{Scalar, wording::count};
+use proto_types::{AgentId, Scalar, wording::count};
 
 const NO_MASTER: &str = "the front is not connected to a master";
 
 impl Pool {
     /// Records that a container has found no room, and returns the answer for its client.
-    pub(crate) fn refuse_for_room(&mut self, (name, owner): (&str, &str), why: String) -> Refusal {
+    pub(crate) fn refuse_for_room(
+        &mut self,
+        (name, owner): (&str, &str),
+        agent: Option<AgentId>,
+        why: String,
+    ) -> Refusal {
         let message = format!("no room for container {name}: {why}");
         self.record_for("container_refused", (name, owner), None, message.clone());
         self.view.refused = Some((self.now.wall, why));
-        Refusal::Unavailable(message)
+        Refusal::NoRoom { message, agent }
     }
 
-    /// The reason why there is no room, or another refusal if room is not the problem.
-    pub(super) fn why_unplaced(&self, new: &NewContainer) -> Result<String, Refusal> {
+    /// The only possible agent and the reason why there is no room, or another refusal if room is not the problem.
+    pub(super) fn why_unplaced(&self, new: &NewContainer) -> Result<(Option<AgentId>, String), Refusal> {
         let (placement, pins) = (&new.placement, self.pins(&new.placement)?);
         self.view.engines().next().ok_or_else(|| self.view.no_engine())?;
         if !self.view.subscribed {
@@ -38,7 +43,8 @@ impl Pool {
             let ports = self.choose_ports(&node.id, &placement.ports, left.left())?;
             self.take_ports((&node.id, &node.info), &ports, left).map(drop)
         };
-        Ok(format!("{pinned}{}", self.shortage(&nodes, placement.amounts, ports)))
+        let only = (nodes.len() == 1).then(|| nodes[0].id.clone());
+        Ok((only, format!("{pinned}{}", self.shortage(&nodes, placement.amounts, ports))))
     }
 
     pub(crate) fn why_unclaimed(&self, container: &Container) -> String {
@@ -66,7 +72,7 @@ impl Pool {
         take_ports: impl Fn(&Node, &mut Packing) -> Result<(), PortShortage>,
     ) -> String {
         let recent = nodes.iter().filter_map(|node| Some((*node, self.offers.recent(&node.id, self.now.monotonic)?)));
-        let offered: Vec<(&Node, &Room)> = recent.collect();
+        let offered: Vec<(&Node, &Room)> = recent.filter(|(_, room)| room.has_cpus_or_mem()).collect();
         if offered.len() == nodes.len() {
             return shortage_in_offers(&offered, amounts, take_ports);
         }

@@ -5,6 +5,7 @@ use super::{
     choose::Choice,
     pins::Pins,
     queue::{NewContainer, Waiter},
+    replace::is_compose_1_service,
 };
 use crate::{
     Answer, Claim, ClaimState, Container, ContainerState, Key, Placed, Pool, Port,
@@ -156,7 +157,8 @@ impl Pool {
         let owner = container.owner.strip_prefix("user:").unwrap_or(&container.owner);
         task.options.owner = Some(owner.to_owned());
         // Other containers are like jobs, whose room should be free as soon as they end.
-        task.options.keep_place = (container.has_restart_policy || lacks_ports).then_some(KEEP_PLACE);
+        let keeps_place = container.has_restart_policy || lacks_ports || is_compose_1_service(&container.labels);
+        task.options.keep_place = keeps_place.then_some(KEEP_PLACE);
         task.data = container.key.0.clone().into_bytes();
         let claim = Claim { task: task.id.clone(), state: ClaimState::Launched, lacks_ports };
         let offered = self.offers.held.get_mut(&container.agent)?;

@@ -52,7 +52,7 @@ pub(super) struct Offered {
 #[derive(Debug)]
 pub(super) struct Seen {
     pub(super) room: Room,
-    at: Monotonic,
+    pub(super) at: Monotonic,
     /// Whether a container may wait for the agent's next offer.
     pub(super) is_expected: bool,
 }

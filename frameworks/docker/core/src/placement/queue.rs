@@ -129,6 +129,11 @@ impl Queue {
         self.replacements.iter().take(REPLACEMENTS_MAX).map(|(order, new)| (*order, Arc::clone(new))).collect()
     }
 
+    pub(super) fn replacement_of(&self, old: &Key) -> Option<Order> {
+        let mut first = self.replacements.iter().take(REPLACEMENTS_MAX);
+        first.find(|(_, new)| new.replaces.as_ref() == Some(old)).map(|(order, _)| *order)
+    }
+
     /// The first of each group.
     pub(super) fn heads(&self) -> BTreeSet<Order> {
         self.groups.values().filter_map(BTreeSet::first).copied().collect()
@@ -160,6 +165,9 @@ impl Pool {
         let group = (pins.agent.map(|(agent, _)| agent), placement.amounts);
         let (since, deadline, seed) = (self.now.monotonic, self.wait_deadline(), self.ids.number());
         let replaces = self.find_replaced(&name, &placement);
+        if let Some(old) = &replaces {
+            self.keep_place_until(old, deadline);
+        }
         let new = NewContainer { request, name, placement, since, seed, replaces, deadline };
         self.queue.add(group, Waiter::New(Arc::new(new)));
         self.offers.ask_again();
@@ -186,7 +194,7 @@ impl Pool {
         while let Some((order, new)) = self.queue.first_new().filter(|(_, new)| new.deadline <= self.now.monotonic) {
             let new = Arc::clone(new);
             let refusal = match self.why_unplaced(&new) {
-                Ok(why) => self.refuse_for_room((&new.name, &new.placement.owner), why),
+                Ok((agent, why)) => self.refuse_for_room((&new.name, &new.placement.owner), agent, why),
                 Err(refusal) => refusal,
             };
             self.queue.remove(order);

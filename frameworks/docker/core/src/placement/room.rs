@@ -1,10 +1,10 @@
 //! The offered resources of an agent, and which container may use the parts that the master has kept.
 
-use super::Order;
+use super::{Order, replace::is_compose_1_service};
 use crate::{Amounts, Pool, claims::key_of};
 use framework_core::Packing;
 use proto_types::{
-    AgentId, Scalar, TaskId,
+    AgentId, ResourceName, Scalar, TaskId,
     demand::{KeptFor, KeptRoom},
 };
 
@@ -13,6 +13,12 @@ pub(super) struct Room {
     /// It includes the kept parts.
     pub(super) left: Packing,
     pub(super) kept: Vec<KeptRoom>,
+}
+
+impl Room {
+    pub(super) fn has_cpus_or_mem(&self) -> bool {
+        [ResourceName::Cpus, ResourceName::Mem].iter().any(|name| self.left.left().scalar(name) > Scalar::ZERO)
+    }
 }
 
 impl Pool {
@@ -35,9 +41,17 @@ impl Pool {
     /// The waiting container that kept room is for.
     pub(super) fn waiter_for(&self, purpose: &KeptFor) -> Option<Order> {
         match purpose.task() {
-            Some(task) => self.containers.progress.get(&key_of(task))?.queued,
+            Some(task) => self.waiter_for_place(task),
             None => self.demands.waiter(purpose.demand()?).filter(|order| self.queue.contains(*order)),
         }
+    }
+
+    /// The claim's own container, or else its replacement.
+    fn waiter_for_place(&self, task: &TaskId) -> Option<Order> {
+        let key = key_of(task);
+        (self.containers.progress.get(&key).and_then(|progress| progress.queued))
+            .or_else(|| self.queue.replacement_of(&key))
+            .or_else(|| self.demands.waiter_replacing(task).filter(|order| self.queue.contains(*order)))
     }
 
     fn is_kept_from(&self, waiter: Order, purpose: &KeptFor) -> bool {
@@ -48,9 +62,13 @@ impl Pool {
         }
     }
 
-    /// Whether the container of an ended claim will ask for a new one. The offer can arrive before the last update.
+    /// Whether the container of an ended claim, or a replacement, may still ask for its room.
     fn needs_place_of(&self, task: &TaskId) -> bool {
-        let container = self.view.containers.get(&key_of(task)).filter(|container| container.is_active());
-        container.is_some_and(|container| container.claim.as_ref().is_none_or(|claim| claim.task == *task))
+        let Some(container) = self.view.containers.get(&key_of(task)) else { return false };
+        match &container.claim {
+            // The offer can arrive before the last update.
+            Some(claim) => claim.task == *task && (container.is_active() || is_compose_1_service(&container.labels)),
+            None => container.is_active() || self.ended_claim(&container.key).is_some(),
+        }
     }
 }

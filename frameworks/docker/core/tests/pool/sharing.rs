@@ -5,10 +5,10 @@ use crate::{
     world::{AGENT, WITH_ENGINE, World, container, refusal},
 };
 use docker_front_core::{
-    Action, Amounts, Command, Conditions, Container, ContainerState, Placement, PortRequest, RequestId,
+    Action, Amounts, Command, Conditions, Container, ContainerState, Input, Placement, PortRequest, Refusal, RequestId,
 };
 use proto_types::{
-    ExecutorId, Resources, TaskState,
+    ExecutorId, Resources, SchedulerEvent, TaskState,
     demand::{Demand, KeptFor, KeptRoom},
 };
 
@@ -28,7 +28,25 @@ fn replacement(old: &Container, millicpus: u64) -> Placement {
     service(&format!("{}_{}", &old.id[..12], old.name), millicpus)
 }
 
+fn compose_1_service(millicpus: u64) -> Placement {
+    let mut placement = service("db", millicpus);
+    placement.labels.insert("com.docker.compose.version".to_owned(), "1.29.2".to_owned());
+    placement
+}
+
 impl World {
+    /// Runs a service of 3 CPUs, and stops it as docker-compose 1 does. Returns the request of a waiting container.
+    fn stop_compose_1_service(&mut self) -> RequestId {
+        let old = self.run(compose_1_service(3000));
+        let claim = std::sync::Arc::clone(&self.agents[0].tasks[&old.key.0].info);
+        assert!(claim.options.keep_place.is_some());
+        let other = self.enqueue(container("other", 3000));
+        self.keep(KeptFor::PlaceOf(claim.id.clone()), "cpus:3;mem:64");
+        self.set_state(&old, ContainerState::Exited);
+        self.ask(Command::Rename { key: old.key.clone(), name: format!("{:.12}_db", old.id) }).unwrap();
+        other
+    }
+
     fn enqueue(&mut self, placement: Placement) -> RequestId {
         let request = self.send(Command::Place(Box::new(placement)));
         self.pass(1);
@@ -110,7 +128,7 @@ fn a_container_with_a_restart_policy_keeps_its_room_when_its_executor_dies() {
 
 #[test]
 fn a_replacement_gets_the_room_and_the_port_of_the_old_container() {
-    let mut world = pool_of(&["cpus:3;mem:64;ports:[31000-31000]"]);
+    let mut world = pool_of(&["cpus:3;mem:64;disk:1;ports:[31000-31000]"]);
     let old = world.run(service("db", 3000));
     let other = world.enqueue(container("other", 3000));
     let new = world.create(replacement(&old, 3000)).unwrap();
@@ -140,6 +158,49 @@ fn a_larger_replacement_waits_for_the_difference_and_not_for_ever_for_its_start(
     assert_eq!(world.demanded()[0].resources.to_string(), "cpus:3.5;mem:64");
     world.pass(601);
     assert_eq!(world.demanded(), []);
+}
+
+#[test]
+fn a_replacement_of_compose_1_gets_the_room_of_the_stopped_container() {
+    let mut world = pool_of(&[AGENT]);
+    world.occupy(0, "cpus:1");
+    let other = world.stop_compose_1_service();
+    world.pass(3);
+    assert!(world.demanded()[1].delayed);
+    let larger = world.enqueue(compose_1_service(3500));
+    world.pass(10);
+    assert_eq!(world.demanded()[1].replaces.first(), world.kept[0].purpose.task());
+    world.free("cpus:0.5");
+    assert!(world.answer(larger).is_ok() && world.answer(other).is_err());
+}
+
+#[test]
+fn a_stopped_container_without_a_replacement_gives_its_room_up() {
+    let mut world = pool_of(&[AGENT]);
+    let other = world.stop_compose_1_service();
+    world.answer(other).unwrap();
+    world.pass(1);
+    assert_eq!(world.demanded(), []);
+}
+
+#[test]
+fn a_replacement_is_refused_while_its_agent_is_not_offered() {
+    let mut world = pool_of(&[AGENT]);
+    let old = world.run(service("db", 3000));
+    world.pass(1);
+    world.agents[0].is_connected = false;
+    let refused = world.create(replacement(&old, 3000)).unwrap_err();
+    assert!(matches!(refused, Refusal::NoRoom { agent: Some(agent), .. } if agent == old.agent));
+}
+
+#[test]
+fn a_replacement_needs_room_of_its_own_under_a_master_without_demands() {
+    let mut world = pool_of(&[AGENT]);
+    let old = world.run(service("db", 3000));
+    world.input(Input::Scheduler(SchedulerEvent::DemandsUnsupported));
+    assert!(world.create(replacement(&old, 3000)).is_err());
+    world.subscribe();
+    world.create(replacement(&old, 3000)).unwrap();
 }
 
 #[test]
@@ -181,7 +242,7 @@ fn the_smallest_claim_has_enough_memory_for_the_executor() {
 
 #[test]
 fn the_first_executor_demands_room_and_starts_with_any_resource() {
-    for rest in ["cpus:0.1", "mem:64", "mem:32;ports:[31000-31000]"] {
+    for rest in ["cpus:0.1", "mem:64", "ports:[31000-31000]", "disk:1"] {
         let mut world = World::idle(vec![Agent::new(1, AGENT, WITH_ENGINE)], |_| {});
         world.occupy(0, AGENT);
         let request = world.send(Command::ConnectEngines);
