@@ -109,7 +109,10 @@ impl Context<'_> {
     /// offers it once it is enough. So decline offers that are too small, and never hold them.
     ///
     /// The list replaces the one before. Call this whenever it may have changed: the driver only sends changes, and
-    /// repeats the list for a new leader.
+    /// repeats the list for a new leader. Lower the counts when you launch tasks, and don't suppress offers meanwhile.
+    ///
+    /// A list has at most 256 demands, with different ids. If it is invalid, the driver calls
+    /// [`crate::Scheduler::refused`], and the master keeps the list before.
     pub fn set_demands(&mut self, demands: impl IntoIterator<Item = crate::Demand>) {
         self.calls.push(UserCall::SetDemands(demands.into_iter().collect()));
     }

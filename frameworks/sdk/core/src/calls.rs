@@ -163,6 +163,10 @@ impl Calls {
         !self.queue.is_empty() || self.count(blocks) > 0
     }
 
+    pub(crate) fn forget_sent_demands(&mut self) {
+        self.in_flight.retain(|_, in_flight| !matches!(in_flight.call, Outgoing::SetDemands { .. }));
+    }
+
     /// A teardown is under way.
     pub(crate) fn tears_down(&self) -> bool {
         self.count(|call| matches!(call, Outgoing::Teardown)) > 0
@@ -360,7 +364,7 @@ impl Session {
         }
     }
 
-    fn send(&mut self, call: Outgoing) {
+    pub(crate) fn send(&mut self, call: Outgoing) {
         let Some(subscription) = &self.subscription else { return };
         self.calls.next_call += 1;
         let id = CallId(self.calls.next_call);

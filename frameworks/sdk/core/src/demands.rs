@@ -73,6 +73,18 @@ impl Session {
         self.send_demands_again();
     }
 
+    /// A new session's demands must precede the repeated kills, and must not wait for a leader that no longer answers.
+    pub(crate) fn send_demands_first(&mut self) {
+        self.calls.forget_sent_demands();
+        let replaces = self.demands.latest.iter().flat_map(|all| &all.demands).any(|one| !one.replaces.is_empty());
+        if self.master_has_demands()
+            && self.stopping.is_none()
+            && let Some(call) = self.take_demands(replaces)
+        {
+            self.send(call);
+        }
+    }
+
     pub(crate) fn on_release(&mut self, requests: Vec<ReleaseRequest>) {
         self.demands.has_release_requests = !requests.is_empty();
         self.deliver(SchedulerEvent::Release(requests));

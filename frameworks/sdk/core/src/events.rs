@@ -95,6 +95,7 @@ impl Session {
         }
         self.resolve_old_accepts();
         self.calls.release();
+        self.send_demands_first();
         if first && self.adopted {
             self.queries.ask_all(false);
         }

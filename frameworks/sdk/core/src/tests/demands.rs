@@ -63,6 +63,23 @@ fn a_kill_waits_for_the_demand_that_replaces_its_task() {
 }
 
 #[test]
+fn a_new_session_gets_the_demands_first_although_old_calls_are_unanswered() {
+    let mut world = World::subscribed();
+    world.launched("victim");
+    world.user(waiting(1, &["victim"]));
+    world.user(UserCall::Kill { tasks: vec![id("victim")], policy: KillPolicy::default() });
+    counts(&mut world);
+    world.break_stream();
+    world.reconnect();
+    world.accept_subscription();
+    let (call, Call::SetDemands(_)) = world.call() else { panic!("another call") };
+    assert!(matches!(world.call().1, Call::Reconcile { .. }));
+    world.no_call();
+    world.reply(call, Reply::Done);
+    assert!(matches!(world.call().1, Call::Kill { .. }));
+}
+
+#[test]
 fn an_old_master_gets_no_demands_and_the_scheduler_is_told() {
     let mut world = World::subscribed();
     world.session.master_capabilities = Capabilities::default();

@@ -62,6 +62,9 @@ class Calls:
     def count_in_flight(self, method: str) -> int:
         return sum(call.method == method for call in self.in_flight.values())
 
+    def forget_sent_demands(self) -> None:
+        self.in_flight = {number: call for number, call in self.in_flight.items() if call.method != "SetDemands"}
+
     def accept(self, acceptance: scheduler_pb2.OfferAcceptance) -> None:
         added = weight(acceptance)
         for call in self._mergeable("Accept"):

@@ -74,6 +74,12 @@ class Demands:
             return None
         return self._take(self._latest, is_barrier=False)
 
+    def take_first_call(self) -> Call | None:
+        """A new session's demands must precede the repeated kills, and must not wait for an earlier leader."""
+        if self._latest is None or not self.are_supported:
+            return None
+        return self._take(self._latest, is_barrier=bool(self._latest.replaced_tasks()))
+
     def _declare(self, latest: _Declaration) -> None:
         if self._latest is None and self._link.is_open and not self.are_supported:
             self._step.deliver("on_demands_unsupported")

@@ -196,6 +196,9 @@ class Session:
         self._session_id, self._last_event, self._is_resumable = subscribed.session_id, event.number, True
         self._launcher.on_new_session(self._epoch)
         self._calls.held_until = None
+        self._calls.forget_sent_demands()
+        if self._stop_deadline is None and (call := self._demands.take_first_call()):
+            self._calls.send(call, self._session_id, self._epoch)
         for task_id in self._tasks.to_be_reconciled():
             self._reconciler.ask(task_id)
         # The leader may have changed before the agents heard of the kills.
