@@ -76,7 +76,8 @@ class WorkQueue(proffer.Scheduler):
         self.want_offers(bool(backlog))
 
     def on_update(self, status: proffer.TaskStatus) -> None:
-        if status.state in RETRIED:
+        is_reclaimed = status.state is TaskState.KILLED and status.reason is proffer.Reason.CONTAINER_PREEMPTED
+        if status.state in RETRIED or is_reclaimed:
             self.store_end(status.task_id, "waiting", status.message)
         elif status.state.is_terminal:
             self.store_end(status.task_id, "done" if status.state is TaskState.FINISHED else "failed", status.message)

@@ -4,8 +4,8 @@
 use crate::queue::{DONE, FAILED, Queue, RUNNING, WAITING};
 use anyhow::Result;
 use proffer_framework::{
-    Context, Demand, FrameworkId, Offer, Packing, Query, Rejection, RejectionKind, Resources, Scheduler, TaskId,
-    TaskInfo, TaskState, TaskStatus, task,
+    Context, Demand, FrameworkId, Offer, Packing, Query, Reason, Rejection, RejectionKind, Resources, Scheduler,
+    TaskId, TaskInfo, TaskState, TaskStatus, task,
 };
 use std::{ffi::OsStr, fs, time::Duration};
 
@@ -122,6 +122,8 @@ impl Scheduler for WorkQueue {
             TaskState::Finished => DONE,
             // The task never started, or its machine is gone.
             TaskState::Unknown | TaskState::Dropped | TaskState::Gone | TaskState::GoneByOperator => WAITING,
+            // The master has taken its room back for another role.
+            TaskState::Killed if status.reason == Some(Reason::ContainerPreempted) => WAITING,
             state if state.is_terminal() => FAILED,
             // This includes UNREACHABLE, because such a task may still run.
             _ => return,

@@ -73,3 +73,20 @@ async fn the_work_queue_grows_with_its_backlog_and_survives_a_kill() -> Result<(
     assert_eq!(jobs(home, "failed"), ["empty", "exits"]);
     Ok(())
 }
+
+#[harness::test]
+async fn a_job_runs_again_after_its_room_was_reclaimed() -> Result<()> {
+    let cluster = Plan::agents(1, "cpus:1;mem:512").start().await?;
+    let home = cluster.directory.path();
+    submit(home, "a", &format!("echo a >>{}/evidence; exec sleep 600", home.display()))?;
+    let _queue = start(&cluster, "queue", &[])?;
+    until("the job runs", async || (evidence(home) == ["a"]).then_some(())).await?;
+    let [token] = cluster.auth.environment().map(|(name, value)| (name.to_owned(), value));
+    let environment = [token, ("PROFFER_MASTER".to_owned(), cluster.address.clone())];
+    for line in ["role set * --reclaimable 1s", "role set web --guarantee cpus:1", "run --role web --cpus 1 -- true"] {
+        let arguments: Vec<_> = line.split(' ').map(str::to_owned).collect();
+        let mut command = Process::start_with("command", home, cluster.binary(), &arguments, &environment)?;
+        assert!(command.ended().await?.success(), "{}", command.printed());
+    }
+    until("the job runs again", async || (evidence(home) == ["a", "a"]).then_some(())).await
+}
