@@ -18,6 +18,7 @@ mod python;
 mod registry;
 mod restart;
 mod services;
+mod sharing;
 mod start_up;
 mod trace;
 mod traffic;
@@ -80,6 +81,8 @@ enum Name {
     Console,
     /// Python's `Pool` with TLS, against Dask, Ray and `ProcessPoolExecutor`. Installs them from PyPI once.
     Python,
+    /// Services, jobs and pools on one full cluster, against a static split. Installs Pool's dependencies from PyPI once.
+    Sharing,
     /// How the cost of the cores' operations grows when there is ten times as much to do.
     Growth,
 }
@@ -200,6 +203,7 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
         Name::StableAddresses => Box::pin(traffic::stable_addresses::run(&figures("stable-addresses"))).await,
         Name::Console => Box::pin(console::run(&figures("console"))).await,
         Name::Python => python::run(&figures("python"), runs),
+        Name::Sharing => Box::pin(sharing::run(&figures("sharing"), runs)).await,
         Name::Growth => growth::run(&options.operation, options.json),
     }
 }
