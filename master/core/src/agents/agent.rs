@@ -3,7 +3,7 @@
 use super::{is_plain_disk, unused, volumes::Borrowed};
 use crate::{
     allocator::Refusals,
-    demands::earmarks::EarmarkId,
+    demands::{earmarks::EarmarkId, guarantees::GuaranteePart},
     effect::{AgentState, AgentView, LogIndex},
     input::LinkId,
     state::{collections::Map, timers::TimerKey},
@@ -15,7 +15,6 @@ use proto_types::{
     agent::{AdminState, Unavailability},
     capabilities::Capabilities,
     link::AgentExecutor,
-    resources::Quantities,
     time::Wall,
 };
 use smallvec::SmallVec;
@@ -77,7 +76,7 @@ pub(crate) struct Agent {
     pub(crate) free: Resources,
     pub(crate) earmarks: BTreeSet<EarmarkId>,
     /// The parts of its free resources in which unused guarantees are kept.
-    pub(crate) guarantees: Vec<(Role, Quantities)>,
+    pub(crate) guarantees: Vec<GuaranteePart>,
     /// The framework that has reserved it for a period, and the id of that demand.
     pub(crate) reserved_for: Option<(FrameworkId, String)>,
     /// Whether it is in [`super::Agents::offerable`].

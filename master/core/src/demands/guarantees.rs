@@ -3,7 +3,7 @@
 
 use super::placement::wastes_gpus;
 use crate::{Master, agents::Agent, roles::ancestors};
-use proto_types::{AgentId, Resource, Resources, Role, resources::Quantities, time::Monotonic};
+use proto_types::{AgentId, Offer, Resource, Resources, Role, resources::Quantities, time::Monotonic};
 use std::{
     cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
@@ -29,10 +29,26 @@ pub(super) struct Guarantees {
     first: usize,
 }
 
+/// The part of a role's unused guarantee that one agent keeps.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct GuaranteePart {
+    pub(crate) role: Role,
+    pub(crate) amounts: Quantities,
+    /// What the role has on offer there. That much of the part is not among the free resources.
+    offered: Quantities,
+}
+
+/// Adds an offer to the nearest of its role's parts on its agent, or subtracts it. A role sorts after its parent.
+pub(crate) fn count_offer(parts: &mut [GuaranteePart], offer: &Offer, change: fn(&mut Quantities, &Resources)) {
+    if let Some(part) = parts.iter_mut().rfind(|part| offer.role.is_within(&part.role)) {
+        change(&mut part.offered, &offer.resources);
+    }
+}
+
 impl Agent {
     pub(super) fn guaranteed_to_others(&self, role: &Role) -> Quantities {
-        let others = self.guarantees.iter().filter(|(owner, _)| !role.is_within(owner));
-        others.fold(Quantities::default(), |sum, (_, amounts)| sum.plus(amounts))
+        let others = self.guarantees.iter().filter(|part| !role.is_within(&part.role));
+        others.fold(Quantities::default(), |sum, part| sum.plus(&part.amounts))
     }
 
     /// What the role may have of these free resources.
@@ -40,7 +56,8 @@ impl Agent {
         if self.guarantees.is_empty() {
             return free;
         }
-        let kept = self.guaranteed_to_others(role);
+        let others = self.guarantees.iter().filter(|part| !role.is_within(&part.role));
+        let kept = others.fold(Quantities::default(), |sum, part| sum.plus(&part.amounts.minus(&part.offered)));
         free.minus(&kept.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect())
     }
 }
@@ -77,7 +94,12 @@ impl Master {
         for id in before {
             parts.entry(id).or_default();
         }
-        for (id, parts) in parts {
+        for (id, mut parts) in parts {
+            parts.iter_mut().for_each(|part| part.offered = Quantities::default());
+            let offers = self.agents.get(&id).into_iter().flat_map(|agent| &agent.offers);
+            for offer in offers.filter_map(|offer| self.offers.get(offer)) {
+                count_offer(&mut parts, offer, Quantities::add_unreserved);
+            }
             if let Some(agent) = self.agents.change_unseen(&id).filter(|agent| agent.guarantees != parts) {
                 agent.guarantees = parts;
                 self.forget_refusals(&id);
@@ -112,7 +134,7 @@ impl Master {
 
     fn has_room_for_guarantees(&self, id: &AgentId) -> bool {
         self.agents.get(id).is_some_and(|agent| {
-            let all = agent.guarantees.iter().fold(agent.kept.quantities(), |sum, (_, amounts)| sum.plus(amounts));
+            let all = agent.guarantees.iter().fold(agent.kept.quantities(), |sum, part| sum.plus(&part.amounts));
             agent.may_be_offered() && agent.reserved_for.is_none() && all.fits_in(&agent.unused.quantities())
         })
     }
@@ -122,29 +144,41 @@ impl Master {
         &self,
         role: &Role,
         unused: &Quantities,
-        parts: &mut BTreeMap<AgentId, Vec<(Role, Quantities)>>,
+        parts: &mut BTreeMap<AgentId, Vec<GuaranteePart>>,
     ) -> Quantities {
         let mut candidates = Vec::new();
         for (id, agent) in
             self.agents.starting_at(self.demands.guarantees.first).filter(|(_, agent)| agent.reserved_for.is_none())
         {
-            let mut room = Quantities::default();
-            room.add_unreserved(&agent.free);
+            let mut offered = Quantities::default();
             let offers = agent.offers.iter().filter_map(|offer| self.offers.get(offer));
-            offers.filter(|offer| offer.role.is_within(role)).for_each(|offer| room.add_unreserved(&offer.resources));
-            let room = parts.get(id).into_iter().flatten().fold(room, |room, (_, amounts)| room.minus(amounts));
+            offers
+                .filter(|offer| offer.role.is_within(role))
+                .for_each(|offer| offered.add_unreserved(&offer.resources));
+            let mut room = offered.clone();
+            room.add_unreserved(&agent.free);
+            let room = parts
+                .get(id)
+                .into_iter()
+                .flatten()
+                .fold(room, |room, part| room.minus(&part.amounts.minus(&part.offered)));
             let covered = unused
                 .iter()
                 .map(|(name, amount)| room.get(name).min(*amount).milli().saturating_mul(1_000_000) / amount.milli());
             let covered = covered.min().unwrap_or(0);
-            candidates.extend((covered > 0).then(|| ((wastes_gpus(unused, agent), Reverse(covered)), id, room)));
+            candidates
+                .extend((covered > 0).then(|| ((wastes_gpus(unused, agent), Reverse(covered)), id, room, offered)));
         }
         candidates.sort_by_key(|(cost, ..)| *cost);
         let mut missing = unused.clone();
-        for (_, id, room) in candidates {
+        for (_, id, room, offered) in candidates {
             let rest = missing.minus(&room);
             if rest != missing {
-                parts.entry(id.clone()).or_default().push((role.clone(), missing.minus(&rest)));
+                parts.entry(id.clone()).or_default().push(GuaranteePart {
+                    role: role.clone(),
+                    amounts: missing.minus(&rest),
+                    offered,
+                });
                 missing = rest;
             }
         }

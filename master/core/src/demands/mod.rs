@@ -11,7 +11,7 @@ mod division;
 pub(crate) mod earmarks;
 mod fair_shares;
 mod fill;
-mod guarantees;
+pub(crate) mod guarantees;
 mod lapse;
 mod pass;
 mod periods;

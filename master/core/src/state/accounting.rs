@@ -3,7 +3,7 @@
 use crate::{
     Master,
     agents::{Agent, volumes::borrowed_by},
-    demands::earmarks::EarmarkId,
+    demands::{earmarks::EarmarkId, guarantees::count_offer},
     roles::slots::Slot,
     tasks::Task,
 };
@@ -137,6 +137,7 @@ impl Master {
     pub(crate) fn hold(&mut self, offer: &Offer, slot: Slot) {
         self.agents.account_after(&offer.agent, |agent| {
             agent.offered.add(&offer.resources);
+            count_offer(&mut agent.guarantees, offer, Quantities::add_unreserved);
             agent.offers.push(offer.id.clone());
         });
         self.frameworks.select(self.roles.framework_at(slot));
@@ -151,6 +152,7 @@ impl Master {
         let offer = self.offers.remove(id)?;
         self.agents.account_after(&offer.agent, |agent| {
             agent.offered.saturating_subtract(&offer.resources);
+            count_offer(&mut agent.guarantees, &offer, Quantities::subtract_unreserved);
             agent.offers.retain(|other| other != id);
         });
         if let Some(framework) = self.frameworks.change(&offer.framework) {

@@ -5,7 +5,7 @@ use crate::{
     roles::{Node, Settings, ancestors},
 };
 use proto_types::{
-    AgentId, FrameworkId, Offer, ResourceName, Resources, Role, Scalar,
+    AgentId, FrameworkId, Offer, Resource, ResourceName, Resources, Role, Scalar,
     resources::{Limits, Quantities},
 };
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,10 +18,9 @@ pub(super) struct Reference {
     roles: BTreeMap<Role, Settings>,
     free: BTreeMap<AgentId, Resources>,
     holdings: Vec<Holding>,
-    /// The framework of each outstanding offer.
-    offers: Vec<FrameworkId>,
     /// The user who has started each framework.
     owners: BTreeMap<(Role, FrameworkId), String>,
+    offers: Vec<Offer>,
 }
 
 impl Reference {
@@ -53,7 +52,7 @@ impl Reference {
             roles: master.roles.iter().map(|(role, node)| (role.clone(), Node::settings(node))).collect(),
             free: master.agents.iter().map(|(id, agent)| (id.clone(), agent.offerable())).collect(),
             holdings,
-            offers: master.offers.iter().map(|offer| offer.framework.clone()).collect(),
+            offers: master.offers.iter().map(|offer| Offer::clone(offer)).collect(),
         }
     }
 
@@ -70,7 +69,7 @@ impl Reference {
             );
             self.free.get_mut(&offer.agent).unwrap().subtract(&offer.resources).unwrap();
             self.holdings.push(holding);
-            self.offers.push(offer.framework.clone());
+            self.offers.push(Offer::clone(offer));
         }
         if !master.wants_allocation() {
             for (agent, _) in self.free.iter().filter(|(_, free)| !free.is_empty()) {
@@ -96,7 +95,16 @@ impl Reference {
     }
 
     fn offer(&self, master: &Master, agent: &AgentId, id: &FrameworkId, role: &Role) -> Option<Resources> {
-        let usable = master.agents.get(agent)?.without_guarantees(self.free[agent].usable_by(role), role);
+        let (mut usable, parts) = (self.free[agent].usable_by(role), &master.agents.get(agent)?.guarantees);
+        for part in parts.iter().filter(|part| !role.is_within(&part.role)) {
+            let nearest =
+                |offer: &Offer| ancestors(&offer.role).find(|above| parts.iter().any(|one| one.role == *above));
+            let own =
+                self.offers.iter().filter(|offer| offer.agent == *agent && nearest(offer).as_ref() == Some(&part.role));
+            let kept =
+                own.fold(part.amounts.clone(), |kept, offer| kept.minus(&offer.resources.unreserved().quantities()));
+            usable = usable.minus(&kept.iter().map(|(name, amount)| Resource::scalar(name.clone(), *amount)).collect());
+        }
         let resources = usable.shrunk_to(&self.room(master, role));
         let (agent, framework) = (master.agents.get(agent)?, master.frameworks.get(id)?);
         let constraints = framework.wants.constraints.get(role).cloned().unwrap_or_default();
@@ -105,7 +113,7 @@ impl Reference {
             || resources.scalar(&ResourceName::Mem).milli() >= 32_000;
         let credit = framework.expiry.credit(framework.wants.credit.offers) as usize;
         let wanted = framework.expiry.until().is_none()
-            && self.offers.iter().filter(|holder| *holder == id).count() < credit
+            && self.offers.iter().filter(|offer| offer.framework == *id).count() < credit
             && constraints.admits_agent(&agent.info)
             && constraints.admits_amounts(&resources)
             && agent.filtered(id, role, &resources).is_none();

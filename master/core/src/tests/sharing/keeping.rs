@@ -283,3 +283,14 @@ fn a_wide_task_gets_room_although_its_framework_fills_its_share_with_small_ones(
     let is_for_wide = |(_, event): &(u64, Event)| matches!(event, Event::Offers(_, all) if all.iter().flat_map(|one| &one.kept).any(|kept| kept.purpose.demand() == Some("wide")));
     assert!(cluster.world.events[&connection].iter().any(is_for_wide));
 }
+
+#[test]
+fn two_guarantees_on_one_agent_are_offered_in_the_same_round() {
+    let mut cluster = Cluster::new(2);
+    for name in ["a", "b", "c", "d"] {
+        cluster.guarantee(name, "cpus:2;mem:4096");
+        cluster.add(name, 1, "cpus:2", FOREVER);
+    }
+    cluster.world.allocate();
+    assert!(cluster.workloads.values().all(|one| cluster.world.offers(&one.scheduler).len() == 1));
+}
