@@ -76,7 +76,7 @@ impl Master {
         self.take_executors(&id, registration.executors);
         self.take_tasks(&id, registration.tasks, was_unreachable);
         // The master may have freed the older places long ago, so they must not displace the newer ones.
-        registration.places.into_iter().rev().for_each(|place| self.keep_place(&id, place));
+        registration.places.into_iter().rev().for_each(|place| self.keep_reported_place(&id, place));
         self.apply_periods_to(&id);
         self.mark_guarantees_outdated();
         self.resend_kills(&id, link);

@@ -13,7 +13,7 @@ use proto_types::{
 use std::{collections::BTreeMap, time::Duration};
 
 /// The demands and places of the session before last this long, so that a failover frees no room.
-const DECLARE_WITHIN: Duration = Duration::from_secs(10);
+pub(super) const DECLARE_WITHIN: Duration = Duration::from_secs(10);
 
 impl Master {
     pub(crate) fn on_set_demands(&mut self, id: &FrameworkId, call: SetDemands) -> Result<Reply, Refusal> {
@@ -102,6 +102,9 @@ impl Master {
     pub(crate) fn expect_demands(&mut self, id: &FrameworkId) {
         let list = self.demands.lists.entry(id.clone()).or_default();
         (list.version, list.releases_tasks, list.declare_by) = (None, false, self.now.monotonic + DECLARE_WITHIN);
+        for place in &list.places {
+            self.demands.earmarks[place].free_at = list.declare_by;
+        }
     }
 
     /// Forgets the demands that a new session has not repeated in time.

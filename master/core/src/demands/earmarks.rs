@@ -56,9 +56,9 @@ pub(crate) struct Earmark {
     pub(crate) offered_at: Monotonic,
     /// When its demand can start at the latest. Only known while other demands could use the time.
     pub(crate) start: Option<Wall>,
-    /// For a place: its end, and when its framework last had a reason to keep it.
+    /// For a place: its end, and when it is freed unless its framework wants it.
     pub(super) expires: Monotonic,
-    pub(super) wanted_at: Monotonic,
+    pub(super) free_at: Monotonic,
 }
 
 /// Kept room that is on offer. It returns to its earmark unless a task takes it.
@@ -102,7 +102,7 @@ impl Earmark {
             offered_at: now,
             start: None,
             expires: now,
-            wanted_at: now,
+            free_at: now,
         }
     }
 

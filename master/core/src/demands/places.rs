@@ -5,6 +5,7 @@
 
 use super::{
     PendingDemand,
+    declare::DECLARE_WITHIN,
     earmarks::{Earmark, EarmarkId, Priority},
 };
 use crate::Master;
@@ -32,10 +33,16 @@ impl Master {
             self.demands.reclaimed.contains_key(key) || task.latest.reason == Some(Reason::ContainerPreempted);
         let Some(remaining) = task.keep_place().filter(|_| !is_reclaimed) else { return };
         let place = KeptPlace { key: key.clone(), role: task.role.clone(), resources: task.resources(), remaining };
-        self.keep_place(&task.agent.clone(), place);
+        self.keep_place(&task.agent.clone(), place, REACTION_TIME);
     }
 
-    pub(crate) fn keep_place(&mut self, agent: &AgentId, KeptPlace { key, role, resources, remaining }: KeptPlace) {
+    /// The replacement may have been lost on its way to the agent. Its scheduler needs time to find that out.
+    pub(crate) fn keep_reported_place(&mut self, agent: &AgentId, place: KeptPlace) {
+        self.keep_place(agent, place, DECLARE_WITHIN);
+    }
+
+    fn keep_place(&mut self, agent: &AgentId, place: KeptPlace, at_least: Duration) {
+        let KeptPlace { key, role, resources, remaining } = place;
         let is_kept = |(id, earmark): (EarmarkId, &Earmark)| {
             let replaces = |waiting: &PendingDemand| {
                 id.priority == Priority::Replacement && waiting.demand.replaces.contains(&key.task)
@@ -50,7 +57,7 @@ impl Master {
         if has_role && !need.is_empty() && !remaining.is_zero() && !self.earmarks_on(agent).any(is_kept) {
             let now = self.now.monotonic;
             let place = Earmark::new(&key.framework, &role, agent.clone(), KeptFor::PlaceOf(key.task), need, now);
-            self.add_earmark(Priority::Place, Earmark { expires: now + remaining, ..place });
+            self.add_earmark(Priority::Place, Earmark { expires: now + remaining, free_at: now + at_least, ..place });
         }
     }
 
@@ -62,10 +69,11 @@ impl Master {
         let is_starting = now < list.declare_by;
         for id in list.places.clone() {
             if self.assign_place(id) || self.is_unnoticed(&self.demands.earmarks[&id], is_starting) {
-                self.demands.earmarks[&id].wanted_at = now;
+                let place = &mut self.demands.earmarks[&id];
+                place.free_at = place.free_at.max(now + REACTION_TIME);
             }
             let place = &self.demands.earmarks[&id];
-            if now >= place.expires.min(place.wanted_at + REACTION_TIME) || !self.roles.excess(&place.role).is_empty() {
+            if now >= place.expires.min(place.free_at) || !self.roles.excess(&place.role).is_empty() {
                 self.remove_earmark(id);
             }
         }

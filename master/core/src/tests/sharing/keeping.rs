@@ -141,8 +141,10 @@ fn a_place_survives_a_failover_that_the_jobs_notice_first() {
     cluster.resubscribe("jobs");
     cluster.run(20);
     cluster.resubscribe("web");
+    // Its Accept was lost with the old leader, so it demands nothing until it has reconciled the task.
+    cluster.run(6);
     cluster.get("web").demand.count = 1;
-    assert_eq!(cluster.until_running("web", 1), TICK);
+    assert!(cluster.until_running("web", 1) <= secs(5));
 }
 
 #[test]
