@@ -11,6 +11,9 @@ use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 /// A scheduler has this time to withdraw a demand that was served elsewhere, before anybody is stopped for it.
 const EARMARK_AGE_MIN: Duration = Duration::from_millis(500);
 
+/// With more pools than room, each keeps its last worker for this time before the next one has its turn.
+const TURN: Duration = Duration::from_secs(10);
+
 struct Victim<'a> {
     key: &'a TaskKey,
     task: &'a Task,
@@ -151,11 +154,20 @@ impl<'a> VictimSearch<'a> {
                 met.peek().is_some() && met.all(|(name, amount)| left.get(name) >= *amount)
             })
         };
-        let has_nothing = self.master.frameworks.get(&earmark.framework).is_some_and(|one| one.active_tasks == 0);
         let can_spare = || self.shares.can_spare(framework, role, &with_victim(self.by_member.get(&(framework, role))));
         ancestors(role).take_while(|above| !earmark.role.is_within(above)).all(keeps_guarantee)
             && (is_for_guarantee
-                || (self.shares.is_above(framework, role, &victim.amounts) && (has_nothing || can_spare())))
+                || (self.shares.is_above(framework, role, &victim.amounts)
+                    && (self.has_turn(earmark, victim) || can_spare())))
+    }
+
+    /// Whether the earmark's framework has no task, and the victim's framework cannot ask for the room back at once.
+    fn has_turn(&self, earmark: &Earmark, victim: &Victim<'_>) -> bool {
+        let master = self.master;
+        let tasks = |id: &FrameworkId| master.frameworks.get(id).map_or(0, |framework| framework.active_tasks);
+        let age = Duration::from_millis(master.now.wall.0.abs_diff(victim.task.latest.timestamp.0));
+        tasks(&earmark.framework) == 0
+            && (tasks(&victim.key.framework) > 1 || !master.demands.releases_tasks(&earmark.framework) || age >= TURN)
     }
 
     fn spare(&mut self, key: &TaskKey) {

@@ -131,3 +131,14 @@ fn a_scheduler_that_leaves_the_room_unused_gets_no_more_victims() {
     cluster.run(200);
     assert_eq!(cluster.get("jobs").killed, 2);
 }
+
+#[test]
+fn more_pools_than_cpus_take_turns_of_ten_seconds() {
+    let (mut cluster, names) = (Cluster::of(&["cpus:2"]), ["a", "b", "c"]);
+    for name in names {
+        cluster.add(name, 1000, "cpus:1", FOREVER).releases = true;
+    }
+    cluster.run(60);
+    let started = names.map(|name| cluster.get(name).started);
+    assert!(started.iter().all(|workers| (1..=7).contains(workers)), "{started:?}");
+}
