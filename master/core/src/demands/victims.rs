@@ -5,7 +5,7 @@ use super::{
     fair_shares::FairShares,
 };
 use crate::{Master, agents::Agent, roles::ancestors, tasks::Task};
-use proto_types::{AgentId, FrameworkId, Resources, Role, TaskKey, resources::Quantities};
+use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Role, Scalar, TaskKey, resources::Quantities};
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 /// A scheduler has this time to withdraw a demand that was served elsewhere, before anybody is stopped for it.
@@ -86,6 +86,9 @@ impl<'a> VictimSearch<'a> {
     fn make_room(&mut self, earmark: &'a Earmark, guarantee: Option<&Role>, added: &mut Vec<&'a TaskKey>) -> bool {
         let Some(agent) = self.master.agents.get(&earmark.agent) else { return false };
         let (lack, mut candidates) = self.candidates(earmark, agent, guarantee);
+        if guarantee.is_some_and(|role| !self.is_covered(&lack, role)) {
+            return self.make_room(earmark, None, added);
+        }
         candidates.sort_by_cached_key(|victim| {
             let is_asked = self.master.demands.victims.contains_key(victim.key);
             let is_killed = !self.master.demands.releases_tasks(&victim.key.framework);
@@ -110,6 +113,14 @@ impl<'a> VictimSearch<'a> {
             }
         }
         lack.fits_in(&freed)
+    }
+
+    /// Every task needs some CPUs, memory and disk. Other resources are only taken back if the guarantee names them.
+    fn is_covered(&self, lack: &Quantities, role: &Role) -> bool {
+        lack.iter().all(|(name, _)| {
+            matches!(name, ResourceName::Cpus | ResourceName::Mem | ResourceName::Disk)
+                || self.master.roles.get(role).is_some_and(|node| node.guarantee.get(name) > Scalar::ZERO)
+        })
     }
 
     /// What the earmark still lacks when the tasks that are ending have ended, and the tasks that could end for it.

@@ -142,3 +142,17 @@ fn more_pools_than_cpus_take_turns_of_ten_seconds() {
     let started = names.map(|name| cluster.get(name).started);
     assert!(started.iter().all(|workers| (1..=7).contains(workers)), "{started:?}");
 }
+
+#[test]
+fn gpus_are_only_taken_back_for_a_guarantee_of_gpus() {
+    for (guarantee, killed) in [("cpus:1", 0), ("cpus:1;gpus:1", 1)] {
+        let mut cluster = Cluster::of(&["cpus:4;gpus:1"]);
+        cluster.guarantee("web", guarantee);
+        cluster.reclaimable("jobs", 1);
+        cluster.add("jobs", 1, "cpus:1;gpus:1", FOREVER);
+        cluster.run(1);
+        cluster.add("web", 1, "cpus:1;gpus:1", FOREVER);
+        cluster.run(5);
+        assert_eq!(cluster.get("jobs").killed, killed, "{guarantee}");
+    }
+}
