@@ -35,6 +35,8 @@ pub(crate) struct Earmark {
     /// Without the part that is on offer.
     pub(crate) kept: Resources,
     pub(crate) offer: Option<KeptOffer>,
+    /// What it may keep although guarantees are unmet, because replaced tasks have freed it.
+    pub(super) inherited: Quantities,
     pub(super) is_full: bool,
     /// Whether it would be full with the part that is on offer for other tasks.
     pub(super) is_collected: bool,
@@ -90,6 +92,7 @@ impl Earmark {
             need,
             kept: Resources::default(),
             offer: None,
+            inherited: Quantities::default(),
             is_full: false,
             is_collected: false,
             is_bounded: false,

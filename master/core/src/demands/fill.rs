@@ -76,12 +76,15 @@ impl Master {
             let mut nodes = crate::roles::ancestors(&earmark.role).filter_map(|role| self.roles.get(&role));
             id.priority == Priority::Guarantee && nodes.any(|node| node.guarantee.get(name).milli() > 0)
         };
-        let bounds = room.limit.iter().chain(room.spare.iter().filter(|(name, _)| !is_guaranteed(name)));
+        let limits = room.limit.iter().map(|(name, more)| (name.clone(), has.scalar(name) + *more));
+        let spare = room.spare.iter().filter(|(name, _)| !is_guaranteed(name));
+        let spare =
+            spare.map(|(name, more)| (name.clone(), (has.scalar(name) + *more).max(earmark.inherited.get(name))));
         let usable = match yields && !room.borrows && !earmark.moves_guarantees {
             true => agent.without_guarantees(usable.clone(), &earmark.role),
             false => usable.clone(),
         };
-        usable.shrunk_to(&bounds.map(|(name, more)| (name.clone(), has.scalar(name) + *more)).collect())
+        usable.shrunk_to(&limits.chain(spare).collect())
     }
 
     fn note_lack(&mut self, id: EarmarkId, lack: Quantities) {

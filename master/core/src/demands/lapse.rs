@@ -164,6 +164,9 @@ impl Master {
             if has_kept {
                 list.paused_until = list.paused_until.max(now + now.since(earmark.made).min(FRAMEWORK_PAUSE_MAX));
             }
+            if has_kept && id.priority == Priority::Replacement {
+                list.no_growth_until = list.paused_until;
+            }
             if earmark.has_killed {
                 list.no_kills_until = now + FRAMEWORK_PAUSE_MAX;
             }

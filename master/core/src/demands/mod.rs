@@ -82,6 +82,8 @@ pub(crate) struct DemandList {
     pub(crate) paused_until: Monotonic,
     /// The same for victims, after it has wasted the room of one.
     no_kills_until: Monotonic,
+    /// The same for replacements that are larger than the replaced tasks, after it has wasted the room of one.
+    no_growth_until: Monotonic,
 }
 
 /// A demand and its progress.

@@ -6,13 +6,43 @@ use super::{
     placement::{Choice, EARMARKS_MAX, need_on, per_agent, tasks_in},
 };
 use crate::Master;
-use proto_types::{AgentId, FrameworkId, Role, TaskId, resources::Quantities};
+use proto_types::{AgentId, FrameworkId, Resources, Role, TaskId, TaskKey, resources::Quantities};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The amounts of a framework's replaced tasks, by role and agent.
 type Replaced = BTreeMap<(Role, AgentId), Quantities>;
 
+impl PendingDemand {
+    /// How many of its tasks have neither a place nor the room of a replaced task.
+    fn unreplaced(&self) -> u32 {
+        match self.earmarks.iter().filter(|id| id.priority == Priority::Replacement).count() as u32 {
+            1.. if self.demand.all_at_once => 0,
+            earmarked => self.demand.count.saturating_sub(earmarked + self.places),
+        }
+    }
+}
+
 impl Master {
+    /// The task's resources are about to be freed. If a demand replaces it, unmet guarantees must not get them.
+    pub(crate) fn leave_to_replacements(&mut self, agent: &AgentId, key: &TaskKey, resources: &Resources) {
+        let own = || {
+            self.earmarks_on(agent)
+                .filter(|(id, one)| id.priority == Priority::Replacement && one.framework == key.framework)
+        };
+        let names_task = |waiting: &PendingDemand| waiting.demand.replaces.contains(&key.task);
+        if !self.roles.has_guarantees() || !own().filter_map(|(_, one)| self.demands.demand_of(one)).any(names_task) {
+            return;
+        }
+        let mut left = resources.quantities();
+        for id in own().map(|(id, _)| id).collect::<Vec<_>>() {
+            let earmark = &mut self.demands.earmarks[&id];
+            let before = earmark.inherited.plus(&earmark.collected().minus(&earmark.inherited));
+            let all = before.plus(&left);
+            left = all.minus(&earmark.need);
+            earmark.inherited = all.minus(&left);
+        }
+    }
+
     pub(super) fn earmark_replacements(&mut self, framework: &FrameworkId) {
         let Some(list) = self.demands.lists.get(framework) else { return };
         let is_due = |one: &&PendingDemand| {
@@ -20,6 +50,9 @@ impl Master {
                 && !one.demand.delayed
                 && (one.refusals == 0 || one.retry_at <= self.now.monotonic)
         };
+        if !list.waiting.values().filter(is_due).any(|one| one.unreplaced() > 0) {
+            return;
+        }
         let replacing = || list.waiting.values().filter(is_due).map(|waiting| &waiting.demand);
         let replaced = self.replaced(framework, replacing().flat_map(|demand| &demand.replaces).collect());
         for id in replacing().map(|demand| demand.id.clone()).collect::<Vec<_>>() {
@@ -70,11 +103,11 @@ impl Master {
         let places: Vec<_> = self.small_places(framework, waiting).map(|id| &self.demands.earmarks[&id]).collect();
         let own = own.keys().filter(|(of, _)| of == role).map(|(_, agent)| agent);
         let own: BTreeSet<&AgentId> = own.chain(places.iter().map(|place| &place.agent)).collect();
-        let earmarked = waiting.earmarks.iter().filter(|id| id.priority == Priority::Replacement).count() as u32;
-        if own.is_empty() || (demand.all_at_once && earmarked > 0) {
-            return Vec::new();
+        let (mut missing, mut choices) = (waiting.unreplaced(), Vec::new());
+        if own.is_empty() || missing == 0 {
+            return choices;
         }
-        let (mut missing, mut choices) = (demand.count.saturating_sub(earmarked + waiting.places), Vec::new());
+        let may_grow = self.demands.lists[framework].no_growth_until <= self.now.monotonic;
         for id in own.iter().copied().chain(demand.agents.iter().filter(|id| demand.all_at_once && !own.contains(id))) {
             let Some(agent) =
                 self.agents.get(id).filter(|one| one.is_open_to(framework) && demand.admits(id, &one.info))
@@ -82,7 +115,9 @@ impl Master {
                 continue;
             };
             let mut room = replaced.get(&(role.clone(), id.clone())).cloned().unwrap_or_default();
-            room.add(&agent.keepable(&agent.unused, role));
+            if may_grow {
+                room.add(&agent.keepable(&agent.unused, role));
+            }
             room.join(&need_of(places.iter().copied().filter(|place| place.agent == *id)));
             let here = agent
                 .earmarks

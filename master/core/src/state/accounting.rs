@@ -104,6 +104,7 @@ impl Master {
         if task.keep_place().is_some() {
             self.keep_place_of(key);
         }
+        self.leave_to_replacements(&agent, key, &resources);
         if let Some(framework) = self.frameworks.change(&key.framework) {
             framework.active_tasks -= 1;
         }

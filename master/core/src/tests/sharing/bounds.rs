@@ -132,3 +132,19 @@ fn naming_a_task_without_killing_it_keeps_no_room_for_long() {
     cluster.add("other", 3, "cpus:1", FOREVER);
     assert!(cluster.until_running("other", 3) <= secs(16));
 }
+
+#[test]
+fn new_ids_for_a_replacement_keep_no_room_for_long() {
+    let mut cluster = Cluster::new(1);
+    cluster.add("greedy", 1, "cpus:1", FOREVER);
+    cluster.run(1);
+    cluster.get("greedy").demand = Demand::new("all", &"cpus:4".parse().unwrap(), 1);
+    cluster.get("greedy").demand.replaces = vec![cluster.tasks[0].key.task.clone()];
+    cluster.run(1);
+    cluster.add("other", 3, "cpus:1", FOREVER);
+    for id in 0..5 {
+        cluster.get("greedy").demand.id = id.to_string();
+        cluster.run(3);
+    }
+    assert_eq!(cluster.running("other"), 3);
+}

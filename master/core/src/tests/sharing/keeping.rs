@@ -149,9 +149,15 @@ fn a_place_survives_a_failover_that_the_jobs_notice_first() {
 
 #[test]
 fn the_room_of_victims_reaches_the_demand_that_replaces_them() {
+    preempt_beside_guarantee("");
+    preempt_beside_guarantee("cpus:2");
+}
+
+fn preempt_beside_guarantee(unmet: &str) {
     let mut cluster = Cluster::new(1);
     cluster.add("jobs", 4, "cpus:1", FOREVER);
     cluster.run(1);
+    cluster.guarantee("other", unmet);
     cluster.add("other", 100, "cpus:1", FOREVER);
     cluster.run(2);
     let victims: Vec<_> = cluster.tasks[..2].iter().map(|task| task.key.task.clone()).collect();
