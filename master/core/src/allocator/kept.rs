@@ -15,6 +15,10 @@ use proto_types::{
     demand::{KeptRoom, OfferDetails},
     time::Wall,
 };
+use std::time::Duration;
+
+/// A framework has one filter for each agent, so offers of its own room and of lent room could alternate without pause.
+const LEND_AGAIN: Duration = Duration::from_secs(1);
 
 /// The earmarks whose room goes into an offer.
 pub(super) struct KeptParts {
@@ -47,7 +51,9 @@ impl Master {
         let Some(waiting) = self.demands.demand_of(earmark) else { return true };
         match self.demands.is_ready(earmark) {
             true => earmark.ignores_filters || !waiting.demand.all_at_once,
-            false => waiting.demand.offer_parts && waiting.collected < waiting.earmarks.len(),
+            false => {
+                waiting.demand.offer_parts && !waiting.withholds_parts && waiting.collected < waiting.earmarks.len()
+            }
         }
     }
 
@@ -75,6 +81,7 @@ impl Master {
         let (role, time) = (&waiting.role, waiting.demand.time_limit?.saturating_add(START_TIME));
         let can_wait = |(id, earmark): &&(EarmarkId, &Earmark)| {
             !waiting.earmarks.contains(id)
+                && (earmark.framework != *framework || self.now.monotonic.since(earmark.offered_at) >= LEND_AGAIN)
                 && (self.roles.reclaimable(role).is_some() || self.roles.reclaimable(&earmark.role).is_none())
                 && !self.demands.is_ready(earmark)
                 && earmark.start.is_some_and(|start| self.time_until(start) >= time)

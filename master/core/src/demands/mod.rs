@@ -101,6 +101,8 @@ pub(crate) struct PendingDemand {
     pub(crate) collected: usize,
     /// How many of its tasks can use the places of ended tasks.
     pub(crate) places: u32,
+    /// Whether other tasks in the kept parts would take its framework above its fair share.
+    pub(crate) withholds_parts: bool,
     /// Why it has no more earmarks.
     pub(crate) obstacle: Option<Obstacle>,
     pub(crate) retry_at: Monotonic,
@@ -188,6 +190,7 @@ impl PendingDemand {
             full: 0,
             collected: 0,
             places: 0,
+            withholds_parts: false,
             obstacle: None,
             retry_at: now,
             avoided: BTreeSet::new(),

@@ -45,6 +45,7 @@ impl Master {
         self.remove_earmarks(self.newly_guaranteed(&pass.shares));
         self.earmark_in_fair_order(&mut pass);
         self.demands.cursor = pass.cursor;
+        self.withhold_parts(&pass.shares);
         self.rescind_unanswered(&pass.shares);
         self.keep_room();
         self.ask_for_room(&pass.shares);
@@ -72,6 +73,20 @@ impl Master {
             .filter(is_guaranteed)
             .map(|group| group[0])
             .collect()
+    }
+
+    /// Offers of parts bypass the ranking, so a framework that launches other tasks only gets them within its share.
+    fn withhold_parts(&mut self, shares: &FairShares) {
+        for (framework, list) in &mut self.demands.lists {
+            for waiting in list.waiting.values_mut().filter(|one| one.demand.offer_parts) {
+                let earmarks = || waiting.earmarks.iter().map(|id| &self.demands.earmarks[id]);
+                let collected = || earmarks().fold(Quantities::default(), |sum, one| sum.plus(&one.collected()));
+                waiting.withholds_parts = waiting.earmarks.first().is_some_and(|id| id.priority == Priority::FairShare)
+                    && shares.has_competition()
+                    && earmarks().any(|earmark| list.last_launch > Some(earmark.made))
+                    && !shares.has_room_for(framework, &waiting.role, &collected());
+            }
+        }
     }
 
     /// Each framework's first demand goes before anybody's second.

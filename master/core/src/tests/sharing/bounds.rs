@@ -148,3 +148,21 @@ fn new_ids_for_a_replacement_keep_no_room_for_long() {
     }
     assert_eq!(cluster.running("other"), 3);
 }
+
+#[test]
+fn parts_of_kept_room_take_nobody_far_beyond_their_share() {
+    let mut cluster = Cluster::new(2);
+    cluster.add("endless", 1, "cpus:1", FOREVER);
+    cluster.run(1);
+    cluster.add("other", 100_000, "cpus:1", 4).is_old = true;
+    let jobs = cluster.add("jobs", 100_000, "cpus:1", 4);
+    let (scheduler, mut wide) = (jobs.scheduler.clone(), Demand::new("wide", &"cpus:4".parse().unwrap(), 2));
+    (jobs.is_old, wide.all_at_once, wide.offer_parts) = (true, true, true);
+    cluster
+        .world
+        .call(&scheduler, Call::SetDemands(SetDemands { demands: vec![wide], ..SetDemands::default() }))
+        .unwrap();
+    cluster.run(16);
+    assert!(cluster.running("jobs") <= 4, "{}", cluster.running("jobs"));
+    assert!(cluster.until_running("other", 3) <= secs(16));
+}
