@@ -1,4 +1,4 @@
-//! Offers of kept room: to its own framework, or to tasks that end before it is needed.
+//! Offers of kept or reserved room: to its own framework, or to tasks that end before it is needed.
 
 use super::search::Candidate;
 use crate::{
@@ -29,7 +29,10 @@ pub(super) struct KeptParts {
 
 impl Master {
     pub(super) fn next_kept_offer(&self, id: &AgentId) -> Option<(Candidate, KeptParts)> {
-        let agent = self.agents.get(id).filter(|agent| !agent.kept.is_empty())?;
+        let agent = self
+            .agents
+            .get(id)
+            .filter(|agent| !agent.kept.is_empty() || (agent.reserved_for.is_some() && !agent.free.is_empty()))?;
         let idle: Vec<_> =
             self.earmarks_on(id).filter(|(_, one)| !one.kept.is_empty() && one.offer.is_none()).collect();
         let mut own: Vec<_> = idle.iter().copied().filter(|(_, earmark)| self.goes_to_owner(earmark)).collect();
@@ -87,10 +90,16 @@ impl Master {
                 && earmark.start.is_some_and(|start| self.time_until(start) >= time)
         };
         let lenders: Vec<_> = idle.iter().filter(can_wait).collect();
-        let until = lenders.iter().filter_map(|(_, earmark)| earmark.start).min()?;
+        let period = self.reserved_from(id, framework);
+        let until = lenders
+            .iter()
+            .filter_map(|(_, earmark)| earmark.start)
+            .chain(period)
+            .min()
+            .filter(|until| self.time_until(*until) >= time)?;
         let (room, need) = (self.room(role), need_on(&waiting.demand, id, agent));
         let mut resources = room.beside_guarantees(agent, role, agent.free.usable_by(role));
-        let fits_anyway = need.fits_in(&resources.quantities());
+        let fits_anyway = period.is_none() && need.fits_in(&resources.quantities());
         let own = idle.iter().filter(|(id, _)| waiting.earmarks.contains(id));
         let earmarks: Vec<_> = lenders.into_iter().chain(own).collect();
         earmarks.iter().for_each(|(_, earmark)| resources.add(&earmark.kept.usable_by(role)));
@@ -109,7 +118,8 @@ impl Master {
         ignores_filter: bool,
     ) -> Option<Candidate> {
         let (slot, framework) = (self.roles.active_slot(role, id)?, self.frameworks.get(id)?);
-        let is_wanted = agent.is_open_to(id)
+        let is_wanted = !resources.is_empty()
+            && agent.may_be_offered()
             && framework.has_credit()
             && framework.expiry.until().is_none()
             && framework

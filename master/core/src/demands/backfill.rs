@@ -1,6 +1,9 @@
 //! When a demand can start at the latest. Tasks that end before then may use the room that is kept for it.
 
-use super::earmarks::{EarmarkId, Priority, need_of};
+use super::{
+    Obstacle,
+    earmarks::{EarmarkId, Priority, need_of},
+};
 use crate::{
     Master,
     offers::{
@@ -9,20 +12,28 @@ use crate::{
     },
     tasks::Task,
 };
-use proto_types::{Rejection, RejectionKind, TaskInfo, TaskKey, time::Wall, wording::span};
+use proto_types::{AgentId, FrameworkId, Rejection, RejectionKind, TaskInfo, TaskKey, time::Wall, wording::span};
 use std::time::Duration;
 
 /// A time limit counts from the task's start, which follows the offer by up to this time.
 pub(crate) const START_TIME: Duration = Duration::from_secs(2);
 /// Each agent's kept room is tried for this many demands, the shortest first.
 const TIMED_MAX: usize = 32;
+/// How long a framework gets no lent room after it has raised a time limit that others were waiting for.
+const BACKFILL_PAUSE: Duration = Duration::from_secs(600);
 
 impl Master {
     pub(super) fn plan_backfill(&mut self) {
-        let waiting = self
-            .demands
-            .iter()
-            .filter(|(_, one)| one.is_overdue(self.now.monotonic) && one.can_use_room() && !one.demand.all_at_once);
+        let now = self.now;
+        self.demands.period_starts.retain(|_, start| *start > now.wall);
+        let has_periods = !self.demands.period_starts.is_empty();
+        let waiting = self.demands.iter().filter(|(id, one)| {
+            one.demand.time_limit.is_some()
+                && one.is_overdue(now.monotonic)
+                && (one.can_use_room() || (has_periods && one.obstacle == Some(Obstacle::NoAgents)))
+                && !one.demand.all_at_once
+                && self.demands.lists[*id].no_backfill_until <= now.monotonic
+        });
         let mut timed: Vec<_> =
             waiting.filter_map(|(id, one)| Some((one.demand.time_limit?, id, &one.demand.id))).collect();
         if timed.is_empty() && self.demands.timed.is_empty() {
@@ -31,6 +42,7 @@ impl Master {
         timed.sort_unstable();
         self.demands.timed =
             timed.into_iter().take(TIMED_MAX).map(|(_, framework, id)| (framework.clone(), id.clone())).collect();
+        self.demands.to_offer.extend(self.demands.period_starts.keys().cloned());
         for group in self.demands.iter().flat_map(|(_, waiting)| waiting.groups()).collect::<Vec<_>>() {
             let may_lend = !self.demands.timed.is_empty()
                 && group.iter().any(|id| !self.demands.earmarks[id].collected().is_empty())
@@ -79,11 +91,32 @@ impl Master {
         Duration::from_millis(time.0.saturating_sub(self.now.wall.0))
     }
 
+    /// When another framework's period begins on the agent. None if the agent is not reserved yet.
+    pub(crate) fn reserved_from(&self, agent: &AgentId, framework: &FrameworkId) -> Option<Wall> {
+        let (owner, _) = self.agents.get(agent)?.reserved_for.as_ref()?;
+        (owner != framework).then(|| self.demands.period_starts.get(agent).copied().unwrap_or(self.now.wall))
+    }
+
+    /// A framework could otherwise take lent room with a short limit and keep it, again and again.
+    pub(crate) fn note_longer_time_limit(&mut self, framework: &FrameworkId, agent: &AgentId) {
+        let delays_others = self.reserved_from(agent, framework).is_some()
+            || self.earmarks_on(agent).any(|(_, earmark)| earmark.framework != *framework);
+        if let Some(list) = self.demands.lists.get_mut(framework).filter(|_| delays_others) {
+            list.no_backfill_until = self.now.monotonic + BACKFILL_PAUSE;
+        }
+    }
+
     /// Refuses a task that could still run when the demand for which its room is kept can start.
-    pub(crate) fn check_backfill(&self, at: FieldPath<'_>, step: &Step, task: &TaskInfo) -> Result<(), Rejection> {
+    pub(crate) fn check_backfill(
+        &self,
+        framework: &FrameworkId,
+        at: FieldPath<'_>,
+        step: &Step,
+        task: &TaskInfo,
+    ) -> Result<(), Rejection> {
         let offers = self.earmarks_on(&step.agent).filter_map(|(_, earmark)| earmark.offer.as_ref());
-        let Some(until) = offers.filter(|offer| step.offers.contains(&offer.id)).filter_map(|offer| offer.until).min()
-        else {
+        let lent = offers.filter(|offer| step.offers.contains(&offer.id)).filter_map(|offer| offer.until);
+        let Some(until) = lent.chain(self.reserved_from(&step.agent, framework)).min() else {
             return Ok(());
         };
         let left = self.time_until(until);

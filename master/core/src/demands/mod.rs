@@ -57,6 +57,8 @@ pub(crate) struct Demands {
     /// The tasks that the master has told to stop for a guarantee, with the end of their grace time.
     pub(crate) reclaimed: BTreeMap<TaskKey, Monotonic>,
     guarantees: guarantees::Guarantees,
+    /// The reserved agents whose period has not begun, each with its start.
+    pub(crate) period_starts: BTreeMap<AgentId, Wall>,
     /// When the next period begins or ends.
     next_period_change: Option<Wall>,
     next_pass: Monotonic,
@@ -84,6 +86,8 @@ pub(crate) struct DemandList {
     no_kills_until: Monotonic,
     /// The same for replacements that are larger than the replaced tasks, after it has wasted the room of one.
     no_growth_until: Monotonic,
+    /// The same for backfill, after it has raised a time limit that others were waiting for.
+    no_backfill_until: Monotonic,
 }
 
 /// A demand and its progress.

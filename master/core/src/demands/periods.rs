@@ -4,7 +4,7 @@
 use crate::Master;
 use proto_types::{AgentId, FrameworkId, agent::Unavailability, demand::Demand, time::Wall};
 
-/// Other frameworks get no offers from this many milliseconds before a period, so that their short tasks end in time.
+/// Other frameworks only get offers for tasks that end in time from this many milliseconds before a period.
 const LEAD_MS: u64 = 600_000;
 
 impl Master {
@@ -37,8 +37,14 @@ impl Master {
         let Some(agent) = self.agents.get(id) else { return };
         let is_current =
             |period: &Unavailability| period.start <= self.now.wall && period.end.is_none_or(|end| self.now.wall < end);
-        let found = self.periods().find(|(_, demand, period)| is_current(period) && demand.admits(id, &agent.info));
+        let current = self.periods().filter(|(_, demand, period)| is_current(period) && demand.admits(id, &agent.info));
+        let found = current.min_by_key(|(.., period)| period.start);
+        let start = found.and_then(|(_, demand, _)| demand.period).map(|period| period.start);
         let reserved_for = found.map(|(framework, demand, _)| (framework.clone(), demand.id.clone()));
+        match start {
+            Some(start) => self.demands.period_starts.insert(id.clone(), start),
+            None => self.demands.period_starts.remove(id),
+        };
         let Some(agent) = self.agents.change_unseen(id).filter(|agent| agent.reserved_for != reserved_for) else {
             return;
         };

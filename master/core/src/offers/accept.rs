@@ -172,7 +172,7 @@ impl Master {
             let result = readable
                 .and_then(|()| check_mounts(at, &task, volumes.as_ref()))
                 .and_then(|()| self.plan_description(plan, id, at, &task))
-                .and_then(|()| self.check_backfill(at, step, &task))
+                .and_then(|()| self.check_backfill(id, at, step, &task))
                 .and_then(|()| match task.successor_of() {
                     Some(first) => heads.check(at, &task, first),
                     None => self.plan_resources(plan, at, step, &task, extra),

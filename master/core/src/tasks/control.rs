@@ -64,7 +64,10 @@ impl Master {
         task.control_number = Some(control.number);
         let limit = control.time_limit_seconds.map(Duration::from_secs);
         if let Some(info) = task.info.as_mut().filter(|info| info.max_completion_time != limit) {
-            Arc::make_mut(info).max_completion_time = limit;
+            let before = std::mem::replace(&mut Arc::make_mut(info).max_completion_time, limit);
+            if limit.unwrap_or(Duration::MAX) > before.unwrap_or(Duration::MAX) {
+                self.note_longer_time_limit(id, agent);
+            }
         }
     }
 }

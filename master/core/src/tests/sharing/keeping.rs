@@ -1,7 +1,7 @@
 //! Freed room goes to the work that waits for it.
 
 use super::*;
-use proto_types::{KillPolicy, agent::Unavailability, time::Wall};
+use proto_types::{KillPolicy, agent::Unavailability, control::TaskControl, time::Wall};
 
 fn busy_with_short_tasks() -> Cluster {
     let mut cluster = Cluster::new(4);
@@ -301,4 +301,31 @@ fn two_guarantees_on_one_agent_are_offered_in_the_same_round() {
     }
     cluster.world.allocate();
     assert!(cluster.workloads.values().all(|one| cluster.world.offers(&one.scheduler).len() == 1));
+}
+
+#[test]
+fn only_tasks_that_end_in_time_run_shortly_before_a_period() {
+    let mut cluster = Cluster::new(1);
+    let period = Unavailability { start: Wall(cluster.world.now.wall.0 + 30_000), end: None };
+    let course = cluster.add("course", 1, "cpus:1", FOREVER);
+    (course.demand.period, course.declines_all) = (Some(period), true);
+    cluster.run(1);
+    cluster.add("short", 100, "cpus:1", 5).demand.time_limit = Some(secs(5));
+    cluster.add("long", 100, "cpus:1", 40).demand.time_limit = Some(secs(40));
+    cluster.run(29);
+    assert!(cluster.get("short").started >= 16);
+    assert!(cluster.tasks.is_empty());
+}
+
+#[test]
+fn a_framework_that_raises_a_limit_in_lent_room_gets_no_more_of_it() {
+    let mut cluster = waiting_for_a_time_limit();
+    cluster.add("short", 100, "cpus:1", 3).demand.time_limit = Some(secs(3));
+    cluster.until_running("short", 3);
+    let TaskKey { framework, task } = cluster.tasks[1].key.clone();
+    let control =
+        TaskControl { task, number: 1, time_limit_seconds: Some(3600), is_suspended: false, preemption: None };
+    cluster.world.master.on_control_task(&framework, &cluster.agents[0].id, control);
+    cluster.until_running("large", 1);
+    assert_eq!(cluster.get("short").started, 3);
 }
