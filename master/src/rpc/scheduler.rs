@@ -88,6 +88,11 @@ impl SchedulerHandler {
                 name_user(caller, framework);
             }
             Call::SetDemands(all) if all.demands.iter().any(|demand| demand.period.is_some()) => {
+                // A service repeats its periods in every call, and records who asked for them.
+                if caller.kind == access::Kind::User {
+                    caller.set_audit_action("reserve agents");
+                    caller.set_audit_object(format_args!("session {session}"));
+                }
                 authorise(caller, &self.handle.model()?.snapshot(), Action::ReserveAgents)?;
             }
             Call::Teardown => caller.set_audit_object(format_args!("session {session}")),
