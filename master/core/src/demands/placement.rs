@@ -37,6 +37,8 @@ pub(super) struct Occupancy {
     services: Quantities,
     /// Tasks whose frameworks are above their share and release them on request.
     releasable: Quantities,
+    /// The same within their share. Nobody asks for them, and they may run for as long as their pool.
+    workers: Quantities,
     /// The other tasks of reclaimable roles, and the services among them.
     reclaimable: Quantities,
     reclaimable_services: Quantities,
@@ -46,8 +48,9 @@ pub(super) struct Occupancy {
 
 struct Candidate {
     choice: Choice,
-    /// How many tasks could ever fit, and how many beside the unused guarantees.
+    /// How many tasks could ever fit, and how many beside the workers of pools or the unused guarantees.
     most: u32,
+    beside_workers: u32,
     beside_guarantees: u32,
     /// What earlier earmarks need.
     claimed: Quantities,
@@ -63,6 +66,7 @@ struct Candidate {
 struct Cost {
     moves_guarantees: bool,
     is_avoided: bool,
+    waits_for_workers: bool,
     waits_for_ends: bool,
     needs_victims: bool,
     wastes_gpus: bool,
@@ -88,6 +92,7 @@ impl Candidate {
         (tasks <= self.most).then(|| Cost {
             moves_guarantees: tasks > self.beside_guarantees,
             is_avoided: self.is_avoided,
+            waits_for_workers: waits_for_ends && tasks > self.beside_workers,
             waits_for_ends,
             needs_victims,
             is_first_with_victims: needs_victims && !waits_for_ends && !has_victims,
@@ -179,10 +184,12 @@ impl Master {
         let guarantees = if yields { agent.guaranteed_to_others(role) } else { Quantities::default() };
         let own = agent.earmarks.intersection(&waiting.earmarks).count() as u32;
         let most = tasks_in(&need, &capacity).min(per_agent(demand)).saturating_sub(own);
+        let claimed = self.claimed(id, priority).plus(&guarantees);
         (most > 0).then(|| Candidate {
             most,
+            beside_workers: tasks_in(&need, &capacity.minus(&tasks.workers).minus(&claimed)),
             beside_guarantees: tasks_in(&need, &capacity.minus(&guarantees)).saturating_sub(own),
-            claimed: self.claimed(id, priority).plus(&guarantees),
+            claimed,
             unused: agent.keepable(&agent.unused, role).quantities(),
             stopping: tasks.stopping.clone(),
             victims,
@@ -201,10 +208,12 @@ impl Master {
             }
             let (is_service, is_reclaimable) =
                 (task.keep_place().is_some(), self.roles.reclaimable(&task.role).is_some());
-            let is_releasable = self.demands.releases_tasks(&key.framework)
-                && pass.shares.is_above(&key.framework, &task.role, &task.resources().quantities());
+            let is_worker = self.demands.releases_tasks(&key.framework);
+            let is_releasable =
+                is_worker && pass.shares.is_above(&key.framework, &task.role, &task.resources().quantities());
             let sums = [
                 (is_service, &mut all.services),
+                (is_worker && !is_releasable && !is_service, &mut all.workers),
                 (is_releasable && !is_service, &mut all.releasable),
                 (is_reclaimable && (is_service || !is_releasable), &mut all.reclaimable),
                 (is_reclaimable && is_service, &mut all.reclaimable_services),

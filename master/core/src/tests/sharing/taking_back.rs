@@ -156,3 +156,14 @@ fn gpus_are_only_taken_back_for_a_guarantee_of_gpus() {
         assert_eq!(cluster.get("jobs").killed, killed, "{guarantee}");
     }
 }
+
+#[test]
+fn a_gang_does_not_wait_for_the_workers_of_a_pool_within_its_share() {
+    let mut cluster = Cluster::new(4);
+    cluster.add("pool", 4, "cpus:1", FOREVER).releases = true;
+    cluster.run(1);
+    cluster.add("small", 100_000, "cpus:1", 4);
+    cluster.run(6);
+    cluster.add("gang", 4, "cpus:1", FOREVER).demand.all_at_once = true;
+    assert!(cluster.until_running("gang", 4) <= secs(5));
+}
