@@ -8,7 +8,7 @@ use crate::{Master, agents::Agent, roles::ancestors, tasks::Task};
 use proto_types::{AgentId, FrameworkId, ResourceName, Resources, Role, Scalar, TaskKey, resources::Quantities};
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
-/// A scheduler has this time to withdraw a demand that was served elsewhere, before anybody is stopped for it.
+/// A scheduler has this time to withdraw a demand that was served elsewhere, before anybody is killed for it.
 const EARMARK_AGE_MIN: Duration = Duration::from_millis(500);
 
 /// With more pools than room, each keeps its last worker for this time before the next one has its turn.
@@ -66,14 +66,18 @@ impl<'a> VictimSearch<'a> {
         earmarks().for_each(|earmark| self.claimed.entry(&earmark.agent).or_default().join(&earmark.need));
         let (first, priority) = (&master.demands.earmarks[&group[0]], group[0].priority);
         let is_awaited = master.roles.active_slot(&first.role, &first.framework).is_some();
-        if priority < Priority::Guarantee || !is_awaited || master.now.monotonic.since(first.made) < EARMARK_AGE_MIN {
+        if priority < Priority::Guarantee || !is_awaited {
             return;
         }
         let need = need_of(earmarks());
         let guarantee = master.guaranteeing_role(&first.role, &need, |role| self.shares.used_by(role).plus(&need));
         let guarantee = guarantee
             .filter(|_| priority == Priority::Guarantee && master.demands.may_kill_for(first, master.now.monotonic));
-        if guarantee.is_none() && !self.may_ask {
+        let is_due = match guarantee {
+            Some(_) => master.now.monotonic.since(first.made) >= EARMARK_AGE_MIN,
+            None => self.may_ask,
+        };
+        if !is_due {
             return;
         }
         let mut added = Vec::new();

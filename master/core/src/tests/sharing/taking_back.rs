@@ -10,7 +10,7 @@ fn a_pool_gives_a_newcomer_its_fair_share_and_no_more() {
     cluster.add("first", 1000, "cpus:1", FOREVER).releases = true;
     cluster.run(2);
     cluster.add("second", 1000, "cpus:1", FOREVER).releases = true;
-    assert!(cluster.until_running("second", 3) <= secs(2));
+    assert!(cluster.until_running("second", 3) <= secs(1));
     cluster.run(40);
     assert_eq!((cluster.running("first").abs_diff(cluster.running("second")), cluster.get("first").started), (1, 7));
 }
