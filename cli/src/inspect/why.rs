@@ -61,6 +61,13 @@ async fn explain(operator: &mut Operator, subject: &str) -> Result<Explained> {
     }
     // The master also knows tasks that are no longer listed.
     match operator.explain_task(subject).await {
+        // Without `view`, unknown tasks are refused too. The name may still be the caller's job, app or role.
+        Err(refusal @ OperatorError::Refused(Refusal::Unauthorized(_))) => {
+            if let Some(explained) = explain_served(operator, subject, None).await? {
+                return Ok(explained);
+            }
+            return Ok(operator.explain_role(subject).await.or(Err(refusal))?.into());
+        }
         Err(OperatorError::Refused(Refusal::NotFound(_) | Refusal::Invalid { .. })) => {}
         answer => return Ok(answer?.into()),
     }

@@ -104,8 +104,8 @@ impl Master {
         let PendingDemand { demand, role, places, .. } = waiting;
         let wanted = Wanted { master: self, framework: id, role, demand };
         let tasks = if demand.all_at_once { demand.count } else { 1 };
-        let has_nothing = waiting.earmarks.is_empty() && *places < demand.count;
-        let shortage = has_nothing.then(|| wanted.shortage(tasks, AGENTS_MAX)).flatten();
+        let lacks_room = waiting.collected < waiting.earmarks.len().max(1) && *places < demand.count;
+        let shortage = lacks_room.then(|| wanted.shortage(tasks, AGENTS_MAX)).flatten();
         let places = (*places > 0).then(|| format!("it has the room of {}", count((*places).into(), "ended task")));
         let earmarks = self.explain_earmarks(waiting).or_else(|| self.explain_obstacle(id, waiting));
         let start = waiting.groups().iter().take(AGENTS_MAX).filter_map(|group| self.latest_start(group)).min();
@@ -113,7 +113,7 @@ impl Master {
             kept: places.into_iter().chain(earmarks).collect(),
             rules: shortage.as_ref().map(|shortage| shortage.rules(audience)).unwrap_or_default(),
             holders: self.holders_of(id, waiting),
-            start: start.or_else(|| shortage.as_ref().and_then(Shortage::end)),
+            start: if waiting.earmarks.is_empty() { shortage.as_ref().and_then(Shortage::end) } else { start },
         };
         self.describe_findings(wanted, findings, audience)
     }

@@ -1,4 +1,4 @@
-//! Finds what is in the way of tasks without earmarks: those of a dry run, or of a demand for which nothing is kept.
+//! Finds what is in the way of the tasks of a dry run or of a waiting demand.
 
 use super::{Audience, count_of};
 use crate::{

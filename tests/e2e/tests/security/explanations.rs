@@ -32,7 +32,7 @@ async fn prints(site: &ManualCluster, token: &str, line: &str, wanted: &str) -> 
     };
     match until(line, async || printed().await.filter(|text| text.contains(wanted))).await {
         Ok(text) => Ok(text),
-        Err(error) => anyhow::bail!("{error}: {wanted:?} is not in {:?}", printed().await),
+        Err(error) => anyhow::bail!("{line}: {error}: {wanted:?} is not in {:?}", printed().await),
     }
 }
 
@@ -66,6 +66,7 @@ async fn only_viewers_learn_whose_framework_holds_the_room() -> Result<()> {
         let text = prints(site, &bob, line, UNNAMED).await?;
         assert!(is_discreet(&text), "{line}: {text}");
     }
+    prints(site, &bob, "why bob", "framework run mine").await?;
     for page in [cluster.at(Role::Marathon, "/ui/apps/shop/web"), cluster.at(Role::Batch, "/ui/jobs/1")] {
         let html = async || client.browse("GET", &page, String::new()).await.ok()?.text().await.ok();
         let html = until(&page, async || html().await.filter(|html| html.contains(UNNAMED))).await?;
