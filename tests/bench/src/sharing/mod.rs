@@ -35,12 +35,13 @@ pub(crate) async fn run(figures: &Figures, runs: usize) -> Result<()> {
 }
 
 async fn measure_waits(seed: u64) -> Result<Vec<Figure>> {
-    let (jobs, pools, restarts, loss) = try_join!(
+    let (jobs, pools, loss) = try_join!(
         in_thread(move || jobs::measure(seed)),
         in_thread(move || pools::measure(seed)),
-        services::measure_restarts(),
         in_thread(services::measure_agent_loss),
     )?;
+    // A restart takes milliseconds, so the start of another cluster would distort it.
+    let restarts = services::measure_restarts().await?;
     Ok([jobs, pools, restarts, loss].concat())
 }
 
