@@ -51,10 +51,11 @@ impl Demands {
     }
 }
 
-fn demand(name: &str, amounts: Amounts, agents: BTreeSet<AgentId>) -> Demand {
+fn demand(name: &str, owner: &str, amounts: Amounts, agents: BTreeSet<AgentId>) -> Demand {
     let mut id = format!("container {name}");
     id.truncate(id.floor_char_boundary(DEMAND_ID_BYTES_MAX));
     let mut demand = Demand::new(id, &amounts.resources(), 1);
+    demand.owner = Some(owner.strip_prefix("user:").unwrap_or(owner).to_owned());
     // Without the parts, a refusal could not say how much is free.
     (demand.agents, demand.offer_parts) = (agents, true);
     demand
@@ -95,7 +96,7 @@ impl Pool {
     }
 
     fn demand_of(&self, container: &Container) -> Demand {
-        let mut demand = demand(&container.name, container.amounts, [container.agent.clone()].into());
+        let mut demand = demand(&container.name, &container.owner, container.amounts, [container.agent.clone()].into());
         if let Some(progress) = self.containers.progress.get(&container.key) {
             demand.replaces.extend(progress.replaces.clone());
             demand.delayed = progress.queued.is_none();
@@ -107,7 +108,7 @@ impl Pool {
     fn demand_of_replacement(&self, new: &NewContainer, old: &Container) -> Option<Demand> {
         let ended = self.ended_claim(&old.key);
         let lacking = if ended.is_some() { new.placement.amounts } else { new.placement.amounts.beyond(old.amounts) };
-        let mut demand = demand(&new.name, lacking, [old.agent.clone()].into());
+        let mut demand = demand(&new.name, &new.placement.owner, lacking, [old.agent.clone()].into());
         demand.replaces.extend(ended.cloned());
         (lacking != Amounts::default()).then_some(demand)
     }
@@ -130,7 +131,7 @@ impl Pool {
             bytes += id.as_str().len() + 3;
             bytes <= AGENTS_BYTES_MAX
         });
-        Some(demand(&new.name, amounts, agents.collect()))
+        Some(demand(&new.name, &new.placement.owner, amounts, agents.collect()))
     }
 
     /// An executor only starts with an offer, and other frameworks may hold all of them.

@@ -77,6 +77,7 @@ fn a_waiting_container_demands_the_agents_that_could_run_it() {
     world.enqueue(Placement { conditions, ..container("web", 2000) });
     let [demand] = world.demanded() else { panic!("{:?}", world.demands) };
     assert_eq!(format!("{}: {}", demand.id, demand.resources), "container web: cpus:2;mem:64");
+    assert_eq!(demand.owner.as_deref(), Some("ann"));
     assert_eq!(demand.agents, [world.agents[0].id.clone()].into());
     assert!(world.offers.is_empty() && !world.is_suppressed);
     world.free("cpus:2");
