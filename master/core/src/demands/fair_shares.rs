@@ -4,7 +4,11 @@
 //! Within a role, each user has one share. A service gets a part of the share of each user that it works for, and its
 //! own policy decides whose tasks use the sum. In a role without frameworks of users, a service has one share.
 
-use super::{PendingDemand, division::Division, earmarks::Priority};
+use super::{
+    PendingDemand,
+    division::Division,
+    earmarks::{Earmark, Priority},
+};
 use crate::{
     Master,
     roles::{
@@ -202,6 +206,12 @@ impl FairShares {
     /// Whether the framework would be within its fair share if it used so much more.
     pub(super) fn has_room_for(&self, framework: &FrameworkId, role: &Role, need: &Quantities) -> bool {
         let (share, fair) = self.compare(framework, role, need, |member| member.used.plus(need));
+        share <= fair + ROUNDING
+    }
+
+    /// Whether the earmark's framework stays within its fair share with all its earmarks. Nobody asks for that room back.
+    pub(super) fn covers_claims(&self, Earmark { framework, role, need, .. }: &Earmark) -> bool {
+        let (share, fair) = self.compare(framework, role, need, |member| member.used.plus(&member.claimed));
         share <= fair + ROUNDING
     }
 

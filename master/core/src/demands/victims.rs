@@ -153,8 +153,8 @@ impl<'a> VictimSearch<'a> {
         (lack, candidates)
     }
 
-    /// Nobody falls below their guarantee. Only a guarantee, or a framework that has nothing, takes somebody below their
-    /// fair share: otherwise two frameworks would pass the odd task back and forth.
+    /// Nobody falls below their guarantee. Only a guarantee, or a framework that has nothing or stays within its fair
+    /// share, takes somebody below theirs: otherwise two frameworks would pass the odd task back and forth.
     fn may_lose(&self, victim: &Victim<'_>, earmark: &Earmark, is_for_guarantee: bool) -> bool {
         let (framework, role) = (&victim.key.framework, &victim.task.role);
         let with_victim =
@@ -173,7 +173,7 @@ impl<'a> VictimSearch<'a> {
         ancestors(role).take_while(|above| !earmark.role.is_within(above)).all(keeps_guarantee)
             && (is_for_guarantee
                 || (self.shares.is_above(framework, role, &victim.amounts)
-                    && (self.has_turn(earmark, victim) || can_spare())))
+                    && (self.has_turn(earmark, victim) || can_spare() || self.shares.covers_claims(earmark))))
     }
 
     /// Whether the earmark's framework has no task, and the victim's framework cannot ask for the room back at once.

@@ -186,3 +186,15 @@ fn shares_of_different_resources_grow_beyond_a_half() {
     cluster.add("b", MANY, "cpus:3;mem:1024", 4);
     assert_near(cluster.means(["a", "b"]), [12, 8]);
 }
+
+#[test]
+fn a_pool_gives_up_a_worker_for_a_share_that_needs_a_part_of_it() {
+    let mut cluster = Cluster::new(1);
+    cluster.add("cache", 1, "cpus:0.6;mem:3000", FOREVER);
+    cluster.run(1);
+    cluster.add("pool", MANY, "cpus:1", FOREVER).releases = true;
+    cluster.run(2);
+    cluster.get("cache").demand = Demand::new("more", &"cpus:0.6;mem:1000".parse().unwrap(), 1);
+    cluster.run(5);
+    assert_eq!(["cache", "pool"].map(|name| cluster.running(name)), [2, 2]);
+}
