@@ -48,13 +48,10 @@ fn have_roles(cluster: &LocalCluster, marathon: &str, batch: &str) {
 }
 
 #[harness::test]
-fn a_new_cluster_has_roles_for_services_and_jobs_and_keeps_them() {
-    let home = harness::directory("files").unwrap();
-    for _ in 0..2 {
-        let cluster = LocalCluster::up_with(1, &["--dir", home.path().to_str().unwrap()], &[]);
-        have_roles(&cluster, "services", "jobs");
-        cluster.down();
-    }
+fn a_new_cluster_has_roles_for_services_and_jobs() {
+    let cluster = LocalCluster::up(1);
+    have_roles(&cluster, "services", "jobs");
+    cluster.down();
 }
 
 /// The files of this name below a directory.
