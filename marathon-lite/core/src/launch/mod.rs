@@ -12,7 +12,7 @@
 //! what is launched satisfies every constraint that is no preference, together with all that runs and all that is
 //! launched with it.
 
-mod demands;
+pub(crate) mod demands;
 mod dry_run;
 mod explain;
 mod make_room;

@@ -226,6 +226,7 @@ impl Marathon {
         // Those too whose app is gone.
         self.dirty.extend(self.instances.by_app().keys().cloned());
         self.dirty.extend(self.view.locks.keys().cloned());
+        self.instances.by_app().values().flat_map(|all| all.values()).for_each(|one| self.demands.note_ending(one));
         let wanted = |one: &&Arc<Instance>| one.is_wanted();
         let wanted: Vec<Arc<Instance>> =
             self.instances.by_app().values().flat_map(|all| all.values()).filter(wanted).cloned().collect();

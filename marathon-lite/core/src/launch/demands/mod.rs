@@ -2,8 +2,14 @@
 
 mod scope;
 
-use super::{LaunchQueue, MatchInput, matching::reservations::vacant};
-use crate::app::{PathId, Timestamp};
+use super::{
+    LaunchQueue, MatchInput,
+    matching::{needs::amounts_of, reservations::vacant},
+};
+use crate::{
+    app::{PathId, Timestamp},
+    run_spec::RunSpec,
+};
 use imbl::OrdMap;
 use proto_types::{
     AgentId, Resources, Role, TaskId,
@@ -13,7 +19,7 @@ use scope::Scope;
 use std::collections::VecDeque;
 
 /// A demand names this many replaced tasks at most. The master also matches places by their size.
-const REPLACED_MAX: usize = 128;
+pub(crate) const REPLACED_MAX: usize = 128;
 /// The master refuses a list of more than 256 KiB.
 const BYTES_MAX: usize = 250 << 10;
 /// One call renews no more scopes after it has looked at this many agents.
@@ -23,11 +29,21 @@ const STEPS_MAX: usize = 50_000;
 #[derive(Debug, Clone, Default)]
 pub(crate) struct DemandState {
     /// The ended and stopping tasks whose room it wants, the oldest first.
-    replaced: VecDeque<(TaskId, AgentId)>,
+    pub(super) replaced: VecDeque<(TaskId, AgentId)>,
     /// None: it is not known yet.
     scope: Option<Scope>,
     /// When the scope was computed. None: it is outdated.
     renewed: Option<Timestamp>,
+    /// Its key in the order of demands.
+    pub(super) urgency: Urgency,
+}
+
+/// Apps that could lose a place come first, then those that have waited longest. Those that fit nowhere come last.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Urgency {
+    has_no_place: bool,
+    fits_nowhere: bool,
+    since: Timestamp,
 }
 
 impl DemandState {
@@ -47,17 +63,21 @@ impl LaunchQueue {
             }
             demand.replaced.push_back((task.clone(), agent.clone()));
             demand.invalidate();
+            self.reorder(id);
         }
     }
 
-    /// The demands in these roles, as many as the master accepts.
-    pub(crate) fn demands(&mut self, roles: &[Role], input: &MatchInput<'_>) -> Vec<Demand> {
+    /// The demands in these roles, as many as the master accepts. Those of the queue follow the given ones.
+    pub(crate) fn demands(&mut self, first: Vec<Demand>, roles: &[Role], input: &MatchInput<'_>) -> Vec<Demand> {
         let (mut demands, mut steps, mut bytes) = (Vec::new(), 0, 0);
-        for id in self.most_urgent() {
+        let most_urgent: Vec<PathId> = self.by_urgency.iter().take(DEMANDS_MAX).map(|(_, id)| id.clone()).collect();
+        let queued = most_urgent.iter().filter_map(|id| {
             if steps < STEPS_MAX {
-                steps += self.renew_scope(&id, input);
+                steps += self.renew_scope(id, input);
             }
-            let Some(demand) = self.demand(&id, input).filter(|demand| is_valid(demand, roles)) else { continue };
+            self.demand(id, input)
+        });
+        for demand in first.into_iter().chain(queued).filter(|demand| is_valid(demand, roles)).take(DEMANDS_MAX) {
             let total = bytes + size_bound(&demand);
             if total <= BYTES_MAX {
                 bytes = total;
@@ -67,19 +87,23 @@ impl LaunchQueue {
         demands
     }
 
-    /// Apps that could lose a place come first, then those that have waited longest. Those that fit nowhere come last.
-    fn most_urgent(&self) -> Vec<PathId> {
-        let keys = self.items.iter().zip(self.states.values()).map(|((id, item), state)| {
-            let fits_nowhere = state.demand.scope.as_ref().is_some_and(|scope| scope.is_empty);
-            (state.demand.replaced.is_empty(), fits_nowhere, item.since, id)
-        });
-        let mut keys: Vec<_> = keys.collect();
-        if keys.len() > DEMANDS_MAX {
-            keys.select_nth_unstable(DEMANDS_MAX);
-            keys.truncate(DEMANDS_MAX);
-        }
-        keys.sort_unstable();
-        keys.into_iter().map(|(.., id)| id.clone()).collect()
+    /// Moves a queued app to its position in the order of demands.
+    pub(super) fn reorder(&mut self, id: &PathId) {
+        let Some((item, state)) = self.items.get(id).zip(self.states.get_mut(id)) else { return };
+        let demand = &mut state.demand;
+        let fits_nowhere = demand.scope.as_ref().is_some_and(|scope| scope.is_empty);
+        let urgency = Urgency { has_no_place: demand.replaced.is_empty(), fits_nowhere, since: item.since };
+        self.by_urgency.remove(&(std::mem::replace(&mut demand.urgency, urgency), id.clone()));
+        self.by_urgency.insert((urgency, id.clone()));
+    }
+
+    /// A demand that only keeps the places of these tasks, for a pod that is not queued yet.
+    pub(crate) fn demand_for_places(&self, spec: &RunSpec, tasks: Vec<TaskId>) -> Demand {
+        let mut demand = Demand::new(spec.id().as_str(), &Resources::default(), tasks.len().div_ceil(spec.tasks()));
+        demand.role = Some(self.settings.role_of(spec));
+        demand.resources = amounts_of(spec).into_iter().collect();
+        (demand.replaces, demand.service, demand.delayed) = (tasks, true, true);
+        demand
     }
 
     fn demand(&self, id: &PathId, input: &MatchInput<'_>) -> Option<Demand> {

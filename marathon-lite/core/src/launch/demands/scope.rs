@@ -64,6 +64,7 @@ impl LaunchQueue {
         let wants_only_places = !state.needs.accepted.shared || is_blocked(item, input);
         state.demand.scope = Some(Scope { per_agent, wants_only_places, ..scope });
         state.demand.renewed = Some(now);
+        self.reorder(id);
         steps
     }
 }

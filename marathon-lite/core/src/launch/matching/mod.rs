@@ -99,9 +99,8 @@ impl LaunchQueue {
             } else {
                 self.place(&id, &mut batch, &mut room, input, next_id);
             }
-            if self.items.contains_key(&id) {
-                room.hide(&mut batch);
-            }
+            // Even an app that wants no more may need the rest, for a task whose end it has not heard of yet.
+            room.hide(&mut batch);
         }
         let refuse = refusal(&self.settings, now, !self.items.is_empty(), self.wakes(now));
         // A reservation is made only of offers with which nothing else is done.

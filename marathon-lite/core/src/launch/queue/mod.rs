@@ -7,6 +7,7 @@ pub(crate) mod match_state;
 
 use super::{
     Delay, QueueItem, Settings,
+    demands::Urgency,
     offers::{agent_list::AgentList, known_agents::KnownAgents, seen_ports::SeenPorts},
 };
 use crate::{
@@ -47,6 +48,8 @@ pub struct LaunchQueue {
     pub(super) items: OrdMap<PathId, Arc<QueueItem>>,
     /// One for each item.
     pub(super) states: BTreeMap<PathId, MatchState>,
+    /// All items in the order of their demands, so that a tick only looks at the first ones.
+    pub(super) by_urgency: BTreeSet<(Urgency, PathId)>,
     /// Their instances, counted; also of those that want nothing now.
     pub(super) tallies: BTreeMap<PathId, InstanceCounts>,
     backoffs: Backoffs,
@@ -78,6 +81,7 @@ impl LaunchQueue {
             settings,
             items: OrdMap::new(),
             states: BTreeMap::new(),
+            by_urgency: BTreeSet::new(),
             tallies: BTreeMap::new(),
             backoffs: Backoffs::new(delays),
             delays: BTreeSet::new(),
@@ -133,8 +137,10 @@ impl LaunchQueue {
             state.demand.invalidate();
             self.states.insert(id.clone(), state);
         } else {
+            let replaced = self.states.get(id).map(|before| before.demand.replaced.clone()).unwrap_or_default();
             self.remove(id);
             self.insert(spec, count, since, now);
+            replaced.iter().for_each(|(task, agent)| self.replaces(id, task, agent));
         }
         self.delay(id, now);
     }
@@ -288,13 +294,16 @@ impl LaunchQueue {
         let id = spec.id();
         self.items.insert(id.clone(), Arc::new(QueueItem::new(spec.clone(), count, since)));
         self.states.insert(id.clone(), MatchState::new(spec, &self.settings, now));
+        self.reorder(id);
         self.news = true;
         self.delay(id, now);
     }
 
     pub(super) fn remove(&mut self, id: &PathId) {
         if let Some(item) = self.items.remove(id) {
-            self.states.remove(id);
+            if let Some(state) = self.states.remove(id) {
+                self.by_urgency.remove(&(state.demand.urgency, id.clone()));
+            }
             if let Some(until) = item.delayed_until {
                 self.delays.remove(&(until, id.clone()));
             }

@@ -26,6 +26,7 @@ impl Marathon {
         }
         let Some(instance) = transition.after.as_ref().or(transition.before.as_ref()) else { return };
         self.dirty.insert(instance.app.clone());
+        self.demands.note_ending(instance);
         if transition.started_running() && !instance.goal_stopped {
             self.start_probes(instance);
         }

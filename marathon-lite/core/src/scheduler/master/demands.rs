@@ -2,8 +2,8 @@
 
 use crate::{
     app::PathId,
-    instances::app_of,
-    launch::{KeptForApps, MatchInput},
+    instances::{Condition, Instance, app_of},
+    launch::{KeptForApps, MatchInput, demands::REPLACED_MAX},
     run_spec::RunSpec,
     scheduler::{Body, Marathon},
 };
@@ -11,6 +11,7 @@ use proto_types::{
     TaskId,
     demand::{Demand, KeptFor, KeptRoom, OfferDetails},
 };
+use std::{collections::BTreeMap, sync::Arc};
 
 #[derive(Debug, Default)]
 pub(crate) struct Demands {
@@ -18,12 +19,30 @@ pub(crate) struct Demands {
     sent: Option<Vec<Demand>>,
     /// The details of the next offers.
     pub(crate) details: Vec<OfferDetails>,
+    /// The instances of pods that are stopping and have an ended container.
+    ending: BTreeMap<PathId, BTreeMap<TaskId, Arc<Instance>>>,
+}
+
+impl Demands {
+    /// Containers end one by one, and a pod is only queued after the last. The master would free the first places by then.
+    pub(crate) fn note_ending(&mut self, instance: &Arc<Instance>) {
+        let has_ended = |condition| matches!(condition, Condition::Task(state) if state.is_terminal());
+        if instance.containers.iter().any(|container| has_ended(container.condition))
+            && instance.reservation.is_none()
+            && !instance.is_wanted()
+        {
+            self.ending.entry(instance.app.clone()).or_default().insert(instance.id.clone(), Arc::clone(instance));
+        }
+    }
 }
 
 impl Marathon {
-    /// Sends the demands if they have changed. This looks at the whole queue, so ticks call it and offers don't.
+    /// Sends the demands if they have changed. This builds the whole list, so ticks call it and offers don't.
     pub(crate) fn send_demands(&mut self) {
-        let is_idle = self.queue.items().is_empty() && self.demands.sent.as_ref().is_some_and(Vec::is_empty);
+        let of_pods = self.demand_places_of_pods();
+        let is_idle = of_pods.is_empty()
+            && self.queue.items().is_empty()
+            && self.demands.sent.as_ref().is_some_and(Vec::is_empty);
         if is_idle || !self.queue.has_demands {
             return;
         }
@@ -31,11 +50,32 @@ impl Marathon {
         let secrets = |source: &str| self.config.secrets.resolve(&self.view.secrets, source);
         let input =
             MatchInput { now, instances: self.instances.by_app(), reservations: &self.reservations, secrets: &secrets };
-        let demands = self.queue.demands(&roles, &input);
+        let demands = self.queue.demands(of_pods, &roles, &input);
         if self.demands.sent.as_ref() != Some(&demands) {
             self.demands.sent = Some(demands.clone());
             self.outbox.push(Body::SetDemands(demands));
         }
+    }
+
+    /// Names the containers of ending instances in their pods' demands. Returns the demands of pods that are not queued.
+    fn demand_places_of_pods(&mut self) -> Vec<Demand> {
+        let mut demands = Vec::new();
+        for (id, instances) in &self.demands.ending {
+            let tasks = instances.values().flat_map(|one| one.tasks().map(move |task| (task, &one.agent)));
+            let tasks = tasks.take(REPLACED_MAX);
+            if self.queue.items().contains_key(id) {
+                tasks.for_each(|(task, agent)| self.queue.replaces(id, task, agent));
+            } else if let Some(spec) = RunSpec::find(&self.view.root, id)
+                && self.instances.counts(id).wanted() < self.needed(&spec)
+            {
+                demands.push(self.queue.demand_for_places(&spec, tasks.map(|(task, _)| task.clone()).collect()));
+            }
+        }
+        self.demands.ending.retain(|_, instances| {
+            instances.retain(|id, _| self.instances.get(id).is_some());
+            !instances.is_empty()
+        });
+        demands
     }
 
     /// Demands the room of instances that are about to stop. A task of the new size keeps its place without that.
