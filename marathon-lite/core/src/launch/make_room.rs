@@ -103,7 +103,7 @@ impl LaunchQueue {
     }
 
     /// How long all agents with room could have been offered to this app, and none was good enough.
-    fn search_time(&self, id: &PathId, now: Timestamp) -> Duration {
+    pub(crate) fn search_time(&self, id: &PathId, now: Timestamp) -> Duration {
         let Some(state) = self.states.get(id) else { return Duration::ZERO };
         // Until then it refuses what it could have.
         let accepts_worse_at = state.accepts_worse_at(self.settings.preference_timeout).unwrap_or_default();

@@ -1,6 +1,6 @@
 //! A master with agents that do at once what they are told, and evidence of everything that ever ran.
 
-use durable_core::dry_run::{FreeResources, Scenario};
+use durable_core::dry_run::{DemandProgress, FreeResources, Scenario};
 use marathon_lite_core::reservations::ReservationOutcome;
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
@@ -77,6 +77,8 @@ pub(crate) struct Cluster {
     unacknowledged: BTreeMap<(TaskId, u64), TaskStatus>,
     pub(crate) suppressed: bool,
     pub(crate) demands: Option<Vec<Demand>>,
+    /// How the master gets on with all demands. None: it collects no room.
+    pub(crate) progress: Option<DemandProgress>,
     /// The agent whose offer another framework holds.
     pub(crate) held: Option<&'static str>,
     /// Whether another framework takes everything as soon as it is free.

@@ -4,9 +4,11 @@ use crate::{
     cluster::MasterEvent,
     world::{World, path},
 };
-use marathon_lite_core::scheduler::{Config, Edit, Input};
+use durable_core::dry_run::DemandProgress;
+use marathon_lite_core::scheduler::{Command, Config, Edit, Input};
 use proto_types::{
     AgentId, Resources, SchedulerEvent, TaskId, TaskState,
+    agent::Drain,
     demand::{DEMANDS_MAX, Demand, KeptFor, KeptRoom, OfferDetails},
 };
 use serde_json::{Value, json};
@@ -41,13 +43,18 @@ fn hosts(world: &World) -> String {
 
 /// Offers what is free, with one instance's room on `a1` as kept. Pending updates only arrive afterwards.
 fn offer_kept(world: &mut World, purpose: KeptFor) {
+    offer_all_kept(world, vec![purpose]);
+}
+
+fn offer_all_kept(world: &mut World, purposes: Vec<KeptFor>) {
     world.cluster.takes_what_is_free = false;
     world.cluster.revive();
     world.cluster.offer(world.now.monotonic);
     let mut events = world.cluster.reported();
     let Some(MasterEvent::Offers(offers)) = events.pop() else { panic!("nothing is free") };
     let mut details = OfferDetails::new(offers.iter().find(|offer| offer.agent.as_str() == "a1").unwrap().id.clone());
-    details.kept.push(KeptRoom::new(purpose, "cpus:1;mem:10".parse::<Resources>().unwrap().quantities()));
+    let size = "cpus:1;mem:10".parse::<Resources>().unwrap().quantities();
+    details.kept.extend(purposes.into_iter().map(|purpose| KeptRoom::new(purpose, size.clone())));
     world.input(Input::Scheduler(SchedulerEvent::OfferDetails(vec![details])));
     world.input(Input::Scheduler(SchedulerEvent::Offers(offers)));
     for event in events {
@@ -235,4 +242,85 @@ fn an_app_waits_briefly_for_a_better_agent_that_another_framework_holds() {
         world.pass(1);
         assert_eq!(hosts(&world), at_last, "{strategy} {second} {held_for}");
     }
+}
+
+#[test]
+fn an_update_keeps_the_old_instance_until_the_demand_stalls() {
+    let mut world = World::new(&[("a1", ONE_CPU)]);
+    world.create(app("web", json!({})));
+    world.pass(1);
+    world.cluster.progress = Some(DemandProgress { is_stalled: false });
+    world.update("/web", json!({"cmd": "new"}));
+    world.pass(120);
+    assert_eq!(world.running(), ["web"]);
+    world.cluster.progress = Some(DemandProgress { is_stalled: true });
+    world.pass(6);
+    assert_eq!(world.running(), ["new"]);
+}
+
+#[test]
+fn a_drain_keeps_the_old_instance_while_the_master_collects_room() {
+    for (is_stalled, at_last) in [(false, "a1"), (true, "")] {
+        let (mut world, _) = full_cluster();
+        world.cluster.progress = Some(DemandProgress { is_stalled });
+        world.cluster.drain("a1", Some(Drain::default()));
+        world.pass(290);
+        assert_eq!(hosts(&world), "a1");
+        world.pass(30);
+        assert_eq!(hosts(&world), at_last);
+    }
+}
+
+#[test]
+fn a_killed_pod_keeps_the_places_of_its_containers_unless_it_is_scaled_down() {
+    for scale in [false, true] {
+        let mut world = World::new(&[("a1", ROOM)]);
+        let container =
+            |name| json!({"name": name, "exec": {"command": {"shell": name}}, "resources": {"cpus": 1, "mem": 10}});
+        world.deploy(Edit::CreatePod(json!({"id": "/pod", "containers": [container("a"), container("b")]})));
+        world.pass(2);
+        let instance = world.instances().remove(0);
+        let tasks: Vec<TaskId> = instance.tasks().cloned().collect();
+        (world.cluster.kills_are_lost, world.cluster.takes_what_is_free) = (true, true);
+        world
+            .command(Command::KillInstances { instances: vec![instance.id.clone()], scale, wipe: false, force: false })
+            .unwrap();
+        let check = |world: &mut World, is_delayed| {
+            world.pass(1);
+            let found = demand(world, "/pod").map(|one| (&one.replaces, one.delayed));
+            assert_eq!(found, (!scale).then_some((&tasks, is_delayed)));
+        };
+        world.cluster.update(&tasks[0], TaskState::Killed, world.now.wall);
+        check(&mut world, true);
+        world.crash();
+        check(&mut world, true);
+        world.cluster.update(&tasks[1], TaskState::Killed, world.now.wall);
+        check(&mut world, false);
+    }
+}
+
+#[test]
+fn an_app_that_has_filled_one_place_keeps_that_of_an_unreported_task() {
+    let mut world = World::new(&[("a1", "cpus:2;mem:400;ports:[31000-31100]")]);
+    world.create(app("web", json!({"instances": 2, "backoffSeconds": 0})));
+    world.pass(1);
+    let tasks: Vec<TaskId> = world.cluster.alive().map(|(id, _)| id.clone()).collect();
+    world.cluster.takes_what_is_free = true;
+    world.cluster.update(&tasks[0], TaskState::Failed, world.now.wall);
+    world.pass(2);
+    world.create(app("other", json!({})));
+    world.cluster.update(&tasks[1], TaskState::Failed, world.now.wall);
+    offer_all_kept(&mut world, tasks.into_iter().map(KeptFor::PlaceOf).collect());
+    assert_eq!(world.running(), ["web"]);
+}
+
+#[test]
+fn an_app_that_is_changed_during_its_backoff_still_demands_its_place() {
+    let (mut world, web) = full_cluster();
+    world.cluster.update(&web, TaskState::Failed, world.now.wall);
+    world.settle();
+    offer_kept(&mut world, KeptFor::PlaceOf(web.clone()));
+    world.update("/web", json!({"mem": 20}));
+    world.pass(1);
+    assert_eq!(demand(&world, "/web").unwrap().replaces, [web]);
 }

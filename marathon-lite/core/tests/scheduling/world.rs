@@ -237,7 +237,12 @@ impl World {
             Body::Reconcile(queries) => self.cluster.reconcile(&queries, wall),
             Body::ListFreeResources { asked, .. } => {
                 if !self.cluster.hides_free_resources {
-                    self.input(Input::FreeResources { asked, scenario: Box::new(self.cluster.vacancies()) });
+                    let mut scenario = Box::new(self.cluster.vacancies());
+                    if let Some((progress, framework)) = self.cluster.progress.zip(self.view().framework) {
+                        let demands = self.cluster.demands.iter().flatten();
+                        scenario.demands = demands.map(|one| ((framework.clone(), one.id.clone()), progress)).collect();
+                    }
+                    self.input(Input::FreeResources { asked, scenario });
                 }
             }
             Body::ListCpuUsage(_) => {

@@ -8,12 +8,16 @@ use crate::{
     run_spec::RunSpec,
     scheduler::{Body, DryRun, Marathon},
 };
-use durable_core::dry_run::Scenario;
+use durable_core::dry_run::{DemandProgress, Scenario};
 use proto_types::time::Monotonic;
 use std::{collections::BTreeSet, time::Duration};
 
 /// The answer lists all agents, so the master is asked at most this often.
 const ASK_EVERY: Duration = Duration::from_secs(1);
+
+/// How long a drain waits for a stalled demand. An update does not wait, because its new instance starts at once in the
+/// room of the old one.
+const STALLED_WAIT: Duration = Duration::from_secs(300);
 
 /// The open question about free resources.
 #[derive(Debug, Default)]
@@ -24,8 +28,8 @@ pub(crate) struct FreeResourcesQuery {
 }
 
 impl Marathon {
-    /// Whether the master has confirmed that no agent has room for another instance. If it has yet to answer, the app or
-    /// pod is looked at again afterwards.
+    /// Whether the master has confirmed that no agent has or gets room for another instance. If it has yet to answer,
+    /// the app or pod is looked at again afterwards.
     pub(crate) fn is_cluster_full(&mut self, id: &PathId) -> bool {
         let is_full = self.queue.is_full(id, self.wall());
         if is_full.is_none() {
@@ -60,18 +64,27 @@ impl Marathon {
         }
     }
 
-    pub(crate) fn on_free_resources(&mut self, asked: Timestamp, scenario: Scenario) {
+    pub(crate) fn on_free_resources(&mut self, asked: Timestamp, mut scenario: Scenario) {
         self.on_agents(asked, &scenario);
         let now = self.wall();
         self.queue.set_agent_list(&scenario.agents, now);
         let answered = self.free_query.waiting.iter().filter(|id| self.queue.awaits_answer(id, asked));
         let specs: Vec<RunSpec> = answered.filter_map(|id| Some(self.queue.items().get(id)?.spec.clone())).collect();
         let misses_agent = self.queue.misses_agent(|agent| scenario.agents.contains_key(agent));
+        let demands = std::mem::take(&mut scenario.demands);
         let with_room = DryRun { view: &self.view, config: &self.config, now }.with_room(&specs, scenario);
         for id in specs.iter().map(RunSpec::id) {
-            self.queue.note_room(id, with_room.contains(id), misses_agent, now);
+            let progress = self.view.framework.as_ref().and_then(|own| demands.get(&(own.clone(), id.to_string())));
+            let gets_room = progress.is_some_and(|progress| self.is_worth_waiting(id, *progress));
+            self.queue.note_room(id, with_room.contains(id) || gets_room, misses_agent, now);
             self.free_query.waiting.remove(id);
             self.dirty.insert(id.clone());
         }
+    }
+
+    /// Whether old instances stay while the master collects room for a new one.
+    fn is_worth_waiting(&self, id: &PathId, progress: DemandProgress) -> bool {
+        !progress.is_stalled
+            || (self.instances.counts(id).leaving > 0 && self.queue.search_time(id, self.wall()) < STALLED_WAIT)
     }
 }
