@@ -44,6 +44,8 @@ impl SharingHistory {
     pub(super) fn subscribed(&mut self, now: Time, framework: &FrameworkId) {
         let account = self.accounts.entry(framework.clone()).or_default();
         (account.subscribed, account.declared.version) = (now, 0);
+        // The recovery is not watched, so room that is kept after it may be other room.
+        account.kept_unwanted = Duration::ZERO;
     }
 
     pub(super) fn demands_set(&mut self, framework: &FrameworkId, call: &SetDemands) {
