@@ -286,7 +286,8 @@ impl Builder {
             cluster,
             // A wall clock that was set back must not make the next scheduler the older one.
             incarnation: self.incarnation.unwrap_or(now.max(last + 1)),
-            wants: Wants { suppressed, constraints, credit: self.credit, small_offers: self.small_offers },
+            wants: Wants { suppressed, constraints, credit: self.credit },
+            small_offers: self.small_offers,
             drain_policy: self.drain_policy,
             masters,
             request_prefix: format!("{now:x}-{:x}", u64::from_be_bytes(proffer_client::secrets::random())),

@@ -19,6 +19,8 @@ pub struct Config {
     pub incarnation: u64,
     pub wants: Wants,
     pub drain_policy: DrainPolicy,
+    /// Whether it takes offers below the master's minimum.
+    pub small_offers: bool,
     /// Addresses of masters, `host:port`. At least one.
     pub masters: Vec<String>,
     /// The prefix of request ids. No other scheduler of the framework may ever use the same one. Masters use it to

@@ -162,6 +162,7 @@ impl Session {
             cluster: self.config.cluster.clone(),
             wants: self.config.wants.clone(),
             drain_policy: self.config.drain_policy,
+            small_offers: self.config.small_offers,
             resume: resume
                 .map(|subscription| Resume { session: subscription.session.clone(), after_event: subscription.last }),
         };

@@ -64,6 +64,7 @@ impl World {
             check: |_| Vec::new(),
             explicit_acknowledgements: false,
             drain_policy: Default::default(),
+            small_offers: false,
             tasks_max: 1000,
             connect_timeout: None,
         };

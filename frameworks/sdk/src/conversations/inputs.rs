@@ -18,6 +18,7 @@ pub(super) fn config(start: &Line) -> Config {
         incarnation: subscribe.incarnation,
         wants: subscribe.wants,
         drain_policy: subscribe.drain_policy,
+        small_offers: subscribe.small_offers,
         masters: vec!["127.0.0.1:5050".to_owned()],
         request_prefix: subscribe.scheduler.unwrap().to_string(),
         check: invalid_tasks,

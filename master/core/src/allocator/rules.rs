@@ -95,7 +95,7 @@ impl Master {
 fn is_enough(framework: &Framework, role: &Role, amount: impl Fn(&ResourceName) -> Scalar) -> bool {
     match framework.wants.constraints.get(role).filter(|constraints| !constraints.minimum.is_empty()) {
         Some(constraints) => constraints.minimum.iter().all(|(name, minimum)| amount(name) >= *minimum),
-        None if framework.wants.small_offers => true,
+        None if framework.small_offers => true,
         None => amount(&ResourceName::Cpus) >= CPUS_MIN || amount(&ResourceName::Mem) >= MEM_MIN,
     }
 }

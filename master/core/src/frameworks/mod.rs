@@ -77,6 +77,8 @@ pub(crate) struct Framework {
     pub(crate) rejections: u32,
     pub(crate) wants: Wants,
     pub(crate) drain_policy: DrainPolicy,
+    /// Whether it takes offers below the master's minimum.
+    pub(crate) small_offers: bool,
     pub(crate) suppressed: OrdSet<Role>,
     /// Boxed, because the tree moves the neighbours of each task that comes or goes.
     pub(crate) tasks: BTreeMap<TaskId, Box<Task>>,
@@ -162,6 +164,7 @@ impl Framework {
             rejections: 0,
             wants: Wants::default(),
             drain_policy: DrainPolicy::default(),
+            small_offers: false,
             suppressed: OrdSet::new(),
             tasks: BTreeMap::new(),
             completed: VecDeque::new(),

@@ -114,6 +114,7 @@ impl Master {
     fn make_active(&mut self, id: &FrameworkId, connection: ConnectionId, request: &Subscribe) {
         self.open_session(id, connection);
         let Some(framework) = self.frameworks.change(id) else { return };
+        framework.small_offers = request.small_offers;
         framework.active_scheduler =
             framework.session.as_ref().map(|session| ActiveScheduler::new(request, &session.id));
     }

@@ -16,6 +16,7 @@ fn subscribe(world: &mut World, id: Option<&FrameworkId>) -> Scheduler {
         cluster: None,
         wants: Wants::default(),
         drain_policy: DrainPolicy::MoveTasks,
+        small_offers: false,
         resume: None,
     });
     world.subscribed(connection)

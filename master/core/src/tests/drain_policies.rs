@@ -27,6 +27,7 @@ fn subscribe(world: &mut World, before: Option<&Scheduler>, drain_policy: DrainP
         wants,
         resume: None,
         drain_policy,
+        small_offers: false,
     });
     world.subscribed(connection)
 }

@@ -212,6 +212,7 @@ fn a_leader_that_is_none_any_more_calls_no_framework_removed() {
     let connection = ConnectionId(world.number());
     let request = Subscribe {
         drain_policy: Default::default(),
+        small_offers: false,
         framework: info,
         incarnation: 1,
         scheduler: None,

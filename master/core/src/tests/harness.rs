@@ -290,6 +290,7 @@ impl World {
             wants,
             resume,
             drain_policy: Default::default(),
+            small_offers: false,
         })
     }
 

@@ -365,7 +365,17 @@ fn the_ports_of_a_full_agent_are_offered_only_on_request() {
     world.call(&usual, Call::Revive(Vec::new())).unwrap();
     world.allocate();
     assert!(world.offered(&usual).is_empty());
-    let small = world.subscribe(framework("small", &["*"]), 1, Wants { small_offers: true, ..Wants::default() }, None);
+    let connection = world.request(proto_types::scheduling::Subscribe {
+        framework: framework("small", &["*"]),
+        incarnation: 1,
+        scheduler: None,
+        cluster: None,
+        wants: Wants::default(),
+        resume: None,
+        drain_policy: Default::default(),
+        small_offers: true,
+    });
+    let small = world.subscribed(connection);
     world.allocate();
     assert_eq!(world.offered(&small), ["ports:[7-8]"]);
 }

@@ -19,6 +19,7 @@ fn closed(world: &World, connection: ConnectionId) -> Option<CloseReason> {
 fn again(of: &Scheduler, resume: bool) -> Subscribe {
     Subscribe {
         drain_policy: Default::default(),
+        small_offers: false,
         framework: FrameworkInfo { id: Some(of.id.clone()), ..framework("f", &["*"]) },
         incarnation: 0,
         scheduler: None,

@@ -136,8 +136,7 @@ fn send_message(wire: v1::SendMessageRequest, at: &FieldPath<'_>) -> Result<Call
 
 fn update_framework(wire: v1::UpdateFrameworkRequest, at: &FieldPath<'_>) -> Result<Call, Invalid> {
     let framework = own_framework_info(required(wire.framework, &at.field("framework"))?, &at.field("framework"))?;
-    let wants =
-        wants(wire.suppressed_roles, wire.offer_constraints, wire.credit, wire.small_offers, &framework.roles, at)?;
+    let wants = wants(wire.suppressed_roles, wire.offer_constraints, wire.credit, &framework.roles, at)?;
     Ok(Call::UpdateFramework { framework: Box::new(framework), wants })
 }
 
@@ -217,7 +216,6 @@ impl From<(SessionId, Call)> for Request {
                 suppressed_roles: texts(wants.suppressed),
                 offer_constraints: constraints_to_wire(wants.constraints),
                 credit: Some(wants.credit.into()),
-                small_offers: wants.small_offers,
             }),
             Call::Teardown => Self::Teardown(v1::TeardownRequest { session_id }),
             Call::Explain(subject) => {

@@ -25,19 +25,13 @@ fn subscribe(wire: v1::SubscribeRequest, at: &FieldPath<'_>) -> Result<Subscribe
     let framework = own_framework_info(required(wire.framework, &at.field("framework"))?, &at.field("framework"))?;
     let resume = wire.resume.map(|wire| resume(&wire, &at.field("resume"))).transpose()?;
     Ok(Subscribe {
-        wants: wants(
-            wire.suppressed_roles,
-            wire.offer_constraints,
-            wire.credit,
-            wire.small_offers,
-            &framework.roles,
-            at,
-        )?,
+        wants: wants(wire.suppressed_roles, wire.offer_constraints, wire.credit, &framework.roles, at)?,
         framework,
         incarnation: wire.incarnation,
         scheduler: optional_id(&wire.scheduler_id, &at.field("scheduler_id"))?,
         cluster: optional_id(&wire.cluster_id, &at.field("cluster_id"))?,
         resume,
+        small_offers: wire.small_offers,
         drain_policy: drain_policy(wire.drain_policy),
     })
 }
@@ -51,7 +45,6 @@ pub(super) fn wants(
     suppressed: Vec<String>,
     constraints: BTreeMap<String, v1::OfferConstraints>,
     credit: Option<v1::Credit>,
-    small_offers: bool,
     roles: &[Role],
     at: &FieldPath<'_>,
 ) -> Result<Wants, Invalid> {
@@ -65,7 +58,7 @@ pub(super) fn wants(
         offers: credit_or_most(wire.offers),
         updates: credit_or_most(wire.updates),
     });
-    Ok(Wants { suppressed, constraints, credit, small_offers })
+    Ok(Wants { suppressed, constraints, credit })
 }
 
 const fn credit_or_most(credit: u32) -> u32 {
@@ -87,11 +80,11 @@ impl From<Subscribe> for v1::SubscribeRequest {
             suppressed_roles: text::texts(subscribe.wants.suppressed),
             offer_constraints: constraints_to_wire(subscribe.wants.constraints),
             credit: Some(subscribe.wants.credit.into()),
-            small_offers: subscribe.wants.small_offers,
             resume: subscribe
                 .resume
                 .map(|resume| v1::Resume { session_id: resume.session.to_string(), after_event: resume.after_event }),
             scheduler_id: or_empty(subscribe.scheduler),
+            small_offers: subscribe.small_offers,
             drain_policy: v1::DrainPolicy::from(subscribe.drain_policy).into(),
         }
     }

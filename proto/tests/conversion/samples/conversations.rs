@@ -34,11 +34,10 @@ fn wants(roles: Vec<Role>) -> impl Strategy<Value = Wants> {
     let suppressed = prop::sample::subsequence(roles.clone(), 0..=roles.len());
     let constraints = btree_map(prop::sample::select(roles), offer_constraints(), 0..3);
     let credit = (1..=CREDIT_MAX, 1..=CREDIT_MAX).prop_map(|(offers, updates)| Credit { offers, updates });
-    (suppressed, constraints, credit, any::<bool>()).prop_map(|(suppressed, constraints, credit, small_offers)| Wants {
+    (suppressed, constraints, credit).prop_map(|(suppressed, constraints, credit)| Wants {
         suppressed,
         constraints,
         credit,
-        small_offers,
     })
 }
 
@@ -52,6 +51,7 @@ pub(crate) fn subscribe() -> impl Strategy<Value = Subscribe> {
         let ids = (option::of(id()), option::of(id()));
         (framework_info(roles.clone()), any::<u64>(), ids, wants(roles), option::of(resume()), drain_policy()).prop_map(
             |(framework, incarnation, (scheduler, cluster), wants, resume, drain_policy)| Subscribe {
+                small_offers: incarnation % 2 == 0,
                 drain_policy,
                 framework,
                 incarnation,

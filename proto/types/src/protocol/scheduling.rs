@@ -36,6 +36,8 @@ pub struct Subscribe {
     pub resume: Option<Resume>,
     /// What happens to its tasks when their agent drains.
     pub drain_policy: DrainPolicy,
+    /// Whether it takes offers below the master's minimum.
+    pub small_offers: bool,
 }
 
 /// What offers a framework wants and how much it can take.
@@ -47,8 +49,6 @@ pub struct Wants {
     pub constraints: BTreeMap<Role, OfferConstraints>,
     /// How much at once.
     pub credit: Credit,
-    /// Whether it takes offers below the master's minimum.
-    pub small_offers: bool,
 }
 
 /// How much a scheduler can take at once.

@@ -86,6 +86,7 @@ fn inputs() -> Result<Vec<Input>> {
         let framework = framework(index)?;
         let request = Box::new(Subscribe {
             drain_policy: Default::default(),
+            small_offers: false,
             framework,
             incarnation: 1,
             scheduler: None,

@@ -271,6 +271,7 @@ impl World {
             request_prefix: format!("{index}-{}", life.0),
             check: |_| Vec::new(),
             drain_policy: self.drain_policy(&framework.behaviour),
+            small_offers: false,
             explicit_acknowledgements: framework.behaviour.is_durable(),
             tasks_max: framework_core::TASKS_MAX,
             connect_timeout: None,

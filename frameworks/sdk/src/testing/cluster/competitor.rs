@@ -64,6 +64,7 @@ impl Competitor {
             wants: Wants::default(),
             resume: None,
             drain_policy: DrainPolicy::StopTasks,
+            small_offers: false,
         });
         Input::Subscribe { connection: self.connection, principal: Principal::anonymous(), request }
     }

@@ -41,6 +41,7 @@ fn config() -> Config {
         check: |_| Vec::new(),
         explicit_acknowledgements: false,
         drain_policy: Default::default(),
+        small_offers: false,
         tasks_max: TASKS_MAX,
         connect_timeout: None,
     }

@@ -162,6 +162,7 @@ impl Cluster {
             };
             let request = Subscribe {
                 drain_policy: Default::default(),
+                small_offers: false,
                 framework,
                 incarnation: 1,
                 scheduler: None,
