@@ -209,7 +209,8 @@ proptest! {
 
     #[test]
     fn an_offer_has_the_totals_of_its_agent(mut offer in samples::offer()) {
-        let all = "cpus:3;cpus(ml):1;mem:8;disk:9;gpus(ml):2;fpga:1;ports:[1-9];bugs:{a}";
+        let all = "cpus:3;cpus(ml):1;mem:8;disk:9;gpus(ml):2;gpus(other):1;fpga:1;ports:[1-9];bugs:{a}";
+        offer.role = proto_types::Role::new("ml").unwrap();
         std::sync::Arc::make_mut(&mut offer.agent_info).resources = all.parse().unwrap();
         let read = proto_types::Offer::try_from(sent(&v1::Offer::from(&offer))).unwrap();
         assert_eq!(read.agent_info.resources, "cpus:4;mem:8;disk:9;gpus:2;fpga:1;ports:[1-9]".parse().unwrap());

@@ -55,7 +55,7 @@ impl From<&Offer> for v1::Offer {
             framework_id: offer.framework.to_string(),
             role: offer.role.to_string(),
             agent_id: offer.agent.to_string(),
-            agent: Some(agent_info_to_wire(&offer.agent_info, &totals(&offer.agent_info.resources))),
+            agent: Some(agent_info_to_wire(&offer.agent_info, &totals(offer))),
             resources: resources_to_wire(&offer.resources),
             unavailability: offer.unavailability.map(Into::into),
             ..Self::default()
@@ -64,8 +64,10 @@ impl From<&Offer> for v1::Offer {
 }
 
 /// What a scheduler must know to tell whether its tasks could ever run on the agent.
-fn totals(all: &Resources) -> Resources {
+fn totals(offer: &Offer) -> Resources {
     let is_sent = |one: &&Resource| matches!(one.value, Value::Scalar(_)) || one.kind.name == ResourceName::Ports;
     let plain = |one: &Resource| Resource { kind: Kind::plain(one.kind.name.clone()), value: one.value.clone() };
-    all.iter().filter(is_sent).map(plain).collect()
+    // A scheduler that wants the whole agent would wait for ever for the GPUs of another role.
+    let is_usable = |one: &&Resource| one.kind.name != ResourceName::Gpus || one.kind.usable_by(&offer.role);
+    offer.agent_info.resources.iter().filter(is_sent).filter(is_usable).map(plain).collect()
 }
