@@ -39,9 +39,13 @@ impl Master {
         if timed.is_empty() && self.demands.timed.is_empty() {
             return;
         }
-        timed.sort_unstable();
+        timed.sort_unstable_by_key(|(time, framework, id)| (*framework, *time, *id));
+        // Each framework's shortest demand goes before anybody's second.
+        let mut turns: Vec<_> =
+            timed.chunk_by(|a, b| a.1 == b.1).flat_map(|own| own.iter().copied().enumerate()).collect();
+        turns.sort_unstable();
         self.demands.timed =
-            timed.into_iter().take(TIMED_MAX).map(|(_, framework, id)| (framework.clone(), id.clone())).collect();
+            turns.into_iter().take(TIMED_MAX).map(|(_, (_, framework, id))| (framework.clone(), id.clone())).collect();
         self.demands.to_offer.extend(self.demands.period_starts.keys().cloned());
         for group in self.demands.iter().flat_map(|(_, waiting)| waiting.groups()).collect::<Vec<_>>() {
             let may_lend = !self.demands.timed.is_empty()
@@ -100,7 +104,9 @@ impl Master {
     /// A framework could otherwise take lent room with a short limit and keep it, again and again.
     pub(crate) fn note_longer_time_limit(&mut self, framework: &FrameworkId, agent: &AgentId) {
         let delays_others = self.reserved_from(agent, framework).is_some()
-            || self.earmarks_on(agent).any(|(_, earmark)| earmark.framework != *framework);
+            || self
+                .earmarks_on(agent)
+                .any(|(id, one)| id.priority == Priority::FairShare && one.framework != *framework);
         if let Some(list) = self.demands.lists.get_mut(framework).filter(|_| delays_others) {
             list.no_backfill_until = self.now.monotonic + BACKFILL_PAUSE;
         }
