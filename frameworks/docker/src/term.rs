@@ -65,7 +65,12 @@ impl Term {
             async move { OperatorServiceClient::new(channel).explain_subject(request).await }
         });
         let mut reasons = timeout(EXPLAIN_TIMEOUT, asked).await.ok()?.ok()?.reasons.into_iter();
-        reasons.find(|reason| ["duty", "reserved"].contains(&reason.code.as_str())).map(|reason| reason.message)
+        reasons.find_map(|reason| match reason.code.as_str() {
+            "duty" => Some(reason.message),
+            // The caller may lack the permission to see for whom.
+            "reserved" => Some("it is reserved by another framework".to_owned()),
+            _ => None,
+        })
     }
 
     /// Starts the node executors at the pool's first request, and waits for those that have not reported in this term yet.

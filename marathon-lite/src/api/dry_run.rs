@@ -69,7 +69,10 @@ impl DryRunContext {
 async fn explain_room(mut explainer: DemandExplainer, placements: &mut [Placement]) {
     for one in placements {
         let Some(demand) = &one.demand else { continue };
-        let Some(why) = explainer.planned(demand).await.filter(|why| !why.room.is_empty()) else { continue };
+        let Some(why) = explainer.planned(demand).await else { return };
+        if why.room.is_empty() {
+            continue;
+        }
         if one.unplaced > 0 {
             one.reason = format!("{}; {}", one.reason, why.room);
         } else if why.withheld {

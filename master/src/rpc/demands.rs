@@ -21,6 +21,9 @@ pub(super) async fn explain(
     let id = FrameworkId::new(request.framework_id).map_err(|why| invalid("framework_id", why))?;
     let query = match request.planned {
         _ if !request.demand_id.is_empty() => DemandQuery::Waiting(request.demand_id),
+        Some(planned) if planned.period.is_some() => {
+            return Err(invalid("planned.period", "a dry run reserves no agents"));
+        }
         Some(planned) => DemandQuery::Planned(Box::new(demand_from_wire(planned, "planned")?)),
         None => return Err(invalid("demand_id", "name a demand, or describe one in the field planned")),
     };

@@ -32,7 +32,7 @@ impl Master {
         let all = self.roles.iter().map(|(role, node)| RoleShare {
             role: role.clone(),
             held: milli(dominant(&shares.used_by(role), &total)),
-            fair: milli(fair.get(role).copied().unwrap_or(0)),
+            fair: milli(fair.get(role).copied().unwrap_or(0).min(WHOLE)),
             guaranteed: milli(dominant(&node.guarantee, &total)),
         });
         all.collect()
