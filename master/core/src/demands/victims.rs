@@ -169,20 +169,22 @@ impl<'a> VictimSearch<'a> {
                 met.peek().is_some() && met.all(|(name, amount)| left.get(name) >= *amount)
             })
         };
-        let can_spare = || self.shares.can_spare(framework, role, &with_victim(self.by_member.get(&(framework, role))));
+        let lost = with_victim(self.by_member.get(&(framework, role)));
         ancestors(role).take_while(|above| !earmark.role.is_within(above)).all(keeps_guarantee)
             && (is_for_guarantee
                 || (self.shares.is_above(framework, role, &victim.amounts)
-                    && (self.has_turn(earmark, victim) || can_spare() || self.shares.covers_claims(earmark))))
+                    && (self.shares.can_spare(framework, role, &lost) || self.has_turn(earmark, victim, &lost))))
     }
 
-    /// Whether the earmark's framework has no task, and the victim's framework cannot ask for the room back at once.
-    fn has_turn(&self, earmark: &Earmark, victim: &Victim<'_>) -> bool {
+    /// Whether the earmark may take the victim's framework below its share. That framework could ask a pool for the room
+    /// back, so pools take turns.
+    fn has_turn(&self, earmark: &Earmark, victim: &Victim<'_>, lost: &Quantities) -> bool {
         let master = self.master;
-        let tasks = |id: &FrameworkId| master.frameworks.get(id).map_or(0, |framework| framework.active_tasks);
+        let has_nothing = master.frameworks.get(&earmark.framework).is_some_and(|one| one.active_tasks == 0);
+        let keeps_a_task = master.frameworks.get(&victim.key.framework).is_some_and(|one| !one.used.fits_in(lost));
         let age = Duration::from_millis(master.now.wall.0.abs_diff(victim.task.latest.timestamp.0));
-        tasks(&earmark.framework) == 0
-            && (tasks(&victim.key.framework) > 1 || !master.demands.releases_tasks(&earmark.framework) || age >= TURN)
+        (has_nothing || self.shares.covers_claims(earmark))
+            && (keeps_a_task || !master.demands.releases_tasks(&earmark.framework) || age >= TURN)
     }
 
     fn spare(&mut self, key: &TaskKey) {

@@ -167,3 +167,12 @@ fn a_gang_does_not_wait_for_the_workers_of_a_pool_within_its_share() {
     cluster.add("gang", 4, "cpus:1", FOREVER).demand.all_at_once = true;
     assert!(cluster.until_running("gang", 4) <= secs(5));
 }
+
+#[test]
+fn pools_with_large_and_small_workers_take_turns_too() {
+    let mut cluster = Cluster::of(&["cpus:4"]);
+    cluster.add("large", 1000, "cpus:4", FOREVER).releases = true;
+    cluster.add("small", 1000, "cpus:1", FOREVER).releases = true;
+    cluster.run(60);
+    assert!((2..=4).contains(&cluster.get("large").started), "{}", cluster.get("large").started);
+}
