@@ -32,13 +32,14 @@ impl StoredSettings {
         Self { has_state: objects.list("").next().is_some(), values }
     }
 
-    /// Prefers the settings among these objects, which replace the state.
+    /// The same for a copy of the state, or for a backup. Its reservations only work with its own role.
     #[must_use]
-    pub fn with(mut self, objects: &BTreeMap<String, Vec<u8>>) -> Self {
+    pub fn among(objects: &BTreeMap<String, Vec<u8>>) -> Self {
         let settings = objects.iter().filter(|(key, _)| key.starts_with(PREFIX));
-        self.values.extend(settings.map(|(key, value)| (key.clone(), value.clone())));
-        self.has_state |= !objects.is_empty();
-        self
+        Self {
+            has_state: !objects.is_empty(),
+            values: settings.map(|(key, value)| (key.clone(), value.clone())).collect(),
+        }
     }
 
     /// A flag replaces the stored value, and a missing flag keeps it.
@@ -82,7 +83,7 @@ mod tests {
     use super::*;
 
     fn begin_term(state: &mut BTreeMap<String, Vec<u8>>, flag: Option<&str>) -> Result<String, Error> {
-        let mut settings = StoredSettings::default().with(state);
+        let mut settings = StoredSettings::among(state);
         let role = settings.role(flag, Fallback { new: "jobs", earlier: "*" })?;
         state.extend(settings.into_objects());
         Ok(role.to_string())

@@ -44,11 +44,11 @@ impl LeaderFactory for MarathonLeaderFactory {
         let mut urls: Vec<String> = Vec::new();
         let mut stored = Vec::new();
         let mut after = backup::carry_out(&objects, |stored| {
-            let config = self.options.core(self.secrets.clone(), &mut StoredSettings::of(&objects).with(stored));
+            let config = self.options.core(self.secrets.clone(), &mut StoredSettings::among(stored));
             let core = Marathon::recover(config.map_err(std::io::Error::other)?, stored, 0, framework_durable::now());
             core.map(drop).map_err(std::io::Error::other)
         });
-        let mut settings = StoredSettings::of(&objects).with(&after);
+        let mut settings = StoredSettings::among(&after);
         let config = self.options.core(self.secrets.clone(), &mut settings)?;
         after.extend(settings.into_objects());
         let cipher = crate::cipher::Cipher::of(instance.member.clone());
