@@ -10,9 +10,10 @@ pub(crate) fn is_alias(role: &str) -> bool {
     role == "*" || role == MARATHON
 }
 
-/// The alias among `acceptedResourceRoles` for which agents can have reservations.
+/// The alias among `acceptedResourceRoles` for which agents can have reservations. An app that also takes unreserved
+/// resources stays in the framework's role, so that its limit and guarantee apply.
 pub(crate) fn reserved_alias(accepted: &BTreeSet<String>) -> Option<&String> {
-    accepted.get(MARATHON)
+    accepted.get(MARATHON).filter(|_| !accepted.contains("*"))
 }
 
 /// The parts of an app or pod that decide its role.

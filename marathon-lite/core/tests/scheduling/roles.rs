@@ -38,7 +38,7 @@ fn definitions_with_the_earlier_default_roles_run_on_a_new_cluster() {
         (json!({"id": "/a", "role": "marathon"}), "services"),
         (json!({"id": "/marathon/a", "role": "marathon", "container": data}), "services"),
         (json!({"id": "/marathon/a", "role": "marathon"}), "marathon"),
-        (json!({"id": "/a", "acceptedResourceRoles": ["*", "marathon"]}), "marathon"),
+        (json!({"id": "/a", "acceptedResourceRoles": ["*", "marathon"]}), "services"),
     ];
     for (mut app, role) in cases {
         let mut world = services(true);
