@@ -61,13 +61,15 @@ impl Cluster {
             self.empty_agents(false).await?;
         }
         ensure!(!self.is_spread().await?, "the site should be on the one agent that was not drained");
+        // The request ends without a move while jobs fill the other agents.
+        self.jobs.change_backlog("hold").await?;
         eventually(async || {
-            // Jobs may fill the other agents for a moment, and then the request ends without a move.
             self.user.run("proffer rebalance /web --max-per-hour 3600").await?;
             ensure!(self.is_spread().await?, "the site is still on one agent");
             Ok(())
         })
-        .await
+        .await?;
+        self.jobs.change_backlog("release").await
     }
 
     async fn is_spread(&self) -> Result<bool> {

@@ -6,7 +6,7 @@ use crate::operations::{
     machine::Machine,
     record::Record,
     setup,
-    shell::Shell,
+    shell::{AGENT_CPUS, Shell},
     visitors::{self, Visitors},
 };
 use anyhow::{Context, Result, ensure};
@@ -151,7 +151,17 @@ impl Cluster {
         Ok(())
     }
 
-    /// Waits until all servers are back, `proffer status` lists no problem, and the site works.
+    /// Fails unless tasks have all CPUs of every agent.
+    async fn expect_full(&self) -> Result<()> {
+        let agents = self.json("agents").await?;
+        let used = agents.as_array().into_iter().flatten().filter_map(|agent| agent["used"].as_str());
+        let full = used.filter(|used| used.split(';').any(|amount| amount == AGENT_CPUS));
+        let started = self.machines.iter().filter(|machine| machine.runs("agent"));
+        ensure!(full.count() == started.count(), "the cluster is not full: {agents}");
+        Ok(())
+    }
+
+    /// Waits until all servers are back, `proffer status` lists no problem, the site works, and the cluster is full.
     pub(crate) async fn wait_for_recovery(&self) -> Result<()> {
         eventually(async || {
             self.expect_all_servers().await?;
@@ -161,7 +171,8 @@ impl Cluster {
             self.expect_certificate().await
         })
         .await?;
-        self.wait_for_site().await
+        self.wait_for_site().await?;
+        eventually(async || self.expect_full().await).await
     }
 
     /// Waits until `proffer status` lists a problem whose JSON contains this text.

@@ -1,4 +1,4 @@
-//! Job arrays whose elements write their own evidence.
+//! Job arrays whose elements write their own evidence, and a backlog that keeps the cluster full.
 
 use crate::operations::{
     record::{Record, Run},
@@ -22,6 +22,18 @@ pub(crate) struct Jobs {
 impl Jobs {
     pub(crate) fn new(user: &Shell, evidence: PathBuf) -> Self {
         Self { user: user.clone(), evidence, arrays: 0, numbers: Vec::new() }
+    }
+
+    /// Submits an array that takes all room which other work leaves. One of an agent's ten elements ends every two
+    /// seconds or so.
+    pub(crate) async fn submit_backlog(&mut self) -> Result<()> {
+        let command = "sh -c 'exec sleep $((10 + PROFFER_ARRAY_TASK_ID * 8 % 21))'";
+        self.submit(&format!("--job-name backlog --nice=100 --array 1-100000 -- {command}")).await
+    }
+
+    /// `action` is `hold`, `release` or `cancel`.
+    pub(crate) async fn change_backlog(&self, action: &str) -> Result<()> {
+        self.user.run(&format!("proffer job {action} backlog")).await.map(drop)
     }
 
     /// Submits another array, unless many elements are still waiting.

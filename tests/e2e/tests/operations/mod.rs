@@ -1,4 +1,4 @@
-//! Operates a secured cluster of six machines under load, and checks what its users see.
+//! Operates a full, secured cluster of six machines under load, and checks what its users see.
 //!
 //! The cluster is set up with the manual's commands. Each round performs every kind of operation once, in a seeded
 //! random order. `PROFFER_OPERATIONS_SEED` chooses the seed, and `PROFFER_OPERATIONS_MINUTES` adds rounds until that
@@ -99,6 +99,7 @@ fn setting(name: &str, default: u64) -> Result<u64> {
 
 async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result<()> {
     let (start, mut random) = (Instant::now(), StdRng::seed_from_u64(seed));
+    cluster.jobs.submit_backlog().await?;
     cluster.wait_for_recovery().await?;
     // Every other machine and the user were given only this machine's address.
     println!("   0 s  the first machine is lost");
@@ -112,6 +113,7 @@ async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result
             let violations = cluster.record.borrow().traffic_violations();
             ensure!(violations.is_empty(), "{}", violations.join("\n"));
             if round > 0 && start.elapsed() >= duration {
+                cluster.jobs.change_backlog("cancel").await?;
                 return cluster.jobs.wait_for_all().await;
             }
             println!("{:4} s  {operation:?} at {}", start.elapsed().as_secs(), proffer_client::datetime::now());

@@ -7,6 +7,9 @@ use std::{
     process::{Command, Stdio},
 };
 
+/// Ten tasks fill an agent, whatever the real machine has.
+pub(crate) const AGENT_CPUS: &str = "cpus:1";
+
 /// A shell with a home directory and no settings of Proffer's commands.
 #[derive(Clone)]
 pub(crate) struct Shell {
@@ -25,6 +28,7 @@ impl Shell {
         command.env("PATH", format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", self.programs.display()));
         // The engine and the control groups belong to the real machine, and would outlast a lost one.
         command.env("PROFFER_DOCKER_SOCKET", self.home.join("no-engine")).env("PROFFER_AGENT_ISOLATION", "posix");
+        command.env("PROFFER_AGENT_RESOURCES", AGENT_CPUS);
         command.stdin(Stdio::null());
         command
     }
