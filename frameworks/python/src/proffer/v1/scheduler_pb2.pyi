@@ -485,7 +485,7 @@ class UnreserveResponse(_message.Message):
     def __init__(self) -> None: ...
 
 class UpdateFrameworkRequest(_message.Message):
-    __slots__ = ["credit", "framework", "offer_constraints", "session_id", "small_offers", "suppressed_roles"]
+    __slots__ = ["credit", "framework", "offer_constraints", "session_id", "suppressed_roles"]
     class OfferConstraintsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -497,15 +497,13 @@ class UpdateFrameworkRequest(_message.Message):
     FRAMEWORK_FIELD_NUMBER: _ClassVar[int]
     OFFER_CONSTRAINTS_FIELD_NUMBER: _ClassVar[int]
     SESSION_ID_FIELD_NUMBER: _ClassVar[int]
-    SMALL_OFFERS_FIELD_NUMBER: _ClassVar[int]
     SUPPRESSED_ROLES_FIELD_NUMBER: _ClassVar[int]
     credit: Credit
     framework: _types_pb2.FrameworkInfo
     offer_constraints: _containers.MessageMap[str, _types_pb2.OfferConstraints]
     session_id: str
-    small_offers: bool
     suppressed_roles: _containers.RepeatedScalarFieldContainer[str]
-    def __init__(self, session_id: _Optional[str] = ..., framework: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., offer_constraints: _Optional[_Mapping[str, _types_pb2.OfferConstraints]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ..., small_offers: bool = ...) -> None: ...
+    def __init__(self, session_id: _Optional[str] = ..., framework: _Optional[_Union[_types_pb2.FrameworkInfo, _Mapping]] = ..., suppressed_roles: _Optional[_Iterable[str]] = ..., offer_constraints: _Optional[_Mapping[str, _types_pb2.OfferConstraints]] = ..., credit: _Optional[_Union[Credit, _Mapping]] = ...) -> None: ...
 
 class UpdateFrameworkResponse(_message.Message):
     __slots__ = []
