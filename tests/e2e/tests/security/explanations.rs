@@ -6,12 +6,16 @@ use crate::security::{
     support::task_user,
 };
 use anyhow::{Context, Result};
-use e2e::{cluster::manual::ManualCluster, wait::until};
+use e2e::{
+    cluster::manual::ManualCluster,
+    wait::{WAIT_TIMEOUT, until},
+};
 use serde_json::json;
 use std::process::Stdio;
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::{Child, Command},
+    time::{Instant, timeout_at},
 };
 
 const NAMED: &str = "tasks of run takeover (role mergers) hold the room";
@@ -48,7 +52,7 @@ async fn only_viewers_learn_whose_framework_holds_the_room() -> Result<()> {
     let test_job = "job submit --test-only -c 2 -- true";
     let blocked = prints(site, &bob, test_job, "is guaranteed to other roles").await?;
     assert!(blocked.contains("to start at Unknown"), "{blocked}");
-    let _holder = run(site, &ann, "--name takeover --role mergers --cpus 32")?;
+    let _holder = run(site, &ann, "--name takeover --role mergers --cpus 32 --mem 32768")?;
     site.eventually("tasks", |tasks| tasks.contains("RUNNING")).await?;
 
     let app = |id| json!({"id": id, "cmd": "exec sleep 600", "cpus": 2, "user": user, "portDefinitions": []});
@@ -74,9 +78,9 @@ async fn only_viewers_learn_whose_framework_holds_the_room() -> Result<()> {
     }
     // A scheduler asks in its own session.
     let mut lines = BufReader::new(waiting.stderr.take().context("no pipe")?).lines();
-    let mut note = String::new();
-    while !note.contains("uses cpus:32") {
-        note = tokio::time::timeout(e2e::wait::WAIT_TIMEOUT, lines.next_line()).await??.context("`run` has ended")?;
+    let (mut note, deadline) = (String::new(), Instant::now() + WAIT_TIMEOUT);
+    while !note.contains("other framework") {
+        note = timeout_at(deadline, lines.next_line()).await.context(note)??.context("`run` has ended")?;
         assert!(is_discreet(&note), "{note}");
     }
 
