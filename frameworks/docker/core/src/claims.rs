@@ -68,7 +68,8 @@ impl Pool {
             }
             (Some(ClaimState::Launched), TaskState::Starting | TaskState::Running) => {
                 let progress = self.containers.progress.entry(key.clone()).or_default();
-                (progress.failures, progress.replaces) = ((0, String::new()), None);
+                progress.failures = (0, String::new());
+                self.change(&key, |container| container.replaces = None);
                 self.set_claim_state(&key, ClaimState::Held);
             }
             (Some(ClaimState::Launched | ClaimState::Held), TaskState::Killing) => {

@@ -38,6 +38,9 @@ pub struct Container {
     pub auto_remove: bool,
     pub has_restart_policy: bool,
     pub claim: Option<Claim>,
+    /// The claim of another container, whose room it gets for its first claim.
+    #[serde(default, with = "optional_text", skip_serializing_if = "Option::is_none")]
+    pub replaces: Option<TaskId>,
     /// Whether a start was allowed, and its result is not known yet.
     #[serde(skip)]
     pub is_starting: bool,

@@ -151,16 +151,18 @@ pub(crate) mod text {
     }
 }
 
-/// Stores an optional agent id as text.
+/// Stores an optional id as text.
 pub(crate) mod optional_text {
-    use proto_types::AgentId;
     use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error};
+    use std::{fmt::Display, str::FromStr};
 
-    pub(crate) fn serialize<S: Serializer>(id: &Option<AgentId>, serializer: S) -> Result<S::Ok, S::Error> {
-        id.as_ref().map(AgentId::as_str).serialize(serializer)
+    pub(crate) fn serialize<S: Serializer>(id: &Option<impl Display>, serializer: S) -> Result<S::Ok, S::Error> {
+        id.as_ref().map(ToString::to_string).serialize(serializer)
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(input: D) -> Result<Option<AgentId>, D::Error> {
-        Option::<String>::deserialize(input)?.map(AgentId::new).transpose().map_err(Error::custom)
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: FromStr<Err: Display>>(
+        input: D,
+    ) -> Result<Option<T>, D::Error> {
+        Option::<String>::deserialize(input)?.map(|id| id.parse::<T>()).transpose().map_err(Error::custom)
     }
 }

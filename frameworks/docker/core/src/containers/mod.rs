@@ -64,8 +64,6 @@ pub(crate) struct Progress {
     pub(crate) hold_until: Monotonic,
     /// Its place in the queue, while it waits for room.
     pub(crate) queued: Option<Order>,
-    /// The claim of another container, whose room it gets for its first claim.
-    pub(crate) replaces: Option<TaskId>,
     /// Its last claim, and until when that room waits for a replacement.
     pub(crate) ended_claim: Option<(TaskId, Monotonic)>,
     /// The number of claims in a row that failed, and the last reason.
@@ -82,8 +80,8 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
-    pub(crate) fn placed(now: Monotonic, created_for: Duration, replaces: Option<TaskId>) -> Self {
-        Self { missing_at: Some(now + CREATE_WITHIN), hold_until: now + created_for, replaces, ..Self::default() }
+    pub(crate) fn placed(now: Monotonic, created_for: Duration) -> Self {
+        Self { missing_at: Some(now + CREATE_WITHIN), hold_until: now + created_for, ..Self::default() }
     }
 }
 

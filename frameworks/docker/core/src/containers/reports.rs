@@ -166,6 +166,7 @@ impl Pool {
             auto_remove: record.auto_remove,
             has_restart_policy: record.has_restart_policy,
             claim: None,
+            replaces: None,
             is_starting: false,
         };
         let hold_until = self.now.monotonic + RELEASE_AFTER;

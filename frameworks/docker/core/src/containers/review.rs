@@ -68,7 +68,7 @@ impl Pool {
         self.review_kept_place(container, deadlines);
         let needs_adoption = self.review_unclaimed(container, is_current, deadlines);
         let progress = self.progress(key);
-        let is_replacing = progress.replaces.is_some() && !deadlines.has_passed(progress.hold_until);
+        let is_replacing = container.replaces.is_some() && !deadlines.has_passed(progress.hold_until);
         let wants_claim = container.claim.is_none() && (has_starts || needs_adoption || is_replacing);
         if wants_claim && deadlines.has_passed(self.progress(key).claim_from) {
             if !self.adopt_orphan(container) && self.progress(key).queued.is_none() {

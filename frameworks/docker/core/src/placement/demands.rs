@@ -98,7 +98,7 @@ impl Pool {
     fn demand_of(&self, container: &Container) -> Demand {
         let mut demand = demand(&container.name, &container.owner, container.amounts, [container.agent.clone()].into());
         if let Some(progress) = self.containers.progress.get(&container.key) {
-            demand.replaces.extend(progress.replaces.clone());
+            demand.replaces.extend(container.replaces.clone());
             demand.delayed = progress.queued.is_none();
         }
         demand

@@ -113,12 +113,13 @@ impl Pool {
             auto_remove: placement.auto_remove,
             has_restart_policy: placement.has_restart_policy,
             claim: None,
+            replaces,
             is_starting: false,
         };
-        if replaces.is_none() {
+        if container.replaces.is_none() {
             container.claim = self.launch_claim(&container, container.key.0.clone());
         }
-        let container = self.insert(container, Progress::placed(now, self.config.created_for, replaces));
+        let container = self.insert(container, Progress::placed(now, self.config.created_for));
         self.unsaved.now(Object::Container(container.key.clone()));
         Placed { labels: signed_labels(self, &container), container, networks, volumes, beside: pins.beside }
     }

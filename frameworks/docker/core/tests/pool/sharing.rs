@@ -269,3 +269,17 @@ fn an_executor_of_an_earlier_release_is_replaced_without_a_request() {
         world.settle();
     }
 }
+
+#[test]
+fn a_replacement_keeps_its_demand_through_a_failover() {
+    let mut world = pool_of(&[AGENT]);
+    let old = world.run(service("db", 3000));
+    let new = world.create(replacement(&old, 3000)).unwrap();
+    world.pass(5);
+    world.restart_front();
+    world.pass(5);
+    assert_eq!(world.demanded()[0].replaces, [old.claim.clone().unwrap().task]);
+    world.set_state(&old, ContainerState::Exited);
+    world.start(&new).unwrap();
+    assert_eq!(world.view().containers.get(&new.key).unwrap().replaces, None);
+}
