@@ -1,5 +1,6 @@
 //! Describes an element as equal tasks on any agents, with sizes rounded up, or else exactly on chosen agents.
 
+use super::choice::{Choice, place_among};
 use crate::{Batch, Spec, scheduler::placement::Needs};
 use proto_types::{
     AgentId, AgentInfo, Resources, Scalar,
@@ -21,21 +22,20 @@ pub(super) struct Place<'a> {
 
 impl Batch {
     /// The demand of one element, without an id. None if it has no agents.
-    pub(super) fn demand_for(&self, spec: &Spec, partition: Option<&str>) -> Option<Demand> {
+    pub(super) fn demand_for(&self, spec: &Spec, partition: Option<&str>, choice: &mut Choice) -> Option<Demand> {
         let needs = Needs::of(spec);
         let (usable, closed) = self.usable_agents(spec, partition, &needs);
-        let fits: Vec<(usize, u32)> = usable.iter().map(|place| place.tasks).enumerate().collect();
         let is_selective = partition.is_some()
             || self.view.policy.own_reservation(spec).is_some()
             || !needs.constraints.is_empty()
             || needs.combines_agents();
         let has_all_agents = !self.demands.agents.is_empty();
-        let mut demand = match needs.place(&fits, usable.iter().map(|place| place.info)) {
+        let mut demand = match place_among(&needs, &usable) {
             Some(places) => {
-                let places: Vec<Place<'_>> =
-                    places.into_iter().map(|(at, tasks)| Place { tasks, ..usable[at] }).collect();
                 let anywhere = anywhere(spec, &usable, places.len()).filter(|_| !needs.combines_agents());
-                let Some(demand) = anywhere else { return at_places(spec, &places) };
+                let Some(demand) = anywhere else {
+                    return at_places(spec, &self.choose_places(choice, &needs, &usable, places));
+                };
                 demand
             }
             None if has_all_agents || is_selective => return None,

@@ -1,5 +1,6 @@
 //! Tells the master what the framework waits for. Ticks do this, because a full cluster has no rounds.
 
+mod choice;
 mod layout;
 mod periods;
 mod preemptors;
@@ -12,7 +13,7 @@ use crate::{
 use proto_types::{
     AgentId, AgentInfo,
     constraints::{Constraint, Predicate},
-    demand::{DEMANDS_MAX, Demand},
+    demand::{DEMANDS_MAX, Demand, KeptRoom},
     resources::Quantities,
     time::Monotonic,
 };
@@ -48,6 +49,14 @@ pub(crate) struct DemandName {
 impl Demands {
     pub(crate) fn id_of(&self, turn: &Turn) -> Option<&str> {
         self.waiting.get(&(turn.id, Arc::clone(&turn.shape))).map(|entry| entry.id.as_str())
+    }
+
+    pub(crate) fn note_kept_room(&mut self, agent: &AgentId, kept: &[KeptRoom], now: Monotonic) {
+        for id in kept.iter().filter_map(|part| part.purpose.demand()) {
+            if let Some(entry) = self.waiting.values_mut().find(|entry| entry.id == id) {
+                entry.choice.note_kept_room(agent, now);
+            }
+        }
     }
 
     pub(crate) fn set_agents(&mut self, agents: BTreeMap<AgentId, Arc<AgentInfo>>) {

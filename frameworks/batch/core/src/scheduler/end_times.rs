@@ -107,7 +107,7 @@ impl Batch {
     }
 
     /// What jobs have on an agent, or have just freed there.
-    pub(super) fn used_on(&self, agent: &AgentId) -> Quantities {
+    pub(crate) fn used_on(&self, agent: &AgentId) -> Quantities {
         let mut used = self.end_times.freed(agent).cloned().unwrap_or_default();
         for (id, slots) in self.end_times.on(agent) {
             let Some(job) = self.job(id.job) else { continue };

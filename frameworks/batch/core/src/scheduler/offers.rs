@@ -37,6 +37,7 @@ impl Batch {
         self.view.maintenance.offered(offer);
         let node = self.nodes.add(offer, self.now.monotonic);
         if let Some(details) = self.offer_details.remove(&offer.id) {
+            self.demands.note_kept_room(&offer.agent, &details.kept, self.now.monotonic);
             node.add_details(details, self.now.wall.0);
         }
     }

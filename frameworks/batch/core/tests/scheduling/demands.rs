@@ -148,3 +148,21 @@ fn an_uneven_gang_demands_what_it_needs_on_each_agent() {
         assert_eq!((one.count, one.per_agent, one.all_at_once), (2, Some(1), true));
     }
 }
+
+#[test]
+fn an_uneven_gang_tries_other_agents_until_room_is_kept_for_it() {
+    let agents = [("a", SIZE), ("b", "cpus:1;mem:3000"), ("c", "cpus:1;mem:3000")];
+    let mut world = World::new(&agents);
+    agents.iter().for_each(|(name, size)| world.occupy(name, size));
+    world.list_agents();
+    submit(&mut world, "ann", json!({"tasks": 5, "nodes": 2}));
+    let next = |world: &mut World| {
+        world.pass(10);
+        admitted(world, &world.demands[0])
+    };
+    assert_eq!(next(&mut world), "ab");
+    assert!((0..200).any(|_| next(&mut world) == "ac"));
+    world.keep("a");
+    world.vacate("a", "cpus:1;mem:1000");
+    assert!((0..60).all(|_| next(&mut world) == "ac"));
+}
