@@ -4,7 +4,7 @@ use crate::{
     Master,
     agents::{Agent, volumes::borrowed_by},
     demands::{earmarks::EarmarkId, guarantees::count_offer},
-    roles::slots::Slot,
+    roles::{owners::user_of, slots::Slot},
     tasks::Task,
 };
 use proto_types::{
@@ -47,8 +47,12 @@ impl Master {
         if let Some(agent) = self.agents.change(agent) {
             agent.used.add(resources);
         }
-        if let Some(framework) = self.frameworks.change(framework) {
-            framework.used.add(resources);
+        if let Some(found) = self.frameworks.change(framework) {
+            found.used.add(resources);
+            // Subscribing sets the owner only in the framework's present roles.
+            if let Some(user) = user_of(&found.principal).filter(|_| !found.info.roles.contains(role)) {
+                self.roles.set_owner(role, framework, Some(user));
+            }
         }
         self.roles.allocate(role, framework, resources);
         self.agents.account(agent);

@@ -198,3 +198,16 @@ fn a_pool_gives_up_a_worker_for_a_share_that_needs_a_part_of_it() {
     cluster.run(5);
     assert_eq!(["cache", "pool"].map(|name| cluster.running(name)), [2, 2]);
 }
+
+#[test]
+fn use_in_a_role_that_the_framework_has_left_counts_for_its_user_after_a_failover() {
+    let mut cluster = Cluster::new(1);
+    let id = cluster.start("map", "user:ann").scheduler.id.clone();
+    cluster.fail_over(Vec::new());
+    let (master, agent, left) = (&mut cluster.world.master, &cluster.agents[0].id, role("map"));
+    master.charge(agent, &id, &left, &"cpus:1".parse().unwrap());
+    let owners: Vec<_> = master.roles.owners(&left).map(|(name, has)| format!("{name} {has}")).collect();
+    assert_eq!(owners, ["ann cpus:1"]);
+    master.discharge(agent, &id, &left, &"cpus:1".parse().unwrap());
+    assert!(master.roles.owners(&left).all(|(_, has)| has.is_empty()));
+}
