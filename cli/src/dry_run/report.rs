@@ -41,11 +41,17 @@ impl Report {
         let task = |one: &v1::Move| one.task.as_ref().map(|task| task.id.clone()).unwrap_or_default();
         let unplaceable = self.moves.iter().filter(|one| one.to.is_none()).take(NAMED_MAX);
         let mut lines: Vec<String> = unplaceable
-            .map(|one| format!("{when}task {} would stop without a replacement: {}", task(one), one.reason))
+            .map(|one| {
+                format!(
+                    "{when}task {} would have no replacement until there is a place for one: {}",
+                    task(one),
+                    one.reason
+                )
+            })
             .collect();
         if let more @ 1.. = self.unplaceable().saturating_sub(NAMED_MAX) {
             let more = count(more as u64, "more task");
-            lines.push(format!("{when}{more} would stop without a replacement; `agent drain --dry-run` lists them"));
+            lines.push(format!("{when}{more} would have no replacement until there is a place for one; `agent drain --dry-run` lists them"));
         }
         let restarted: Vec<_> = self.moves.iter().filter(|one| one.to.is_some() && self.stops_first(one)).collect();
         if let Some(first) = restarted.first() {

@@ -125,7 +125,7 @@ async fn a_real_drain_and_a_real_apply_confirm_their_dry_runs() -> Result<()> {
     assert_eq!(world.running().await?, before);
 
     let drained = world.site.run_as("", "agent drain --wait old").await?;
-    let warning = "would stop without a replacement: each instance needs 3 cpus";
+    let warning = "would have no replacement until there is a place for one: each instance needs 3 cpus";
     assert!(drained.code == Some(0) && drained.errors.contains(warning), "{drained:?}");
     world.runs(&["filler on new", "small on new", "unique on new"]).await?;
     for (app, reason) in [("/large", "each instance needs 3 cpus"), ("/unique", "[hostname, UNIQUE] is not met")] {
