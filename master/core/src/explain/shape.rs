@@ -52,8 +52,9 @@ impl Master {
             let headroom = self.roles.headroom(role);
             reasons.push(line("limit", format!("the limits of role {role} allow only {headroom} more"), 0));
         }
+        let is_full = reasons[0].code == "insufficient";
         let is_alike = |one: &crate::demands::PendingDemand| {
-            one.role == *role && one.demand.resources == need.amounts && !one.earmarks.is_empty()
+            one.role == *role && one.demand.resources == need.amounts && (is_full || !one.earmarks.is_empty())
         };
         reasons.extend(self.explain_demands(id, audience, is_alike).into_iter().take(1));
         self.explain_role_of(id, framework, role, audience, &mut reasons);

@@ -106,3 +106,15 @@ fn a_role_has_the_shares_of_the_roles_below_it() {
     let of = |name| shares.iter().find(|one| one.role == role(name)).map(|one| [one.held, one.fair, one.guaranteed]);
     assert_eq!(["team", "team/b", "web"].map(of), [[1000, 750, 0], [0, 375, 0], [0, 250, 125]].map(Some));
 }
+
+#[test]
+fn a_task_size_without_kept_room_names_the_holder_too() {
+    let mut cluster = Cluster::new(1);
+    cluster.add("web", 4, "cpus:1", FOREVER).is_service = true;
+    cluster.run(1);
+    cluster.add("own", 1, "cpus:1", FOREVER);
+    cluster.run(2);
+    let shape = Subject::Shape { resources: "cpus:1".parse().unwrap(), role: None };
+    let why = cluster.world.explain(&cluster.workloads["own"].scheduler, shape);
+    assert!(why.contains("tasks of web (role web) hold the room"), "{why}");
+}
