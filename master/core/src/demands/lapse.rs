@@ -158,13 +158,17 @@ impl Master {
             self.now.monotonic,
             self.demands.group_of(id).iter().any(|id| !self.demands.earmarks[id].collected().is_empty()),
         );
+        let has_replaced_nothing = id.priority == Priority::Replacement && {
+            let group = self.demands.group_of(id);
+            group.iter().all(|id| self.demands.earmarks[id].inherited.is_empty()) && !self.awaits_victims(&group)
+        };
         if let Some(list) = self.demands.lists.get_mut(&earmark.framework)
             && list.last_launch < Some(earmark.made)
         {
             if has_kept {
                 list.paused_until = list.paused_until.max(now + now.since(earmark.made).min(FRAMEWORK_PAUSE_MAX));
             }
-            if has_kept && id.priority == Priority::Replacement {
+            if has_kept && has_replaced_nothing {
                 list.no_growth_until = list.paused_until;
             }
             if earmark.has_killed {

@@ -84,7 +84,7 @@ pub(crate) struct DemandList {
     pub(crate) paused_until: Monotonic,
     /// The same for victims, after it has wasted the room of one.
     no_kills_until: Monotonic,
-    /// The same for replacements that are larger than the replaced tasks, after it has wasted the room of one.
+    /// The same for replacements that are larger than the replaced tasks, after it has named tasks without stopping them.
     no_growth_until: Monotonic,
     /// The same for backfill, after it has raised a time limit that others were waiting for.
     no_backfill_until: Monotonic,

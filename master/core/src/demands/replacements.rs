@@ -30,7 +30,8 @@ impl Master {
                 .filter(|(id, one)| id.priority == Priority::Replacement && one.framework == key.framework)
         };
         let names_task = |waiting: &PendingDemand| waiting.demand.replaces.contains(&key.task);
-        if !self.roles.has_guarantees() || !own().filter_map(|(_, one)| self.demands.demand_of(one)).any(names_task) {
+        if self.demands.earmarks.is_empty() || !own().filter_map(|(_, one)| self.demands.demand_of(one)).any(names_task)
+        {
             return;
         }
         let mut left = resources.quantities();
