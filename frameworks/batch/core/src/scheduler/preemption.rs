@@ -107,7 +107,8 @@ impl Batch {
                     return false;
                 }
                 let plan = plan.get_or_insert_with(|| Plan::new(self));
-                let Some(room) = plan.make_room(&self.view, candidate, self.now.wall.0) else { return false };
+                let claim = self.preemptions.claims.iter().find(|claim| claim.element == candidate.element);
+                let Some(room) = plan.make_room(&self.view, candidate, claim, self.now.wall.0) else { return false };
                 rooms.push((candidate.element, room));
                 true
             });
@@ -147,6 +148,7 @@ impl Batch {
     /// Forgets the agent's idle room, and asks for a new offer of it.
     fn verify_idle_room(&mut self, agent: &AgentId) {
         self.preemptions.leftovers.remove(agent);
+        self.nodes.remove_declined(agent);
         self.end_times.offered(agent);
         (self.has_changes, self.refused) = (true, true);
     }

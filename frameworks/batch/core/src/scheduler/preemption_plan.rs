@@ -3,6 +3,7 @@
 use super::{
     order::Candidate,
     placement::{Needs, NodeResources, Shape, is_whole},
+    preemption::KeptAgents,
     queue::Level,
 };
 use crate::{Batch, ElementId, Phase, Spec, View, policy::Preemption, tasks::attempts::RankState};
@@ -112,7 +113,13 @@ impl Plan {
     }
 
     /// Finds a place for an element and counts it as used. None if even all allowed preemptions would not be enough.
-    pub(super) fn make_room(&mut self, view: &View, candidate: &Candidate, now_ms: u64) -> Option<Room> {
+    pub(super) fn make_room(
+        &mut self,
+        view: &View,
+        candidate: &Candidate,
+        claim: Option<&KeptAgents>,
+        now_ms: u64,
+    ) -> Option<Room> {
         let (spec, partition) = (&*candidate.spec, candidate.partition.as_deref());
         let request = candidate.request();
         if self.steps >= STEPS_MAX || self.hopeless.contains(&request) {
@@ -121,7 +128,8 @@ impl Plan {
         self.steps += self.agents.len();
         let mut search =
             Search::new(spec, &self.agents, |agent| view.may_use(spec, partition, &agent.id, &agent.info, now_ms));
-        let (mut chosen, mut places) = (Vec::new(), search.place());
+        let (mut chosen, mut places) =
+            (Vec::new(), claim.and_then(|claim| search.claimed(claim)).or_else(|| search.place()));
         for (position, one) in self.running.iter().enumerate() {
             if places.is_some() {
                 break;
@@ -197,6 +205,15 @@ impl<'a, 'spec> Search<'a, 'spec> {
             }
             self.count(*at);
         }
+    }
+
+    /// The claimed places, if they still have room. The master keeps only these, and other free room may be gone.
+    fn claimed(&self, claim: &KeptAgents) -> Option<Vec<(usize, u32)>> {
+        let place = |(id, tasks): (&AgentId, &u32)| {
+            let at = self.agents.binary_search_by(|agent| agent.id.cmp(id)).ok()?;
+            (self.fits[at].1 >= *tasks).then_some((at, *tasks))
+        };
+        claim.agents.iter().map(place).collect()
     }
 
     fn place(&self) -> Option<Vec<(usize, u32)>> {
