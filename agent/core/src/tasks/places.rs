@@ -33,14 +33,14 @@ impl Places {
         });
     }
 
-    /// Forgets the oldest place of this framework and role that has the task's amounts, or else their oldest.
+    /// Forgets the oldest place of this framework and role that has the task's amounts. Other places are for other apps.
     pub(crate) fn on_launched(&mut self, framework: &FrameworkId, role: &Role, task: &TaskInfo, now: Monotonic) {
         self.expire(now);
         let is_own = |place: &Place| place.key.framework == *framework && place.role == *role;
-        let Some(oldest) = self.0.iter().position(is_own) else { return };
-        let amounts = task.resources.quantities();
-        let equal = self.0.iter().position(|place| is_own(place) && place.resources.quantities() == amounts);
-        self.0.remove(equal.unwrap_or(oldest));
+        let is_equal = |place: &Place| is_own(place) && place.resources.quantities() == task.resources.quantities();
+        if let Some(oldest) = self.0.iter().position(is_equal) {
+            self.0.remove(oldest);
+        }
     }
 
     pub(crate) fn report(&self, now: Monotonic) -> Vec<KeptPlace> {

@@ -39,13 +39,13 @@ fn a_place_is_reported_until_its_time_is_over() {
 }
 
 #[test]
-fn a_launch_takes_one_place_and_prefers_equal_amounts() {
-    for (needs, left) in [("cpus:2", "a 5s"), ("cpus:3", "b 20s")] {
+fn a_launch_takes_one_place_of_equal_amounts() {
+    for (needs, left) in [("cpus:2", "a 5s"), ("cpus:3", "a 5s, b 20s")] {
         let mut world = with_places();
         for _repeated in 0..2 {
             world.launch(&[task("next", needs)]);
         }
-        assert_eq!(reported(&mut world), [left]);
+        assert_eq!(reported(&mut world).join(", "), left);
     }
 }
 
