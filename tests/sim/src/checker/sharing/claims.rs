@@ -62,6 +62,10 @@ impl SharingHistory {
 impl Checker {
     /// An instance of a service is about to exit by itself.
     pub fn instance_exits(&mut self, key: &TaskKey) {
+        // Each place has its own time, and a crash loop leaves one after the other.
+        if let Some(account) = self.sharing.accounts.get_mut(&key.framework) {
+            account.kept_unwanted = Duration::ZERO;
+        }
         self.add_claim(key, key.framework.clone(), None, self.cpus_of(key));
     }
 

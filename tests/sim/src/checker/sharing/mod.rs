@@ -72,7 +72,8 @@ impl Checker {
             account.waits.remove(&size);
             account.kept_unused = Duration::ZERO;
         }
-        self.sharing.settle_claims(&key.framework, size);
+        // The task's own victims may still be ending, and then leave their room to the other claims.
         self.check_claims(agent, key, info);
+        self.sharing.settle_claims(&key.framework, size);
     }
 }
