@@ -144,13 +144,13 @@ impl Master {
 
     /// The role's settings have changed, so its demands may have other rights now.
     pub(crate) fn review_demands_in(&mut self, role: &Role) {
-        let mut earmarks = Vec::new();
-        for waiting in self.demands.lists.values_mut().flat_map(|list| list.waiting.values_mut()) {
-            waiting.retry_at = self.now.monotonic;
-            let is_affected = |id: &&EarmarkId| id.priority >= Priority::Guarantee && waiting.role.is_within(role);
-            earmarks.extend(waiting.earmarks.iter().filter(is_affected));
-        }
-        self.remove_earmarks(earmarks);
+        self.demands.have_roles_changed = true;
+        let affected = self
+            .demands
+            .earmarks
+            .iter()
+            .filter(|(id, one)| id.priority >= Priority::Guarantee && one.role.is_within(role));
+        self.remove_earmarks(affected.map(|(id, _)| *id).collect());
     }
 }
 

@@ -61,6 +61,8 @@ pub(crate) struct Demands {
     pub(crate) period_starts: BTreeMap<AgentId, Wall>,
     /// When the next period begins or ends.
     next_period_change: Option<Wall>,
+    /// Whether the next pass tries all demands again.
+    have_roles_changed: bool,
     next_pass: Monotonic,
     next_blocked_check: Monotonic,
     /// Where the next search for agents begins.

@@ -11,7 +11,7 @@ use proto_types::{AgentId, FrameworkId, Role, Scalar, resources::Quantities};
 use std::time::Duration;
 
 /// A pass makes no more earmarks after it has looked at this many agents and tasks.
-const STEPS_MAX: usize = 40_000;
+const STEPS_MAX: usize = 20_000;
 /// A search that finds nothing is repeated after this time for each of its steps, so that others get their turn.
 const RETRY_PER_STEP: Duration = Duration::from_millis(2);
 
@@ -30,6 +30,10 @@ impl Master {
         self.demands.next_pass = self.now.monotonic + TICK / 2;
         self.keep_room();
         self.forget_undeclared();
+        if std::mem::take(&mut self.demands.have_roles_changed) {
+            let all = self.demands.lists.values_mut().flat_map(|list| list.waiting.values_mut());
+            all.for_each(|waiting| waiting.retry_at = self.now.monotonic);
+        }
         if self.demands.next_period_change.is_some_and(|change| change <= self.now.wall) {
             self.apply_periods();
         }

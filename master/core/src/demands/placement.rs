@@ -16,7 +16,7 @@ use std::{cmp::Reverse, collections::BinaryHeap};
 /// The most earmarks of a demand that is no gang, and on one agent. Every change of an agent walks its earmarks.
 pub(super) const EARMARKS_MAX: u32 = 256;
 /// A search compares this many agents beyond one for each task, so that its cost does not grow with the cluster.
-const CANDIDATES_MIN: usize = 64;
+const CANDIDATES_MIN: usize = 48;
 
 /// Tasks of a demand on one agent.
 #[derive(Debug)]

@@ -11,7 +11,7 @@ use proto_types::{
 
 const FRAMEWORKS: usize = 50;
 /// Enough passes to give 10,000 demands their earmarks.
-const PASSES: usize = 40;
+const PASSES: usize = 59;
 
 /// As many demands as agents. Each agent has a task of three cpus and one free cpu, and each demand needs two.
 fn waiting(agents: usize) -> Result<Cluster> {
