@@ -116,7 +116,7 @@ impl Master {
         }
     }
 
-    /// Offers come and go, so they count as unused.
+    /// Offers come and go, so they count as unused. What reclaimable roles have borrowed needs no place.
     fn unused_guarantees(&self) -> BTreeMap<Role, Quantities> {
         if !self.roles.has_guarantees() || self.agents.iter().len() < 2 {
             return BTreeMap::new();
@@ -125,10 +125,13 @@ impl Master {
         for offer in self.offers.iter() {
             ancestors(&offer.role).for_each(|role| offered.entry(role).or_default().add_unreserved(&offer.resources));
         }
-        let unused = self
-            .roles
-            .iter()
-            .map(|(role, node)| (role.clone(), node.unused_guarantee(&offered.remove(role).unwrap_or_default())));
+        let mut borrowed = self.roles.borrowed(&offered);
+        let unused = self.roles.iter().map(|(role, node)| {
+            let unused = node.unused_guarantee(&offered.remove(role).unwrap_or_default());
+            let idle = unused.minus(&borrowed);
+            borrowed = borrowed.minus(&unused);
+            (role.clone(), idle)
+        });
         unused.filter(|(_, amounts)| !amounts.is_empty()).take(STEPS_MAX.div_ceil(self.agents.iter().len())).collect()
     }
 

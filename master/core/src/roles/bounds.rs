@@ -129,7 +129,21 @@ impl Roles {
             own = node.need.clone();
         }
         withheld.join(&self.need.minus(&own));
-        withheld
+        withheld.minus(&self.borrowed(&BTreeMap::new()))
+    }
+
+    /// What any guarantee can take back from reclaimable roles, without these offers. That much need not stay free.
+    pub(crate) fn borrowed(&self, offered: &BTreeMap<Role, Quantities>) -> Quantities {
+        let mut borrowed = Quantities::default();
+        for (role, node) in self.borrowers.iter().filter_map(|role| Some((role, self.get(role)?))) {
+            if self.upwards(role).skip(1).all(|(_, above)| above.reclaimable.is_none() && above.guarantee.is_empty()) {
+                let own = [&node.reserved_allocated, &node.guarantee, &node.guaranteed_below]
+                    .into_iter()
+                    .chain(offered.get(role));
+                borrowed.join(&own.fold(node.allocated.clone(), |rest, own| rest.minus(own)));
+            }
+        }
+        borrowed
     }
 
     /// What the cluster has, with agents that are not back after a failover.

@@ -54,6 +54,8 @@ pub(crate) struct Roles {
     /// The highest limit that any role has had in this term, by name.
     highest_limit: Quantities,
     guaranteed: Quantities,
+    /// The roles that are marked as reclaimable.
+    borrowers: OrdSet<Role>,
     /// How often the need of a role has changed.
     need_changes: u64,
     /// What must stay free for the guarantees of all roles.
@@ -205,6 +207,10 @@ impl Roles {
     }
 
     pub(crate) fn configure(&mut self, role: &Role, settings: Settings, by: Principal) {
+        match settings.reclaimable {
+            Some(_) => self.borrowers.insert(role.clone()),
+            None => self.borrowers.remove(role),
+        };
         self.ensure(role);
         self.update_guarantee_sums(role, &settings.guarantee);
         for (name, bound) in settings.limit.iter() {

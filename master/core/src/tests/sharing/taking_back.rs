@@ -176,3 +176,19 @@ fn pools_with_large_and_small_workers_take_turns_too() {
     cluster.run(60);
     assert!((2..=4).contains(&cluster.get("large").started), "{}", cluster.get("large").started);
 }
+
+#[test]
+fn a_borrowed_guarantee_does_not_starve_a_third_role() {
+    for is_old in [true, false] {
+        let mut cluster = Cluster::new(4);
+        cluster.guarantee("web", "cpus:6");
+        cluster.reclaimable("jobs", 10);
+        cluster.add("jobs", 100_000, "cpus:1", 4);
+        cluster.run(6);
+        cluster.add("other", 100, "cpus:1", FOREVER).is_old = is_old;
+        assert!(cluster.until_running("other", 7) <= secs(9));
+        cluster.get("jobs").demand.count = 0;
+        cluster.run(20);
+        assert_eq!(cluster.running("other"), 10);
+    }
+}
