@@ -2,7 +2,7 @@
 
 use super::{
     Obstacle, PendingDemand,
-    earmarks::{EarmarkId, Priority, need_of},
+    earmarks::{Earmark, EarmarkId, Priority, need_of},
     fair_shares::FairShares,
 };
 use crate::Master;
@@ -67,7 +67,9 @@ impl Master {
         match (first.ready_since, priority) {
             (Some(since), Priority::FairShare) => (now.since(since) >= USE_WITHIN).then_some(unused),
             // The room could not be offered yet, for example during a failover of its scheduler.
-            (Some(since), _) if first.ignores_filters => (now.since(since) >= RETURN_WITHIN).then_some(unused),
+            (Some(since), _) if first.ignores_filters || self.awaits_scheduler(first) => {
+                (now.since(since) >= RETURN_WITHIN).then_some(unused)
+            }
             (Some(since), _) => (now.since(since) >= USE_FREED_WITHIN).then_some(unused),
             (None, _) if idle < STALL_TIMEOUT.pause_after(0) => None,
             (None, Priority::Replacement) => (!self.awaits_victims(group)).then_some(unused),
@@ -76,6 +78,15 @@ impl Master {
                 self.stall_pause(shares, framework, waiting, group, idle).map(|pause| (Obstacle::Stalled, pause))
             }
         }
+    }
+
+    /// Whether tasks were stopped for the room, and its scheduler may have crashed since.
+    fn awaits_scheduler(&self, earmark: &Earmark) -> bool {
+        let has_declined = earmark.offer.is_none()
+            && self.demands.are_declared_by(&earmark.framework)
+            && self.roles.active_slot(&earmark.role, &earmark.framework).is_some();
+        (earmark.has_killed || !earmark.inherited.is_empty())
+            && (!has_declined || self.now.monotonic < self.demands.lists[&earmark.framework].declare_by)
     }
 
     /// Whether a task on their agents has been told to stop, or will be.

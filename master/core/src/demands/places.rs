@@ -10,7 +10,7 @@ use super::{
 };
 use crate::Master;
 use proto_types::{AgentId, FrameworkId, TaskKey, demand::KeptFor, link::KeptPlace, status::Reason};
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 /// How long a place stays after its scheduler has acknowledged the task's end, or has withdrawn its demand.
 const REACTION_TIME: Duration = Duration::from_secs(2);
@@ -67,7 +67,10 @@ impl Master {
         list.waiting.values_mut().for_each(|waiting| waiting.places = 0);
         let now = self.now.monotonic;
         let is_starting = now < list.declare_by;
-        for id in list.places.clone() {
+        // A demand is more likely to be for the newer of two equal places.
+        let mut places: Vec<_> = list.places.iter().copied().collect();
+        places.sort_by_cached_key(|id| Reverse(self.demands.earmarks[id].expires));
+        for id in places {
             if self.assign_place(id) || self.is_unnoticed(&self.demands.earmarks[&id], is_starting) {
                 let place = &mut self.demands.earmarks[&id];
                 place.free_at = place.free_at.max(now + REACTION_TIME);
