@@ -52,6 +52,8 @@ pub(crate) struct KeptAgents {
     /// The number of its tasks on each agent.
     pub(crate) agents: BTreeMap<AgentId, u32>,
     until: Monotonic,
+    /// Whether its victims still run, because it needs idle room that the master may not have kept.
+    is_unverified: bool,
 }
 
 impl Policy {
@@ -127,14 +129,19 @@ impl Batch {
             let earlier = before.iter().find(|claim| claim.element == element);
             let is_new = earlier.is_none_or(|claim| claim.agents != room.agents);
             chosen.extend(room.victims.iter().map(|(victim, _)| *victim));
-            if is_new && room.needs_idle_room && !room.victims.is_empty() && !self.holds_offers {
+            let is_unverified = is_new && room.needs_idle_room && !room.victims.is_empty() && !self.holds_offers;
+            if is_unverified {
                 room.agents.keys().for_each(|agent| self.verify_idle_room(agent));
             } else {
                 victims.extend(room.victims.into_iter().map(|(victim, how)| (victim, how, element.job)));
             }
             let until = if room.awaits_victims { Some(now + CLAIM_TIMEOUT) } else { earlier.map(|claim| claim.until) };
-            let claim =
-                until.filter(|until| now < *until).map(|until| KeptAgents { element, agents: room.agents, until });
+            let claim = until.filter(|until| now < *until).map(|until| KeptAgents {
+                element,
+                agents: room.agents,
+                until,
+                is_unverified,
+            });
             self.preemptions.claims.extend(claim);
         }
         self.preemptions.victims = self.preempted_tasks(&chosen);
@@ -221,7 +228,10 @@ impl Batch {
         let claimed: BTreeSet<AgentId> = self.open_claims().flat_map(|claim| claim.agents.keys().cloned()).collect();
         for (node, free) in nodes.iter_mut().zip(free).filter(|(node, _)| claimed.contains(&node.agent)) {
             if node.launched.is_empty() {
-                self.note_leftovers(std::slice::from_ref(node));
+                let is_unverified = |claim: &KeptAgents| claim.is_unverified && claim.agents.contains_key(&node.agent);
+                if !node.kept.is_empty() || !self.preemptions.claims.iter().any(is_unverified) {
+                    self.note_leftovers(std::slice::from_ref(node));
+                }
                 if self.holds_offers {
                     self.nodes.keep(node.clone());
                 } else {

@@ -6,7 +6,11 @@ use super::{
     preemption::KeptAgents,
     queue::Level,
 };
-use crate::{Batch, ElementId, Phase, Spec, View, policy::Preemption, tasks::attempts::RankState};
+use crate::{
+    Batch, ElementId, Phase, Spec, View,
+    policy::Preemption,
+    tasks::attempts::{RankState, Verdict},
+};
 use proto_types::{AgentId, AgentInfo, resources::Quantities};
 use std::{
     cmp::Reverse,
@@ -91,6 +95,10 @@ impl Plan {
             let (Some(job), Some(element)) = (batch.job(id.job), batch.element(*id)) else { continue };
             // Nobody knows when an agent that does not answer would free anything.
             if element.waits_on_agent() || attempt.ranks.iter().any(|rank| matches!(rank, RankState::Unreachable(_))) {
+                continue;
+            }
+            // The room of a reclaimed attempt goes to another role.
+            if attempt.cause.as_ref().is_some_and(|cause| cause.verdict == Verdict::Reclaimed) {
                 continue;
             }
             let spec = element.spec_for_attempt(&job.spec);
