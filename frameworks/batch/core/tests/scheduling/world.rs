@@ -457,8 +457,10 @@ impl World {
             agent.offers.insert(id.clone(), resources.clone());
             let mut more = OfferDetails::new(id.clone());
             more.time_limit = agent.lent_for;
-            more.kept
-                .extend(agent.kept_for.clone().map(|id| KeptRoom::new(KeptFor::Demand(id), resources.quantities())));
+            let replacing =
+                self.demands.iter().find(|one| !one.replaces.is_empty() && one.agents.contains(name.as_str()));
+            let kept_for = agent.kept_for.clone().or_else(|| replacing.map(|demand| demand.id.clone()));
+            more.kept.extend(kept_for.map(|id| KeptRoom::new(KeptFor::Demand(id), resources.quantities())));
             details.push(more);
             offers.push(Offer {
                 id,
