@@ -76,10 +76,11 @@ impl Master {
         let new: BTreeMap<&str, &(Demand, Role)> = new.iter().map(|entry| (entry.0.id.as_str(), entry)).collect();
         let mut withdrawn = Vec::new();
         for old in self.demands.lists.get(id).into_iter().flat_map(|list| list.waiting.values()) {
-            match new
-                .get(old.demand.id.as_str())
-                .filter(|(demand, role)| old.continues_as(demand, role) && !demand.delayed)
-            {
+            match new.get(old.demand.id.as_str()).filter(|(demand, role)| old.continues_as(demand, role)) {
+                // A short launch delay must not waste the room of victims. After a long one, it lapses as unused.
+                Some((demand, _)) if demand.delayed => {
+                    withdrawn.extend(old.earmarks.iter().filter(|id| !self.demands.earmarks[*id].has_killed))
+                }
                 Some((demand, _)) => withdrawn.extend(self.surplus_earmarks(old, demand)),
                 None => withdrawn.extend(&old.earmarks),
             }

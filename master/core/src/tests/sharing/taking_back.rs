@@ -192,3 +192,15 @@ fn a_borrowed_guarantee_does_not_starve_a_third_role() {
         assert_eq!(cluster.running("other"), 10);
     }
 }
+
+#[test]
+fn the_room_of_a_victim_outlasts_a_short_launch_delay() {
+    let mut cluster = jobs_hold_the_guarantee("cpus:1");
+    cluster.add("web", 1, "cpus:1", FOREVER).declines_all = true;
+    cluster.run(2);
+    cluster.get("web").demand.delayed = true;
+    cluster.run(2);
+    (cluster.get("web").demand.delayed, cluster.get("web").declines_all) = (false, false);
+    cluster.until_running("web", 1);
+    assert_eq!(cluster.get("jobs").killed, 1);
+}
