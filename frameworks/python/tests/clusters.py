@@ -7,6 +7,7 @@ import socket
 import subprocess
 
 import proffer
+from machines import on_own_disk
 from processes import Workspace, free_port, kill_all_below, until
 from proffer.errors import ProfferError
 from proffer.v1 import operator_pb2
@@ -160,7 +161,8 @@ class LocalCluster(Workspace):
         return f"127.0.0.1:{port}"
 
     def _start_role(self, name, role, flags):
-        self.start(name, [self.binary, role, "--dir", self.directory / name, *flags])
+        command = [self.binary, role, "--dir", self.directory / name, *flags]
+        self.start(name, on_own_disk(self.directory / f"disk-{name}", command) if role == "agent" else command)
 
     def _listed_masters(self):
         with self.client() as cluster:

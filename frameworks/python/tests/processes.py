@@ -14,6 +14,9 @@ from typing import ClassVar
 BLOCK = 128
 FIRST_PORTS = range(21_000, 31_000 - BLOCK, BLOCK)
 
+# Each agent has its own /tmp, so the files that a test shares with its tasks are elsewhere.
+SHARED = "/var/tmp" if tempfile.gettempdir() == "/tmp" else tempfile.gettempdir()
+
 _claims = []
 
 
@@ -84,7 +87,7 @@ class Workspace:
     created: ClassVar = []
 
     def __init__(self):
-        self.directory = Path(tempfile.mkdtemp(prefix="proffer-python-")).resolve()
+        self.directory = Path(tempfile.mkdtemp(prefix="proffer-python-", dir=SHARED)).resolve()
         # Tasks of a secured cluster run as nobody, and write here.
         self.directory.chmod(0o1777)
         self.processes = {}

@@ -99,12 +99,12 @@ def test_the_next_scheduler_gets_the_update_whose_handler_failed(open_cluster, t
     assert not (tmp_path / "id").exists()
 
 
-def test_the_master_accepts_all_kinds_of_settings_and_names_wrong_ones(open_cluster, tmp_path):
-    (tmp_path / "input").write_text("fetched ")
+def test_the_master_accepts_all_kinds_of_settings_and_names_wrong_ones(open_cluster, evidence):
+    (evidence / "input").write_text("fetched ")
     task = small(
         "a",
         "cat input secret; touch shared/file; exec sleep 600",
-        uris=[str(tmp_path / "input"), proffer.Uri(secret=b"hidden", output_file="secret")],
+        uris=[str(evidence / "input"), proffer.Uri(secret=b"hidden", output_file="secret")],
         directories=[proffer.Directory("shared", source="data")],
         health_check=proffer.HealthCheck(command="test -e shared/file", interval=0.05),
         discovery=proffer.Discovery("web", [proffer.DiscoveryPort(80, "http")]),
