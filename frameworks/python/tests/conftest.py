@@ -19,6 +19,7 @@ LONGEST = [
     "pool_sharing",
     "scheduler",
     "leader",
+    "pool_dask",
     "pool_libraries",
     "pool",
     "pool_image",

@@ -113,7 +113,8 @@ def test_map_reads_its_input_lazily(pool):
 
 
 def test_map_yields_results_while_its_input_blocks(pool, gate):
-    results = pool.map(abs, (number for number in range(3) if number < 2 or not wait_for_here(gate)))
+    with pytest.warns(RuntimeWarning, match="too slow"):
+        results = pool.map(abs, (number for number in range(3) if number < 2 or not wait_for_here(gate)))
     assert [next(results), next(results)] == [0, 1]
     gate.touch()
     assert list(results) == [2]
@@ -240,6 +241,48 @@ def test_local_modules_are_shipped_also_after_a_reload(pool, tmp_path, monkeypat
     assert pool.submit(prices.price).result() == 1
     (tmp_path / "shop/prices.py").write_text("def price(): return 2")
     assert pool.submit(importlib.reload(prices).price).result() == 2
+
+
+def test_workers_run_the_imported_code_of_an_edited_module_or_the_pool_warns(pool, tmp_path, monkeypatch, caplog):
+    monkeypatch.syspath_prepend(tmp_path)
+
+    def import_and_edit(name, has_cache):
+        monkeypatch.setattr(sys, "dont_write_bytecode", not has_cache)
+        (tmp_path / f"{name}.py").write_text("def rate(): return 1")
+        importlib.invalidate_caches()
+        module = importlib.import_module(name)
+        (tmp_path / f"{name}.py").write_text("def rate(): return 22")
+        return module
+
+    until("no worker is starting", lambda: pool.stats().workers == 2)
+    rates = import_and_edit("rates", has_cache=True)
+    assert pool.submit(rates.rate).result() == 1
+    assert "has changed" not in caplog.text
+    pool.submit(import_and_edit("uncached", has_cache=False).rate).result()
+    assert "uncached.py has changed since its import" in caplog.text
+    assert pool.submit(importlib.reload(rates).rate).result() == 22
+
+
+def test_workers_follow_autoreload_while_it_is_on(secured_cluster, tmp_path):
+    script = """
+        import os, pathlib
+        from IPython.core.interactiveshell import InteractiveShell
+        def cell(code):
+            InteractiveShell.instance().run_cell(code).raise_error()
+        def edit(number):
+            pathlib.Path("features.py").write_text(f"def score(): return helper()\\ndef helper(): return {number}")
+            os.utime("features.py", (number, number))
+        edit(1)
+        cell("%load_ext autoreload")
+        cell("import proffer, features; pool = proffer.Pool(1, cpus=0.1, mem=256)")
+        for number, mode in [(1, "all"), (2, "all"), (3, "all"), (4, "off")]:
+            cell(f"%autoreload {mode}")
+            edit(number)
+            cell("print(features.score(), pool.submit(features.score).result())")
+    """
+    command = [sys.executable, "-c", textwrap.dedent(script)]
+    environment = {**secured_cluster.environment, "IPYTHONDIR": str(tmp_path)}
+    assert subprocess.check_output(command, cwd=tmp_path, env=environment, text=True) == "1 1\n2 2\n3 3\n3 3\n"
 
 
 def test_a_script_sees_its_initializers_globals_and_waits_for_its_calls(secured_cluster):

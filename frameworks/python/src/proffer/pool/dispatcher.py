@@ -13,6 +13,7 @@ from typing import Any
 from proffer.connection import Cluster
 from proffer.errors import ProfferError
 from proffer.pool.assignments import Assignments, Batch
+from proffer.pool.dask import Shuffles
 from proffer.pool.errors import PoolError, SerializationError
 from proffer.pool.events import Events
 from proffer.pool.job import Call, Outcome, PoolJob, load_exception, with_traceback
@@ -49,6 +50,7 @@ class Dispatcher:
         self.transport = Transport(cluster, self.events, bridge_command(settings), self)
         self._modules = Modules(settings.named_modules, settings.ships_imported_modules)
         self.sender = Sender(self.transport, self.events, self._modules, settings.initializer)
+        self.shuffles = Shuffles()
         self._workers = Workers(self)
         self.error: PoolError | None = None
         """Why the pool can no longer work."""
@@ -119,7 +121,7 @@ class Dispatcher:
             self.assignments.allow(job, 1)
         else:
             self._maps.add(job)
-            job.start()
+            job.advance()
 
     def remove(self, job: PoolJob) -> bool:
         """Returns whether the job was unfinished."""
@@ -284,6 +286,7 @@ class Dispatcher:
 
     def _release(self) -> None:
         self.transport.close()
+        self.shuffles.close()
         with contextlib.suppress(ProfferError):
             self._workers.scheduler.teardown()
         if not wait([self._subscription], TEARDOWN_TIMEOUT).done:

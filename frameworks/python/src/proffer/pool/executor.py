@@ -6,17 +6,20 @@ import atexit
 import os
 import sys
 import threading
+import warnings
 import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, Future
 from types import ModuleType, TracebackType
 from typing import TYPE_CHECKING, Any, ParamSpec, TypeVar
 
 from proffer.arguments import seconds, text_map
 from proffer.pool import settings as check
+from proffer.pool.dask import DaskBatch, is_dask_batch
 from proffer.pool.errors import PoolError, SerializationError
 from proffer.pool.job import Call, CallOptions
-from proffer.pool.map import Input, Map, MapResults
+from proffer.pool.map import Map, MapResults
+from proffer.pool.map_input import Input
 from proffer.pool.pickling import Functions, Shared, name_of, pickle_arguments, pickle_function, pickle_value
 from proffer.pool.stats import PoolStats
 
@@ -28,6 +31,10 @@ P = ParamSpec("P")
 T = TypeVar("T")
 
 _UNCHANGED: Any = object()
+_READ_LATER = (
+    "this input is too large or too slow to copy, so map reads the rest later. "
+    "Don't change its data until the map has ended. Pass buffersize to turn this warning off"
+)
 
 
 class PoolOptions(Executor):
@@ -155,14 +162,14 @@ class Pool(Executor):
         chunksize: int | None = None,
         buffersize: int | None = None,
     ) -> Iterator[T]:
-        """Yields the results in order. Another thread reads the inputs, a little ahead of the results that you take.
+        """Yields the results in order. You may change the inputs when this has returned, unless it warns.
 
         The first error ends the map. Ctrl-C or the timeout also kill its running calls.
 
         Args:
             timeout: The time limit of the whole map.
             chunksize: The number of calls per batch. Default: 20 to 50 ms of work.
-            buffersize: How many inputs may be read ahead. Default: a few batches per worker.
+            buffersize: Reads only so many inputs ahead of the results that you take. Use it for endless inputs.
         """
         return self._map(self._options, fn, iterables, timeout, chunksize, buffersize)
 
@@ -218,6 +225,8 @@ class Pool(Executor):
         self, options: CallOptions, fn: Callable[..., T], args: Sequence[object], kwargs: dict[str, object]
     ) -> Future[T]:
         _check_callable("fn", fn)
+        if is_dask_batch(fn):
+            return DaskBatch(PoolOptions(self, options).submit, self._dispatcher.shuffles, fn, *args).future
         name, dispatcher = name_of(fn), self._dispatcher
         try:
             call = Call(name, self._functions.get(fn), pickle_arguments(name, args, kwargs), options)
@@ -242,13 +251,17 @@ class Pool(Executor):
         _check_callable("fn", fn)
         timeout = None if timeout is None else seconds("timeout", timeout)
         sizes = check.optional_count("chunksize", chunksize), check.optional_count("buffersize", buffersize)
-        shape, items = (
-            ("item", iter(iterables[0])) if len(iterables) == 1 else ("arguments", zip(*iterables, strict=False))
-        )
-        source = Input(items, _length(iterables))
-        job = Map(self._dispatcher, name_of(fn), Shared(pickle_function(fn)), shape, source, options, *sizes)
-        self._add(job)
-        return MapResults(job, timeout, self)
+        source = Input(name_of(fn), iterables, buffersize)
+        job = Map(self._dispatcher, name_of(fn), Shared(pickle_function(fn)), source, options, *sizes)
+        try:
+            self._add(job)
+            results: Iterator[T] = MapResults(job, timeout, self)
+            if not source.start(job, timeout) and buffersize is None:
+                warnings.warn(_READ_LATER, RuntimeWarning, stacklevel=3)
+        except BaseException:
+            self._dispatcher.events.post(self._dispatcher.cancel, job, True)
+            raise
+        return results
 
     def _add(self, job: Call | Map) -> None:
         with self._dispatcher.submit_lock:
@@ -267,14 +280,6 @@ class Pool(Executor):
 def _check_callable(name: str, function: object) -> None:
     if not callable(function):
         raise TypeError(f"{name}: expected a function, not {function!r}")
-
-
-def _length(iterables: Sequence[Iterable[Any]]) -> int | None:
-    """The most calls that a map can have."""
-    try:
-        return min((len(one) for one in iterables if isinstance(one, Sized)), default=None)
-    except (OverflowError, TypeError):
-        return None
 
 
 def _default_name() -> str:

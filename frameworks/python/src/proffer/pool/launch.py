@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import functools
+import os
+import secrets
 import sys
 from pathlib import Path
 
@@ -21,6 +23,10 @@ echo "the user $(id -un) cannot run" $1 ${2:+"or $2"} ${3:+"or $3"} >&2
 exit 127
 """
 
+# As after a fork, all workers hash a text alike. Programs partition their data by such hashes.
+_OWN_SEED = os.environ.get("PYTHONHASHSEED", "")
+_HASH_SEED = _OWN_SEED if _OWN_SEED.isdigit() else str(secrets.randbits(32))
+
 
 def task_id(worker: int) -> str:
     return f"worker-{worker}"
@@ -36,7 +42,7 @@ def worker_task(settings: Settings, worker: int) -> Task:
         task_id(worker),
         [*_python(settings), "-c", _remote_files()["boot.py"].decode(), version, str(worker), str(resources.mem)],
         resources=resources,
-        env={"OMP_NUM_THREADS": str(max(int(settings.cpus), 1)), **settings.env},
+        env={"OMP_NUM_THREADS": str(max(int(settings.cpus), 1)), "PYTHONHASHSEED": _HASH_SEED, **settings.env},
         directories=[Directory(".pool-sockets", source="sockets")],
         container=settings.image,
         kill_grace=1,

@@ -1,67 +1,23 @@
-"""A lazy, ordered `map`. One thread reads its input, the pool's thread sends it, and the caller takes the results."""
+"""An ordered `map`. One thread reads its input, the pool's thread sends it, and the caller takes the results."""
 
 from __future__ import annotations
 
 import itertools
 import queue
-import threading
 import time
-from collections.abc import Generator, Iterator
+from collections.abc import Generator
 from typing import TYPE_CHECKING, Any, Generic, TypeVar
 
 from proffer.pool.errors import CallTimeout
 from proffer.pool.estimate import Estimate
 from proffer.pool.job import CallOptions, Outcome, PoolJob, load_values
-from proffer.pool.pickling import Pickled, Shared, pickle_value
+from proffer.pool.map_input import Input
+from proffer.pool.pickling import Pickled, Shared
 
 if TYPE_CHECKING:
     from proffer.pool.dispatcher import Dispatcher
 
 T = TypeVar("T")
-
-
-class Input:
-    """Reads an iterator in its own thread, so that a slow input delays neither results nor other calls."""
-
-    def __init__(self, iterator: Iterator[Any], length: int | None) -> None:
-        self.length = length
-        self.items: list[Any] = []
-        """The thread appends to this list. The pool's thread removes the items that have an outcome."""
-        self.is_announced = False
-        self._iterator = iterator
-        self._granted = 0
-        self._grants: queue.SimpleQueue[int] = queue.SimpleQueue()
-        self._is_stopped = False
-
-    def grant(self, total: int) -> None:
-        """Lets the thread read up to this many items in total."""
-        if total > self._granted:
-            self._grants.put(total - self._granted)
-            self._granted = total
-
-    def stop(self) -> None:
-        self._is_stopped, self.is_announced = True, False
-        self._grants.put(0)
-
-    def read(self, job: Map) -> None:
-        try:
-            while not self._is_stopped and self._read(job, self._grants.get()):
-                pass
-        except BaseException as error:
-            job.dispatcher.events.post(job.end_input, error)
-        else:
-            job.dispatcher.events.post(job.end_input, None)
-
-    def _read(self, job: Map, count: int) -> bool:
-        append, read = self.items.append, 0
-        for read, item in enumerate(itertools.islice(self._iterator, count), 1):  # noqa: B007
-            append(item)
-            if not self.is_announced:
-                if self._is_stopped:
-                    return False
-                self.is_announced = True
-                job.dispatcher.events.post(job.advance)
-        return read == count
 
 
 class Map(PoolJob):
@@ -70,7 +26,6 @@ class Map(PoolJob):
         dispatcher: Dispatcher,
         name: str,
         function: Shared[Any],
-        shape: str,
         source: Input,
         options: CallOptions,
         chunksize: int | None,
@@ -78,7 +33,7 @@ class Map(PoolJob):
     ) -> None:
         super().__init__(name, Estimate(), options, chunksize)
         self.dispatcher = dispatcher
-        self.shape = shape
+        self.shape = source.shape
         self.outcomes: queue.SimpleQueue[tuple[int, Outcome] | None] = queue.SimpleQueue()
         """Counts of calls with their outcome, in order. None is the end."""
         self._function = function
@@ -99,16 +54,11 @@ class Map(PoolJob):
         total = self._input.length if self._total is None else self._total
         return None if total is None else max(total - self.allowed, 0)
 
-    def start(self) -> None:
-        self.advance()
-        threading.Thread(target=self._input.read, args=(self,), name="proffer-pool-input", daemon=True).start()
-
     def function(self) -> Shared[Any]:
         return self._function
 
     def arguments(self, start: int, stop: int) -> Pickled:
-        items = self._input.items[start - self._delivered : stop - self._delivered]
-        pickled = pickle_value(items, lambda: f"input {start} of {self.name} ({type(items[0]).__name__})")
+        pickled = self._input.pickle(start - self._delivered, stop - self._delivered)
         self.estimate.record_arguments(stop - start, sum(map(len, pickled.pieces)))
         return pickled
 
@@ -160,8 +110,11 @@ class Map(PoolJob):
     def finish(self, *, reads_input: bool) -> None:
         """The pool shuts down. An input that the caller has only read in part may be endless."""
         self._must_finish = True
-        if not reads_input or (self._has_reader and self._input.length is None):
-            self.end_input(RuntimeError("the pool was shut down before map had read all its input"))
+        may_be_endless = self._has_reader and self.unread is None
+        if (may_be_endless or not reads_input) and self._total != self.allowed:
+            self._total = self.allowed
+            self._input_error = RuntimeError("the pool was shut down before map had read all its input")
+            self._input.stop()
         self.advance()
 
     def _end(self) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import importlib.machinery
 import importlib.util
 import marshal
@@ -13,6 +14,8 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from types import ModuleType
 from typing import Any
+
+from proffer.pool.loaded_code import autoreload_times, earlier_bytecode
 
 Files = dict[str, bytes]
 
@@ -56,7 +59,7 @@ class Modules:
         self._finds_imported = finds_imported
         self._files: Files = {}
         self._seen: set[str] = set()
-        self._specs: dict[str, object] = {}
+        self._loads: dict[str, tuple[object, float | None]] = {}
         self._count = 0
         self._has_own_package = False
         self._library = tuple({sysconfig.get_path(name) + os.sep for name in ("stdlib", "platstdlib")})
@@ -66,7 +69,12 @@ class Modules:
         """Adds the modules that were imported since the last call. Returns whether a known module has changed."""
         if not self._finds_imported:
             return False
-        names = [name for name, spec in self._specs.items() if _attributes(name).get("__spec__", spec) is not spec]
+        times = autoreload_times()
+        names = [
+            name
+            for name, (spec, time) in self._loads.items()
+            if _attributes(name).get("__spec__", spec) is not spec or times.get(name) != time
+        ]
         if self._count != len(sys.modules):
             current = sys.modules.copy()
             self._count = len(current)
@@ -75,8 +83,8 @@ class Modules:
             names += self._of_project(new)
         if not names:
             return False
-        self._specs.update({name: _attributes(name).get("__spec__") for name in names})
-        files = {path: source for path, source in _read(names) if self._files.get(path) != source}
+        self._loads.update({name: (_attributes(name).get("__spec__"), times.get(name)) for name in names})
+        files = {path: source for path, source in self._read_loaded(names) if self._files.get(path) != source}
         has_changed = not files.keys().isdisjoint(self._files)
         self._add(files)
         return has_changed
@@ -87,6 +95,16 @@ class Modules:
             self._has_own_package = True
             own = (name for name in sys.modules.copy() if name.partition(".")[0] == "proffer")
             self.archives.append(("fallback", archive(dict(_read(own)))))
+
+    def _read_loaded(self, names: Iterable[str]) -> Iterator[tuple[str, bytes]]:
+        for name in names:
+            for path, source in _read([name]):
+                yield path, source
+                cache = f"{Path(path).parent}/__pycache__/{Path(path).stem}.{sys.implementation.cache_tag}.pyc"
+                with contextlib.suppress(OSError):
+                    # An empty file replaces the bytecode of an earlier archive.
+                    if (bytecode := earlier_bytecode(_attributes(name), source)) or cache in self._files:
+                        yield cache, bytecode
 
     def _add(self, files: Files) -> None:
         if files:
@@ -107,7 +125,7 @@ class Modules:
         if not isinstance(path, str) or attributes.get("__name__") != name or name.partition(".")[0] in _EXCLUDED:
             return None
         is_installed = path.startswith(self._library) or "site-packages" in path or "dist-packages" in path
-        return None if is_installed else path
+        return None if is_installed and _path_of(name) not in self._files else path
 
 
 def _attributes(name: str) -> dict[str, Any]:
@@ -116,12 +134,14 @@ def _attributes(name: str) -> dict[str, Any]:
     return object.__getattribute__(module, "__dict__") if issubclass(type(module), ModuleType) else {}
 
 
+def _path_of(name: str) -> str:
+    return name.replace(".", "/") + ("/__init__.py" if "__path__" in _attributes(name) else ".py")
+
+
 def _read(names: Iterable[str]) -> Iterator[tuple[str, bytes]]:
     for name in names:
-        attributes = _attributes(name)
-        path = name.replace(".", "/") + ("/__init__.py" if "__path__" in attributes else ".py")
         try:
-            yield path, Path(attributes.get("__file__") or "").read_bytes()
+            yield _path_of(name), Path(_attributes(name).get("__file__") or "").read_bytes()
         except OSError:
             # If a call needs the module, its error names it.
             continue

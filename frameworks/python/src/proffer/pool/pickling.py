@@ -16,6 +16,7 @@ import cloudpickle
 from proffer.pool.errors import SerializationError
 from proffer.pool.estimate import Estimate
 from proffer.pool.remote.chunks import Piece, dump
+from proffer.pool.remote.dask_tasks import is_temporary_partd
 
 T = TypeVar("T")
 
@@ -81,20 +82,32 @@ class _WorkersObjects:
 
 class _Pickler(cloudpickle.Pickler):  # type: ignore[misc]
     uses: list[Shared[Any]]
+    classes: dict[type, Shared[Any]] | None
 
     def reducer_override(self, value: object) -> Any:
+        if is_temporary_partd(value):
+            raise pickle.PicklingError("a shuffle through one worker's disk would lose rows; use the method 'tasks'")
+        if self.classes is not None and isinstance(value, type) and _is_pickled_by_value(value):
+            if value not in self.classes:
+                self.classes[value] = Shared(pickle_value(value, lambda: "its class"))
+            value = self.classes[value]
         if type(value) is not Shared:
             return super().reducer_override(value)
         self.uses.append(value)
         return operator.methodcaller("get", value.key), (_WorkersObjects(),)
 
 
-def pickle_value(value: object, describe: Callable[[], str]) -> Pickled:
+def _is_pickled_by_value(kind: type) -> bool:
+    return kind.__module__ == "__main__" or "<locals>" in kind.__qualname__
+
+
+def pickle_value(value: object, describe: Callable[[], str], classes: dict[type, Shared[Any]] | None = None) -> Pickled:
+    """Pickles with the same `classes` share the script's classes, instead of each containing their code."""
     uses: list[Shared[Any]] = []
 
     def pickler(file: object, protocol: int) -> _Pickler:
         created = _Pickler(file, protocol)
-        created.uses = uses
+        created.uses, created.classes = uses, classes
         return created
 
     try:

@@ -5,7 +5,7 @@ Messages from the client, with the fields that follow the kind and the batch's n
     object      key                                         body: a pickle
     forget      keys
     initialize                                              body: the initializer with its arguments
-    calls       recalls, function, shape, count, timeout, expected seconds      body: a list of arguments
+    calls       recalls, function, shape, count, timeout, expected seconds      body: lists of arguments
 
 Messages to the client:
     ready
@@ -33,9 +33,9 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from . import objects
+from . import dask_tasks, objects  # noqa: F401 (pickles refer to dask_tasks)
 from .boot import unpack
-from .chunks import Chunks, load
+from .chunks import Chunks, load, load_each
 from .link import Link
 from .memory import MemoryWatch, raise_oom_score
 from .output import Output
@@ -130,7 +130,7 @@ class Worker:
             message = f"cannot be unpickled on the worker: {summarize(error)}"
             return Results(self._link, batch).send_failure(count, message, error)
         try:
-            unstarted = iter(load(body))
+            unstarted = iter([item for items in load_each(body) for item in items])
         except BaseException as error:
             if count > 1:
                 return self._link.send(("split", batch))
