@@ -56,6 +56,11 @@ pub enum Error {
         /// Why, and what to do.
         why: String,
     },
+    /// Another kind of server uses the path. Nothing was changed.
+    #[error(
+        "the ZooKeeper path {path} belongs to `proffer {kind}`; give the masters and each framework a path of their own"
+    )]
+    Taken { path: String, kind: String },
     #[error("stopped before the log was open")]
     Stopped,
 }

@@ -4,7 +4,8 @@ use super::{
     TICK,
     client::{Client, Event, NoSession},
     leader_state::{LeaderPublisher, LeaderWatcher, Requests},
-    now,
+    now, runtime,
+    server_kind::ServerKind,
 };
 use crate::{Address, entry::author, lease::SharedLease};
 use coordination_core::{Answer, Candidacy, Config, Effect, End, Input, Paths, Ticket};
@@ -28,11 +29,13 @@ pub(super) struct Campaign {
 
 impl Campaign {
     pub(super) async fn begin(
-        address: &Address,
+        address: Address,
         session_timeout: Duration,
         leader_state: LeaderPublisher,
+        kind: Option<ServerKind>,
+        may_begin_log: bool,
     ) -> Result<Self, NoSession> {
-        let client = Client::begin(address, session_timeout).await?;
+        let client = Client::begin(&address, session_timeout).await?;
         let granted = client.session_timeout();
         if granted != session_timeout {
             let (wanted, granted) = (humantime::format_duration(session_timeout), humantime::format_duration(granted));
@@ -43,6 +46,9 @@ impl Campaign {
         }
         let paths = Paths::new(address.path());
         client.create_base_nodes(&paths).await?;
+        if let Some(kind) = kind {
+            kind.check(&client, &paths, may_begin_log).await?;
+        }
         Ok(Self::with_client(client, paths, granted, leader_state))
     }
 
@@ -69,7 +75,7 @@ impl Campaign {
     fn look(&mut self, requests: Requests) {
         for (ticket, request) in requests {
             let answer = self.client.ask(request);
-            self.looked.spawn(async move { (ticket, answer.await) });
+            self.looked.spawn_on(async move { (ticket, answer.await) }, &runtime::handle());
         }
     }
 
@@ -78,12 +84,17 @@ impl Campaign {
         for effect in self.core.handle(now(), input) {
             if let Effect::Ask(ticket, request) = effect {
                 let answer = self.client.ask(request);
-                self.asked.spawn(async move { (ticket, answer.await) });
+                self.asked.spawn_on(async move { (ticket, answer.await) }, &runtime::handle());
             } else {
                 self.effects.push_back(effect);
             }
         }
         self.lease.extend(self.core.leads_until());
+    }
+
+    /// Nobody waits for the answer, because the next leader asks again.
+    pub(super) fn claim(&self, kind: ServerKind, path: &str) {
+        runtime::handle().spawn(self.client.ask(kind.claim(&Paths::new(path))));
     }
 
     /// Until when the leader may believe that it leads.

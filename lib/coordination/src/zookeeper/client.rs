@@ -40,6 +40,8 @@ pub(super) enum NoSession {
     Delayed { path: String, why: String },
     #[error("{path}: {why}")]
     Refused { path: String, why: String },
+    #[error("{path} belongs to `proffer {kind}`")]
+    Taken { path: String, kind: String },
 }
 
 /// A session of ZooKeeper. It ends when this is dropped.
@@ -209,7 +211,7 @@ impl Drop for Client {
 }
 
 /// Waits for an answer, but not for ever.
-async fn with_timeout(asked: impl Future<Output = Answer>) -> Answer {
+pub(super) async fn with_timeout(asked: impl Future<Output = Answer>) -> Answer {
     timeout(BEGIN_TIMEOUT, asked).await.unwrap_or(Answer::Lost)
 }
 

@@ -1,6 +1,6 @@
 //! A leader's log, and the task that serves it.
 
-use super::campaign::Campaign;
+use super::{campaign::Campaign, runtime};
 use crate::{
     LeaderLease, Log, Pending, Record, TermError,
     compaction::LogGrowth,
@@ -8,10 +8,15 @@ use crate::{
 };
 use coordination_core::{Effect, EncodedEntry, End, Input};
 use proffer_proto::storage::v1::log_entry::Content;
+use std::{pin::pin, time::Duration};
 use tokio::{
+    runtime::Handle,
     sync::{mpsc, oneshot},
     task::JoinHandle,
 };
+
+/// A leader whose own threads hang for this long ends its session, so that a standby can lead.
+const HANG_MAX: Duration = Duration::from_secs(30);
 
 /// What the task is asked for.
 enum Command {
@@ -36,7 +41,7 @@ impl ZooKeeperLog {
         let (commands, incoming) = mpsc::channel(1);
         let (ended, on_end) = oneshot::channel();
         let lease = campaign.lease();
-        let task = tokio::spawn(serve(campaign, incoming, ended));
+        let task = runtime::handle().spawn(serve(campaign, incoming, ended, Handle::current()));
         (Self { author, growth, commands, task, ended: false }, LeaderLease::until(on_end, lease))
     }
 
@@ -97,7 +102,13 @@ impl<R: Record> Log<R> for ZooKeeperLog {
 }
 
 /// Serves a term's log until it is closed or the term ends.
-async fn serve(mut campaign: Campaign, mut commands: mpsc::Receiver<Command>, ended: oneshot::Sender<TermError>) {
+async fn serve(
+    mut campaign: Campaign,
+    mut commands: mpsc::Receiver<Command>,
+    ended: oneshot::Sender<TermError>,
+    server: Handle,
+) {
+    let mut hangs = pin!(runtime::hangs(server, HANG_MAX));
     let mut writing: Option<oneshot::Sender<Result<u64, End>>> = None;
     let end = loop {
         tokio::select! {
@@ -112,6 +123,7 @@ async fn serve(mut campaign: Campaign, mut commands: mpsc::Receiver<Command>, en
                 Effect::Delayed { path, why } => super::report_delay(&path, &why),
                 _ => {}
             },
+            () = &mut hangs => break Some(End::LeaseOver),
             command = commands.recv(), if writing.is_none() => match command {
                 None => break None,
                 Some(Command::Write(entry, answer)) => {

@@ -10,6 +10,8 @@ mod error_codes;
 mod leader_state;
 mod log;
 mod node;
+mod runtime;
+mod server_kind;
 mod store;
 pub mod takeover;
 #[cfg(test)]

@@ -6,6 +6,8 @@ use super::{
     client::NoSession,
     leader_state::{LeaderPublisher, LeaderState},
     log::ZooKeeperLog,
+    runtime,
+    server_kind::ServerKind,
     takeover::Takeover,
 };
 use crate::{
@@ -29,6 +31,7 @@ pub struct ZooKeeper<R = RegistryChange> {
     /// The leader, as candidates see it.
     leader_state: LeaderPublisher,
     id_file: Option<IdFile>,
+    kind: Option<ServerKind>,
     keeps: PhantomData<fn() -> R>,
 }
 
@@ -43,7 +46,7 @@ enum Failed {
 impl ZooKeeper {
     #[must_use]
     pub fn new(address: Address) -> Self {
-        Self::at(address)
+        Self::at(address).with_kind("master")
     }
 }
 
@@ -58,13 +61,19 @@ impl ZooKeeper<ObjectChange> {
 impl<R> ZooKeeper<R> {
     fn at(address: Address) -> Self {
         let leader_state = LeaderPublisher::default();
-        Self { address, session_timeout: SESSION_TIMEOUT, leader_state, id_file: None, keeps: PhantomData }
+        Self { address, session_timeout: SESSION_TIMEOUT, leader_state, id_file: None, kind: None, keeps: PhantomData }
     }
 
     /// Keeps the log's id in this file, and refuses any other log from then on. A standby learns the id from the leader.
     #[must_use]
     pub fn with_id_file(self, id_file: IdFile) -> Self {
         Self { id_file: Some(id_file), ..self }
+    }
+
+    /// Refuses a path that another kind of server uses. `kind` is this server's subcommand, such as `batch`.
+    #[must_use]
+    pub fn with_kind(self, kind: &'static str) -> Self {
+        Self { kind: Some(ServerKind(kind)), ..self }
     }
 
     /// With another session timeout. The servers may bound it.
@@ -129,13 +138,21 @@ impl<R: Record> ZooKeeper<R> {
     async fn campaign(&self, candidate: &Candidate) -> Result<Term<R>, Failed> {
         let mut candidate = candidate.clone();
         self.id_file.iter().try_for_each(|file| file.apply_to(&mut candidate)).map_err(Failed::Final)?;
-        let begun = Campaign::begin(&self.address, self.session_timeout, self.leader_state.clone()).await;
-        let mut campaign = begun.map_err(|error| match error {
+        let (leader_state, knows_log) = (self.leader_state.clone(), candidate.cluster.is_some());
+        let begin = Campaign::begin(self.address.clone(), self.session_timeout, leader_state, self.kind, !knows_log);
+        let mut campaign = runtime::run(Box::pin(begin)).await.map_err(|error| match error {
             NoSession::Unreachable(_) | NoSession::Delayed { .. } => Failed::Transient(error.to_string()),
             NoSession::Refused { path, why } => Failed::Final(Error::Refused { path, why }),
+            NoSession::Taken { path, kind } => Failed::Final(Error::Taken { path, kind }),
         })?;
         match self.win(&mut campaign, &candidate).await {
-            Ok((author, read)) => Ok(lead(campaign, author, read)),
+            Ok((author, read)) => {
+                // Earlier releases and restores leave a path unclaimed. The log's id shows that it is this server's.
+                if let Some(kind) = self.kind.filter(|_| knows_log) {
+                    campaign.claim(kind, self.address.path());
+                }
+                Ok(lead(campaign, author, read))
+            }
             Err(failed) => {
                 campaign.close().await;
                 Err(failed)

@@ -64,3 +64,37 @@ async fn a_registry_is_not_taken_for_objects() -> Result<()> {
     assert!(source.to_string().contains("another kind of log"), "{source}");
     Ok(())
 }
+
+#[harness::test(multi_thread)]
+async fn the_path_of_another_kind_of_server_is_refused() -> Result<()> {
+    let ensemble = Ensemble::start(1).await?;
+    let refusal = async |path: &str| -> Result<String> {
+        let marathon = store(&ensemble.address(path))?.with_kind("marathon");
+        Ok(begin(&marathon, "b:1").await.err().context("it leads")?.to_string())
+    };
+    let master = super::begin(&super::store(&ensemble.address("/masters"))?, "a:1").await?;
+    assert!(refusal("/masters").await?.contains("/masters belongs to `proffer master`"));
+    master.log.close().await;
+    assert!(refusal("/masters").await?.contains("/masters belongs to `proffer master`"));
+
+    // Earlier releases named no kind.
+    let (earlier, _) = begin(&store(&ensemble.address("/jobs"))?, "a:1").await?;
+    let upgraded = coordination::Candidate { cluster: Some(earlier.cluster().clone()), ..candidate("a:1") };
+    earlier.close().await;
+    let (mut batch, _leads) = Objects::begin(&store(&ensemble.address("/jobs"))?.with_kind("batch"), upgraded).await?;
+    batch.commit(vec![put("job", Expected::Absent, vec![1])]).await?;
+    assert!(refusal("/jobs").await?.contains("/jobs belongs to `proffer batch`"));
+    Ok(())
+}
+
+#[harness::test]
+async fn a_leader_whose_only_thread_is_busy_keeps_its_session() -> Result<()> {
+    let ensemble = Ensemble::start(1).await?;
+    let store = store(&ensemble.address("/busy"))?;
+    let (mut objects, lease) = begin(&store, "a:1").await?;
+    // This stands for work that takes longer than a session lasts.
+    std::thread::sleep(coordination::zookeeper::SESSION_TIMEOUT + SESSION);
+    assert!(lease.holds());
+    assert_eq!(objects.commit(vec![put("key", Expected::Absent, vec![1])]).await?, 1);
+    Ok(())
+}
