@@ -9,6 +9,7 @@ mod current;
 mod local;
 mod machine;
 mod meter;
+mod oom_order;
 mod processes;
 mod report;
 mod rounds;
@@ -90,6 +91,7 @@ impl Usages {
         spawn(stop, local::keep_measuring(self.clone(), hierarchy, rounds()));
         spawn(stop, containers::keep_measuring(self.clone(), sources.engine, rounds()));
         spawn(stop, sandboxes::keep_measuring(self.clone(), sources.layout, rounds()));
+        spawn(stop, oom_order::keep_adjusting(self.model.clone()));
         spawn(stop, report::keep_reporting(self.clone(), member, sources.problems));
     }
 

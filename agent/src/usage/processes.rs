@@ -46,8 +46,8 @@ impl Stat {
 pub(super) struct ProcessTrees(OnceCell<BTreeMap<u32, Vec<u32>>>);
 
 impl ProcessTrees {
-    /// The usage of a process, of its session if it leads one, and of their descendants.
-    pub(super) fn sample(&self, first: u32) -> Option<Sample> {
+    /// A process, its session if it leads one, and their descendants.
+    pub(super) fn members(&self, first: u32) -> BTreeSet<u32> {
         let children = self.0.get_or_init(children);
         let (mut found, mut waiting) = (BTreeSet::new(), vec![first]);
         while let Some(pid) = waiting.pop() {
@@ -55,9 +55,19 @@ impl ProcessTrees {
                 waiting.extend(children.get(&pid).into_iter().flatten());
             }
         }
+        found
+    }
+
+    /// The usage of these members.
+    pub(super) fn sample(&self, first: u32) -> Option<Sample> {
+        let found = self.members(first);
         let memory_bytes = Some(found.iter().filter_map(|pid| process_bytes(*pid)).sum());
         sum(found).map(|sample| Sample { memory_bytes, ..sample })
     }
+}
+
+pub(super) fn parent(pid: u32) -> Option<u32> {
+    Stat::of(pid).map(|stat| stat.parent)
 }
 
 fn children() -> BTreeMap<u32, Vec<u32>> {

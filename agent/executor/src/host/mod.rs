@@ -3,7 +3,7 @@
 pub(crate) mod descendants;
 pub(crate) mod descriptors;
 pub mod gpus;
-pub(crate) mod oom_score;
+pub mod oom_score;
 pub mod procfs;
 pub(crate) mod recent_users;
 pub mod rlimits;

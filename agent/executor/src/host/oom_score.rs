@@ -6,8 +6,9 @@ use proto_types::{ResourceName, TaskInfo};
 const LOWEST: u32 = 500;
 const HIGHEST: u32 = 1000;
 
-/// The task's `oom_score_adj`. None: its request is its limit, so it keeps the usual one.
-pub(crate) fn of(task: &TaskInfo) -> Option<u32> {
+/// The `oom_score_adj` that a task starts with. None: its request is its limit, so it keeps the usual one.
+#[must_use]
+pub fn of(task: &TaskInfo) -> Option<u32> {
     task.may_exceed_memory().then(|| {
         let machine_bytes = nix::sys::sysinfo::sysinfo().map_or(0, |machine| machine.ram_total());
         score(task.resources.scalar(&ResourceName::Mem).milli(), machine_bytes >> 20)
@@ -15,7 +16,7 @@ pub(crate) fn of(task: &TaskInfo) -> Option<u32> {
 }
 
 /// The kernel adds the score to a process's share of the machine, in thousandths. Subtracting the requested share
-/// makes it choose the task that is furthest above its request.
+/// makes it choose the process that is furthest above the request.
 fn score(requested_milli: u64, machine_mib: u64) -> u32 {
     let share = requested_milli.checked_div(machine_mib).unwrap_or(0);
     HIGHEST.saturating_sub(u32::try_from(share).unwrap_or(HIGHEST)).max(LOWEST)
