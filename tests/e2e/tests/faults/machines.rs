@@ -39,3 +39,13 @@ async fn what_ran_before_the_machine_was_started_is_told_as_over() -> Result<()>
     world.observe().await?;
     world.ends(&BTreeSet::new()).await
 }
+
+#[harness::test]
+async fn two_agents_of_a_test_do_not_share_tmp() -> Result<()> {
+    harness::require!(Root, Mounts);
+    let cluster = plan(2, "cpus:1;mem:128").start().await?;
+    let [first, second] = [0, 1].map(|index| format!("/proc/{}/root/tmp/marker", cluster.agents[index].pid()));
+    std::fs::write(first, "")?;
+    assert!(!Path::new(&second).exists());
+    Ok(())
+}

@@ -94,6 +94,7 @@ impl Network {
         // The sockets of the real machine's engine and containerd are in /run.
         let boot =
             format!("mount -t tmpfs tmpfs /run\necho {name} >/proc/sys/kernel/hostname\n{setup}\n: >{name}.up\n{stay}");
+        super::own_files::separate(name, directory, &mut command)?;
         let init = Init(Process::spawn(name, directory, command.args(["bash", "-ec", &boot]))?.watched());
         // Until then, commands would run in the namespaces of the test.
         until("the machine has booted", async || fs::remove_file(directory.join(format!("{name}.up"))).ok()).await?;

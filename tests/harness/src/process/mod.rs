@@ -2,6 +2,7 @@
 
 pub mod descendants;
 pub mod machine;
+mod own_files;
 pub(crate) mod servers;
 
 use crate::{logs, test_directory, wait};
@@ -51,6 +52,9 @@ impl Process {
         let log = directory.join(format!("{name}.log"));
         let out = File::options().create(true).append(true).open(&log).context("open the log of a process")?;
         let errors = out.try_clone().context("open the log of a process twice")?;
+        if command.get_args().next().is_some_and(|subcommand| subcommand == "agent") {
+            own_files::separate(name, directory, command).context("give an agent its own files")?;
+        }
         die_with_parent(command.stdin(Stdio::null()).stdout(out).stderr(errors).current_dir(directory));
         let child = command.spawn().with_context(|| format!("start {}", command.get_program().display()))?;
         Ok(Self { name: name.to_owned(), child, log })

@@ -34,6 +34,8 @@ sbatch -Q -W <<'END'
 #!/bin/bash
 #SBATCH -w 127.0.0.[1-2] --ntasks-per-node=2 --mem=2G -t 5 -o job.txt -e errors.txt
 export LATER=x OMPI_ALLOW_RUN_AS_ROOT=1 OMPI_ALLOW_RUN_AS_ROOT_CONFIRM=1
+# Agents on loopback addresses form one node of Open MPI, which needs one temporary directory.
+export TMPDIR=$PWD
 show() { echo "$*:" $("$@" | sed "s/@$SLURMD_NODENAME,/ first /; s/@.*,/ second /" | sort); }
 show srun --mpi=pmi2 ./exchange
 for family in mpich openmpi; do
