@@ -167,8 +167,11 @@ impl World {
     /// The only master begins to read the log in its directory.
     pub(crate) fn on_master_reads(&mut self, index: MasterIndex, life: Life) {
         let host = self.master(index);
-        if host.life != life || !matches!(host.state, MasterState::Standby) || host.stalled.is_some() {
+        if host.life != life || !matches!(host.state, MasterState::Standby) {
             return;
+        }
+        if let Some(until) = host.stalled {
+            return self.kernel.queue.plan(until + Duration::from_micros(1), Event::MasterReads(index, life));
         }
         self.coordination.epoch = Epoch(self.coordination.epoch.0 + 1);
         let epoch = self.coordination.epoch;
