@@ -3,6 +3,7 @@
 import collections
 import dataclasses
 import enum
+import gc
 import io
 import itertools
 import multiprocessing
@@ -122,6 +123,36 @@ def test_calls_get_their_arguments_as_they_were(pool, size):
     buffer.clear()
     expected = list(range(30))
     assert [one.result() for one in futures] == [next(one) for one in maps] == list(generated) == expected
+
+
+def test_inputs_in_memory_are_copied_beyond_the_limits_for_generators(pool, monkeypatch):
+    import numpy
+
+    monkeypatch.setattr("proffer.pool.map_input.COPY_SECONDS", 0)
+    views = (lambda same: same, iter, enumerate, lambda batch: zip(batch, itertools.count()))
+    for kind, view in itertools.product((list, collections.Counter, collections.OrderedDict.fromkeys), views):
+        batch = kind(range(500))
+        expected, results = list(map(repr, view(batch))), pool.map(repr, view(batch))
+        batch.clear()
+        assert list(results) == expected
+    rows = numpy.ones((500, 2))
+    results = pool.map(sum, rows)
+    rows.fill(0)
+    assert list(results) == [2] * 500
+
+
+def test_a_chunk_with_one_large_argument_in_all_calls_is_split(pool, evidence, monkeypatch):
+    class Table(list):
+        def count_copies(self):
+            return sum(type(one) is Table for one in gc.get_objects())
+
+    monkeypatch.setattr("proffer.pool.estimate.SPLIT_BYTES", 1 << 17)
+    waiting = [pool.options(retries=0).submit(hold, evidence, "held") for _ in range(2)]
+    until("both calls run", lambda: len(runs(evidence, "held")) == 2)
+    results = pool.map(Table.count_copies, [Table([bytes(1 << 16)])] * 8, chunksize=8)
+    (evidence / "go").touch()
+    assert list(results) == [1] * 8
+    assert not any(future.exception() for future in waiting)
 
 
 def test_inputs_keep_their_classes_and_shared_values(pool):

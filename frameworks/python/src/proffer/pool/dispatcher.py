@@ -15,6 +15,7 @@ from proffer.errors import ProfferError
 from proffer.pool.assignments import Assignments, Batch
 from proffer.pool.dask import Shuffles
 from proffer.pool.errors import PoolError, SerializationError
+from proffer.pool.estimate import is_too_large
 from proffer.pool.events import Events
 from proffer.pool.job import Call, Outcome, PoolJob, load_exception, with_traceback
 from proffer.pool.large_result import LargeResult
@@ -267,6 +268,8 @@ class Dispatcher:
         error: BaseException = CancelledError()
         try:
             if arguments := job.arguments(start, start + count):
+                if is_too_large(count, sum(map(len, arguments.pieces))):
+                    return self.assignments.split(batch.worker, batch.number)
                 return self.sender.send(batch, arguments)
         except SerializationError as failure:
             if count > 1:

@@ -9,6 +9,9 @@ BATCH_SECONDS_MAX = 0.05
 BATCH_BYTES = 1 << 20
 BATCH_CALLS_MAX = 1024
 
+SPLIT_BYTES = 16 << 20
+SPLIT_BYTES_PER_CALL = 16 << 10
+
 GROWTH = 8
 """A batch has at most so many times the calls that were measured."""
 
@@ -47,6 +50,11 @@ class Estimate:
 
     def _bytes(self) -> float:
         return max(self.argument_bytes + self.result_bytes, 1)
+
+
+def is_too_large(count: int, size: int) -> bool:
+    """Whether to send a batch's calls one by one. Each has its own copy of an argument that is the same in all."""
+    return count > 1 and size > max(SPLIT_BYTES, count * SPLIT_BYTES_PER_CALL)
 
 
 def _follow(estimate: float, measured: float) -> float:

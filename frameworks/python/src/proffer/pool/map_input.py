@@ -8,11 +8,11 @@ import math
 import queue
 import sys
 import threading
-from collections import deque
 from collections.abc import Iterable, Iterator, Sequence, Sized
 from typing import TYPE_CHECKING, Any
 
 from proffer.pool.errors import SerializationError
+from proffer.pool.map_copies import COPY_BYTES_WITH_LENGTH, is_copied_array, reads_containers, shallow_copy
 from proffer.pool.pickling import Pickled, Shared, pickle_value
 from proffer.pool.remote.chunks import Piece
 from proffer.pool.remote.results import IMMUTABLE
@@ -21,19 +21,19 @@ if TYPE_CHECKING:
     from proffer.pool.map import Map
 
 COPY_BYTES = 32 << 20
-COPY_BYTES_WITH_LENGTH = 256 << 20
 COPY_SECONDS = 5
 COPY_SECONDS_WITH_BUFFERSIZE = 1
 
 _PICKLE_OVERHEAD = 256
-_CONTAINERS: set[type] = {list, set, frozenset, dict, deque, type({}.keys()), type({}.values()), type({}.items())}
 
 
 class Input:
     """Reads the input in its own thread, so that an input that blocks delays neither results nor other calls."""
 
     def __init__(self, name: str, iterables: Sequence[Iterable[Any]], buffersize: int | None) -> None:
-        iterables = [tuple(one) if type(one) in _CONTAINERS else one for one in iterables]
+        if len(iterables) == 1 and buffersize is None and reads_containers(iterables[0]):
+            iterables = [tuple(iterables[0])]
+        iterables = [shallow_copy(one) for one in iterables]
         self.length = _length(iterables)
         self.shape = "item" if len(iterables) == 1 else "arguments"
         self.items: list[Any] = []
@@ -144,7 +144,7 @@ def _is_immutable(item: Any) -> bool:
 def _is_constant(iterable: Iterable[Any]) -> bool:
     if type(iterable) is tuple:
         return all(map(_is_immutable, iterable))
-    return type(iterable) in (range, str, bytes)
+    return type(iterable) in (range, str, bytes) or is_copied_array(iterable)
 
 
 def _length(iterables: Sequence[Iterable[Any]]) -> int | None:
