@@ -23,6 +23,7 @@ pub mod resources;
 mod sandbox;
 mod start;
 mod usage;
+mod volume_transfers;
 pub mod work_directory;
 
 pub use http::routes;

@@ -25,6 +25,7 @@ use crate::{
         missing_limits,
     },
     usage::{Sources, Usages},
+    volume_transfers::{Locks, VolumeTransfers},
     work_directory::{WorkDirectory, WorkDirectoryError},
 };
 use agent_core::Config;
@@ -95,7 +96,7 @@ pub enum AgentError {
     Listen(#[from] proffer_server::listen::Error),
     #[error(
         "{why}; its tasks have ended, and it does not join the cluster again. To run a new agent on this machine, \
-         remove the work directory {}, or start the agent with --join-anew", .directory.display()
+         start the agent with --join-anew, which keeps the persistent volumes in its work directory {}", .directory.display()
     )]
     Gone { why: String, directory: PathBuf },
 }
@@ -196,6 +197,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let completed_tasks = CompletedTasks::open(layout.past()).reporting_to(member.clone(), layout.clone());
     let owners = Owners { layout: layout.clone(), model: model.clone(), boot_id: boot_id.clone() };
     let cluster = ClusterVariables::new(member.clone());
+    let locks = Locks::new(events.clone());
     let terms = Terms {
         config,
         layout: layout.clone(),
@@ -208,7 +210,9 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
         clock: Clock::start(),
         boot_id,
         gone: gone.clone(),
+        locked_volumes: locks.subscribe(),
     };
+    let volumes = VolumeTransfers::start(layout.clone(), locks);
     let first = match terms.begin(false) {
         Err(error) if !error.is_full() => return Err(error.into()),
         begun => begun,
@@ -231,7 +235,7 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     );
     tokio::spawn(stop.clone().run_until_cancelled_owned(containers::run(engine.clone(), owners, policy.interval)));
     let driver = tokio::spawn(terms.run(first, incoming));
-    let files = DataStreams::new(layout, model.clone(), completed_tasks.clone(), member.credential(), engine);
+    let files = DataStreams::new(layout, model.clone(), completed_tasks.clone(), member.credential(), engine, volumes);
     let connector = Connector::new(
         options.masters,
         member.clone(),

@@ -234,6 +234,7 @@ async fn files_go_over_a_stream_of_their_own() {
     assert!(matches!(master.data().await, Data::Header(header) if header.token == "one"));
     let listed = master.data().await;
     assert!(matches!(&listed, Data::Chunk(chunk) if chunk.entries[0].path == "stdout"), "{listed:?}");
+    assert_eq!(master.data().await, Data::Complete(true));
     link.send(1, open("two", "stdout", FileAction::Follow)).await;
     assert!(matches!(master.data().await, Data::Header(header) if header.token == "two"));
     let mut read = 0;
@@ -242,6 +243,7 @@ async fn files_go_over_a_stream_of_their_own() {
         read += chunk.bytes.len();
         assert_eq!(chunk.offset as usize, read);
     }
+    assert_eq!(master.data().await, Data::Complete(true));
     link.send(1, open("three", "nothing", FileAction::Read)).await;
     assert!(matches!(master.data().await, Data::Header(header) if header.token == "three"));
     assert!(matches!(master.data().await, Data::Error(error) if error.not_found));
@@ -464,6 +466,7 @@ async fn a_task_shows_the_output_of_the_custom_executor_that_had_it() {
         assert!(matches!(master.data().await, Data::Header(_)));
         let read = master.data().await;
         assert!(matches!(&read, Data::Chunk(chunk) if chunk.bytes == format!("one\n{task}\n")), "{read:?}");
+        assert_eq!(master.data().await, Data::Complete(true));
     }
     running.stop().await;
 }

@@ -211,7 +211,10 @@ pub(crate) async fn step_server() -> ExitCode {
 /// Routes traffic to services, until it is asked to stop.
 pub(crate) async fn haproxy_gen(role: Box<HaproxyGenRole>) -> Result<ExitCode> {
     proffer_server::telemetry::begin(&role.log).map_err(|error| Usage(proffer_client::exit::chain(&error)))?;
-    let stop = proffer_server::shutdown::on_signal()?;
+    let stop = match role.options.is_daemon() {
+        true => proffer_server::shutdown::on_signal_except_hangup()?,
+        false => proffer_server::shutdown::on_signal()?,
+    };
     let ready = |address| tracing::info!(%address, "haproxy-gen listens");
     match Box::pin(haproxy_gen::run(role.options, stop, ready)).await {
         Ok(()) => Ok(ExitCode::SUCCESS),

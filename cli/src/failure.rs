@@ -10,6 +10,13 @@ use std::process::ExitCode;
 /// Longer messages are cut. They may quote users' text.
 const MESSAGE_CHARACTERS_MAX: usize = 16_000;
 
+/// The commands and subcommands that change nothing.
+const PRINTING: &str =
+    "agents audit files frameworks generate history list logs offers roles show status tasks top versions whoami why";
+
+/// The exit code of a program that SIGPIPE has ended.
+const BROKEN_PIPE: u8 = 141;
+
 /// It was asked for wrongly.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
@@ -31,10 +38,15 @@ pub(crate) fn of_arguments(error: &clap::Error) -> ExitCode {
     ExitCode::from(proffer_client::exit::USAGE)
 }
 
+/// Whether printing is the command's whole work, so that its reader may stop early.
+pub(crate) fn only_prints(matches: &clap::ArgMatches) -> bool {
+    matches.subcommand().is_some_and(|(name, inner)| PRINTING.split(' ').any(|one| one == name) || only_prints(inner))
+}
+
 /// What a command ended with.
-pub(crate) fn report(error: &anyhow::Error) -> ExitCode {
+pub(crate) fn report(error: &anyhow::Error, only_prints: bool) -> ExitCode {
     if is_broken_pipe(error) {
-        return ExitCode::SUCCESS;
+        return ExitCode::from(if only_prints { 0 } else { BROKEN_PIPE });
     }
     // A refusal that concerns no single field begins with an empty one.
     let message = proffer_client::passwords::hide(&one_line(format!("{error:#}").trim_start_matches(": ")));

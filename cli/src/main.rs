@@ -25,6 +25,7 @@ mod services;
 mod task;
 mod test_world;
 mod up;
+mod volume;
 
 use arguments::{Cli, Command, Lazy};
 use clap::FromArgMatches;
@@ -54,9 +55,11 @@ fn main() -> ExitCode {
         Ok(arguments) => arguments,
         Err(error) => return proffer_client::exit::usage(&error),
     };
+    let mut only_prints = false;
     let cli = match command
         .try_get_matches_from(arguments)
         .inspect(|matches| proffer_client::purpose::state(&security::purpose(matches).unwrap_or_default()))
+        .inspect(|matches| only_prints = failure::only_prints(matches))
         .and_then(|mut matches| Cli::from_arg_matches_mut(&mut matches))
     {
         Ok(cli) => cli,
@@ -71,7 +74,7 @@ fn main() -> ExitCode {
         .and_then(|runtime| runtime.block_on(Box::pin(dispatch(cli))));
     match ended {
         Ok(code) => code,
-        Err(error) => failure::report(&error),
+        Err(error) => failure::report(&error, only_prints),
     }
 }
 
@@ -81,7 +84,7 @@ fn runtime(command: &Command) -> std::io::Result<tokio::runtime::Runtime> {
     let mut builder = match command {
         Command::Master(Lazy(role)) if role.options.zk.is_none() => on_half_of_the_cores(),
         Command::Batch(Lazy(role)) if role.options.instance.zk.is_none() => on_half_of_the_cores(),
-        // With fewer threads, thousands of returning agents would delay the pings to ZooKeeper until the session ends.
+        // With fewer threads, thousands of returning agents would delay a failover.
         Command::Master(_)
         | Command::Batch(_)
         | Command::Marathon(_)
@@ -138,6 +141,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Pod(Lazy(options)) => services::pod::run(options).await,
         Command::Secret(Lazy(options)) => services::secrets::secret(*options).await,
         Command::Config(Lazy(options)) => services::secrets::config(*options).await,
+        Command::Volume(Lazy(action)) => volume::run(*action).await,
         Command::Rebalance(Lazy(options)) => services::rebalance::run(options).await,
         Command::Deployment(Lazy(options)) => services::deployment::run(options).await,
         Command::TestWorld => test_world::run(),

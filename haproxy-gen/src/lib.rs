@@ -13,6 +13,7 @@
 //! what is served already.
 
 pub mod announcer;
+mod app_metrics;
 mod config;
 pub mod console;
 mod driver;

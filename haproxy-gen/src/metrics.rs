@@ -1,6 +1,6 @@
 //! haproxy-gen's metrics.
 
-use crate::status::Status;
+use crate::{app_metrics::AppMetrics, status::Status};
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family, gauge::Gauge, histogram::Histogram},
@@ -23,6 +23,7 @@ struct State {
 
 #[derive(Debug, Clone)]
 pub(crate) struct Metrics {
+    pub(crate) apps: AppMetrics,
     rounds: Histogram,
     loads: Family<Outcome, Counter>,
     commands: Family<Outcome, Counter>,
@@ -39,6 +40,7 @@ pub(crate) struct Metrics {
 impl Metrics {
     pub(crate) fn register(registry: &mut Registry) -> Self {
         let metrics = Self {
+            apps: AppMetrics::register(registry),
             rounds: Histogram::new(SECONDS),
             loads: Family::default(),
             commands: Family::default(),

@@ -183,6 +183,12 @@ fn chosen(port: u16) -> Option<u16> {
 }
 
 impl Options {
+    /// Whether it keeps running, and reloads on SIGHUP.
+    #[must_use]
+    pub const fn is_daemon(&self) -> bool {
+        !self.once && !self.dry_run
+    }
+
     pub(crate) fn join_options(&self) -> JoinOptions<'_> {
         JoinOptions {
             options: &self.membership,

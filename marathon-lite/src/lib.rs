@@ -26,10 +26,12 @@ mod metrics;
 mod options;
 mod probes;
 mod secrets;
+mod settings;
 
 pub use acme::{AcmeError, AcmeOptions};
 pub use api::{openapi, routes};
-pub use options::{EventSubscriber, Options};
+pub use options::Options;
+pub use settings::{EventSubscriber, Settings};
 
 use crate::leader::{factory::MarathonLeaderFactory, term::Term};
 use api::Api;
@@ -68,7 +70,7 @@ impl Error {
 pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(SocketAddr)) -> Result<(), Error> {
     let secrets =
         secrets::store(options.secrets_dir.as_deref(), options.secrets_env.as_deref()).map_err(Error::Secrets)?;
-    let acme = options.acme.server()?;
+    let acme_ca = options.acme.check(options.settings.own().acme_server.as_ref())?;
     let Some((instance, listener)) = Instance::start(&options.instance, stop).await? else { return Ok(()) };
     let cipher = cipher::Cipher::of(instance.member.clone());
     let secrets = secrets::with_cipher(secrets, cipher.clone());
@@ -94,5 +96,5 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let guard = guard.with_error_pages(web_console::error_pages);
     let router = console::around(api::router(api), console).merge(instance.backup_router(&options.instance));
     let service = Service { listeners: vec![listener], guard, router };
-    Ok(instance.run(&MarathonLeaderFactory { options, acme, secrets, metrics }, service, ready).await?)
+    Ok(instance.run(&MarathonLeaderFactory { options, acme_ca, secrets, metrics }, service, ready).await?)
 }

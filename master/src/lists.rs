@@ -3,7 +3,7 @@
 use crate::{
     read_model::{
         ListError, Page, PageRequest, ReadModel, Snapshot,
-        records::{agent_record, framework_record, role_record, task_record},
+        records::{agent_record, framework_record, role_record, task_record, volume_record},
     },
     security::Visibility,
 };
@@ -11,7 +11,7 @@ use imbl::OrdMap;
 use master_core::effect::{AgentState, TaskView};
 use proffer_proto::{convert::quantities_to_wire, v1};
 use prost::Message;
-use proto_types::{AgentId, FrameworkId, OfferId, Role, TaskId, TaskKey};
+use proto_types::{AgentId, FrameworkId, OfferId, Role, TaskId, TaskKey, VolumeId};
 use std::{ops::Bound, str::FromStr, sync::Arc, time::UNIX_EPOCH};
 
 /// The cluster as a whole. Without `view`, all its numbers are 0.
@@ -94,6 +94,29 @@ pub(crate) fn roles(
     let page =
         list(model, page, |s| &s.roles, |text| Role::stored(text).ok(), role_record, |one| visibility.role(&one.role))?;
     Ok(v1::ListRolesResponse { roles: page.items, next_page_token: page.next })
+}
+
+pub(crate) fn volumes(
+    model: &ReadModel,
+    visibility: &Visibility,
+    page: &PageRequest,
+) -> Result<v1::ListVolumesResponse, ListError> {
+    let snapshot = model.page(page)?;
+    let begin = page.begin(Bound::Unbounded, volume_key)?;
+    let last = if let Bound::Excluded((agent, volume)) = &begin { Some((agent, volume)) } else { None };
+    let first = last.map_or(Bound::Unbounded, |(agent, _)| Bound::Included(agent.clone()));
+    let records = snapshot.agents.range((first, Bound::Unbounded)).flat_map(|(id, agent)| {
+        let later = agent.volumes().filter(move |volume| Some((id, &volume.info.id)) > last);
+        later.map(move |volume| (format!("{id}/{}", volume.info.id), volume_record(id, agent, volume)))
+    });
+    let filled = page.fill((model.epoch, snapshot.version), records.filter(|(_, volume)| visibility.volume(volume)));
+    let page = kept(model, &snapshot, filled);
+    Ok(v1::ListVolumesResponse { volumes: page.items, next_page_token: page.next, incomplete: false })
+}
+
+fn volume_key(text: &str) -> Option<(AgentId, VolumeId)> {
+    let (agent, volume) = text.split_once('/')?;
+    Some((agent.parse().ok()?, volume.parse().ok()?))
 }
 
 /// A page of tasks that satisfy the request's filters. Only tasks of the framework, or of the agent, are looked at if
@@ -184,7 +207,7 @@ fn list<K, V, R>(
     is_seen: impl Fn(&R) -> bool,
 ) -> Result<Page<R>, ListError>
 where
-    K: Ord + Clone + ToString,
+    K: Ord + Clone + std::fmt::Display,
     R: Message,
 {
     let snapshot = model.page(page)?;

@@ -39,7 +39,7 @@ const MACHINES: [Route; 7] = [
     call!("Membership", "Replicate", Master),
 ];
 
-const OPERATORS: [Route; 21] = [
+const OPERATORS: [Route; 23] = [
     call!("Operator", "GetCluster", Caller),
     call!("Operator", "ListAgents", Caller),
     call!("Operator", "ListFrameworks", Caller),
@@ -61,6 +61,8 @@ const OPERATORS: [Route; 21] = [
     call!("Operator", "CancelMaintenance", Operate).changes("cancel maintenance"),
     call!("Operator", "ReserveResources", Operate).changes("reserve"),
     call!("Operator", "UnreserveResources", Operate).changes("unreserve"),
+    call!("Operator", "ListVolumes", Caller),
+    call!("Operator", "RemoveVolume", Operate).changes("remove volume"),
 ];
 
 const ACCESS: [Route; 12] = [
@@ -79,7 +81,7 @@ const ACCESS: [Route; 12] = [
     call!("Backup", "ReadBackup", Administrator).changes("create backup").stream(),
 ];
 
-const MONITORING: [Route; 18] = [
+const MONITORING: [Route; 20] = [
     call!("Status", "GetStatus", View),
     call!("Status", "Announce", Machine),
     call!("Status", "RemoveServer", Operate).changes("remove server"),
@@ -99,6 +101,9 @@ const MONITORING: [Route; 18] = [
     call!("Rehearsal", "ListVacancies", View),
     call!("Terminal", "Exec", Caller).changes("run command in task").stream(),
     call!("Terminal", "Copy", Caller).changes("copy files of task").stream(),
+    // The handler checks `operate`, so that the audit log names the volume of a refusal.
+    call!("Exec", "ExportVolume", Caller).changes("export volume").stream(),
+    call!("Exec", "ImportVolume", Caller).changes("import volume").stream(),
 ];
 
 const OTHERS: [Route; 12] = [

@@ -65,9 +65,6 @@ pub enum Body {
     RetireSandbox(Box<PastTask>),
     /// Remove the data of a volume, and say what came of it.
     WipeVolume(VolumeId),
-    /// The agent begins anew: volumes of before are none of its own. Their data is kept elsewhere, for people. Comes before
-    /// the registration, and has to be done before that leaves.
-    SetVolumesAside,
     Changed(Change),
 }
 
@@ -154,8 +151,7 @@ impl Effect {
             | Body::WatchExecutor { .. }
             | Body::KillExecutor { .. }
             | Body::RetireSandbox(_)
-            | Body::WipeVolume(_)
-            | Body::SetVolumesAside => Recipient::Machine,
+            | Body::WipeVolume(_) => Recipient::Machine,
             Body::Changed(_) => Recipient::ReadModel,
         }
     }

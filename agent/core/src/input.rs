@@ -1,6 +1,7 @@
 //! Everything that an agent reacts to.
 
 use proto_types::{Epoch, ExecutorId, FrameworkId, VolumeId, executor_messages::FromExecutor, link::ToAgent};
+use std::collections::BTreeSet;
 
 /// A link to a master: one control stream, numbered by the shell, never used twice, later ones higher.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -72,6 +73,8 @@ pub enum Input {
         volume: VolumeId,
         gone: bool,
     },
+    /// All volumes that are being exported or imported.
+    VolumesInTransfer(BTreeSet<VolumeId>),
     /// Somebody looked at the disk with the work directory.
     Disk {
         full: bool,

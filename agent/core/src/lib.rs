@@ -76,6 +76,7 @@ pub struct Agent {
     chains: Chains,
     places: Places,
     wiping: BTreeSet<VolumeId>,
+    in_transfer: BTreeSet<VolumeId>,
     timers: Timers,
     out: EffectQueue,
     /// Executors started in this run.
@@ -114,6 +115,7 @@ impl Agent {
                 self.on_executor_never_ran(&framework, &executor, &token);
             }
             Input::VolumeWiped { volume, gone } => self.on_volume_wiped(volume, gone),
+            Input::VolumesInTransfer(volumes) => self.in_transfer = volumes,
             Input::Disk { full } => self.on_disk(full),
             Input::EndAll => self.on_end_all(),
         }

@@ -1,7 +1,7 @@
 //! The link to the master: registration, pings and fencing. Masters with a lower epoch than the highest seen are ignored.
 
 use crate::{
-    Agent, Body, Closed, LinkId,
+    Agent, Closed, LinkId,
     frameworks::FrameworkState,
     journal::fact::Fact,
     sabotage::Switch,
@@ -205,9 +205,6 @@ impl Agent {
             return;
         };
         link.registration_state = RegistrationState::Sent;
-        if self.is_gone() {
-            self.out.push(None, Body::SetVolumesAside);
-        }
         self.reset_master_timeout();
         self.register();
     }
@@ -249,6 +246,8 @@ impl Agent {
             task_format: TASK_FORMAT,
             capabilities: Capabilities::AGENT,
             places: self.places.report(self.now.monotonic),
+            // The driver reads them from the disk.
+            volumes: Vec::new(),
         };
         self.send_to_master(written, FromAgent::Register(Box::new(registration)));
         for key in self.frameworks.select(|task| !task.unacknowledged.is_empty()) {

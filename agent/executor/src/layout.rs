@@ -128,7 +128,7 @@ impl Layout {
         self.root.join("volume-files")
     }
 
-    /// Volumes of agents that had this directory before and are gone.
+    /// Where agents before 0.4 moved their volumes when they got a new id.
     #[must_use]
     pub fn former_volumes(&self) -> PathBuf {
         self.root.join("former-volumes")

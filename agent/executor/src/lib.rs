@@ -23,6 +23,7 @@ pub mod output;
 mod process;
 pub mod sandbox;
 pub mod scripts;
+pub mod volume_archive;
 
 pub use driver::run;
 pub use environment::program;

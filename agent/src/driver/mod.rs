@@ -5,6 +5,7 @@
 mod connection;
 mod outbox;
 pub(crate) mod terms;
+mod volumes;
 
 use crate::{
     executors::supervisor::{Supervisor, SupervisorRequest},
@@ -12,15 +13,16 @@ use crate::{
     journal::{Journal, JournalError},
     link::{LinkHandle, gone::Gone},
     read_model::Model,
+    volume_transfers::LockedVolumes,
 };
 use agent_core::{
     Agent, Body, Change, ConnectionId, Durability, Effect, ExecutorCloseReason, Input, LinkId, LogIndex, config::TICK,
 };
-use agent_executor::{layout::Layout, sandbox::volumes::set_volumes_aside};
+use agent_executor::layout::Layout;
 use connection::{Connection, HOLD_MAX};
 use outbox::Outbox;
 use proto_types::{
-    FrameworkId, Now,
+    FrameworkId, Now, VolumeId,
     executor_messages::{FromExecutor, ToExecutor},
     link::FromAgent,
     time::{Monotonic, Wall},
@@ -36,7 +38,7 @@ use tokio::{
     time::MissedTickBehavior,
 };
 use tonic::Status;
-use tracing::{debug, error, info, warn};
+use tracing::{debug, info, warn};
 
 /// Events taken at once at most: enough to write and send in large groups, few enough to answer a ping meanwhile.
 const BATCH: usize = 1024;
@@ -48,6 +50,8 @@ pub(crate) enum Event {
     ExecutorOpened(ConnectionId, mpsc::Sender<Result<Vec<ToExecutor>, Status>>),
     /// An executor said something that is wrong: it receives the error, and its connection is ended.
     ExecutorProtocolError(ConnectionId, Status),
+    /// Say why this volume cannot be exported or imported now, if there is a reason.
+    CheckTransfer(VolumeId, oneshot::Sender<Option<String>>),
     /// End all tasks and executors, and say when that is done.
     EndAll(oneshot::Sender<()>),
     /// Write everything to disk and stop.
@@ -71,6 +75,7 @@ pub(crate) struct Driver {
     pub(crate) pending: VecDeque<PendingMessage>,
     pub(crate) idle: Vec<oneshot::Sender<()>>,
     pub(crate) gone: Gone,
+    pub(crate) locked_volumes: LockedVolumes,
 }
 
 /// A message to a master that may not be true after a crash of the machine.
@@ -102,6 +107,7 @@ impl Driver {
         events: &mut mpsc::Receiver<Event>,
     ) -> Result<(), JournalError> {
         self.carry_out(first).await?;
+        self.locked_volumes.mark_changed();
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut batch = Vec::with_capacity(BATCH);
@@ -126,6 +132,10 @@ impl Driver {
                     self.release_acknowledgements();
                 }
                 taken = events.recv_many(&mut batch, BATCH) => if taken == 0 { return Ok(()) },
+            }
+            if self.locked_volumes.has_changed().unwrap_or(false) {
+                let volumes = self.locked_volumes.borrow_and_update().clone();
+                self.on_event(Event::Input(Input::VolumesInTransfer(volumes)), &mut effects);
             }
             let mut stop = None;
             for event in batch.drain(..) {
@@ -174,6 +184,10 @@ impl Driver {
                 self.end_connection(connection, status);
                 Input::ExecutorClosed { connection }
             }
+            Event::CheckTransfer(volume, answer) => {
+                let _ = answer.send(self.agent.transfer_conflict(&volume));
+                return;
+            }
             Event::EndAll(done) => {
                 self.idle.push(done);
                 Input::EndAll
@@ -203,7 +217,10 @@ impl Driver {
         for effect in effects {
             match effect.body {
                 Body::Append(..) => {}
-                Body::ToMaster(link, message) => {
+                Body::ToMaster(link, mut message) => {
+                    if let FromAgent::Register(registration) = &mut message {
+                        volumes::add_to(registration, &self.layout).await;
+                    }
                     if self.link.as_ref().is_some_and(|(present, _)| *present == link) {
                         self.pending.push_back(PendingMessage { after: effect.after, message });
                     }
@@ -227,7 +244,6 @@ impl Driver {
                 Body::KillExecutor { framework, executor, token } => {
                     requests.push(SupervisorRequest::Kill { framework, executor, token });
                 }
-                Body::SetVolumesAside => set_aside(&self.layout),
                 Body::WipeVolume(volume) => requests.push(SupervisorRequest::Wipe(volume)),
                 Body::RetireSandbox(completed_tasks) => retired.push(EndedSandbox(completed_tasks)),
                 Body::Changed(change) => changes.push(change),
@@ -394,15 +410,4 @@ async fn finished(sync: &mut Option<JoinHandle<io::Result<()>>>) -> io::Result<(
     let synced = handle.await;
     *sync = None;
     synced.unwrap_or_else(|broken| Err(broken.into()))
-}
-
-/// The volumes of an agent that is gone are not those of the next one.
-fn set_aside(layout: &Layout) {
-    match set_volumes_aside(layout) {
-        Ok(None) => {}
-        Ok(Some(path)) => {
-            warn!(path = %path.display(), "this directory still holds the former agent's volumes; remove it")
-        }
-        Err(error) => error!(%error, "cannot move the former agent's volumes aside"),
-    }
 }

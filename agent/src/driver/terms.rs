@@ -8,6 +8,7 @@ use crate::{
     journal::{Journal, JournalError},
     link::gone::Gone,
     read_model::Model,
+    volume_transfers::LockedVolumes,
 };
 use agent_core::{Agent, Config, Durability, Effect, Input, Recovered};
 use agent_executor::layout::Layout;
@@ -32,6 +33,7 @@ pub(crate) struct Terms {
     pub(crate) clock: Clock,
     pub(crate) boot_id: String,
     pub(crate) gone: Gone,
+    pub(crate) locked_volumes: LockedVolumes,
 }
 
 impl Terms {
@@ -76,6 +78,7 @@ impl Terms {
             pending: VecDeque::new(),
             idle: Vec::new(),
             gone: self.gone.clone(),
+            locked_volumes: self.locked_volumes.clone(),
         };
         Ok((driver, first))
     }

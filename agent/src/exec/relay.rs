@@ -52,7 +52,7 @@ async fn listen(
             }
             (Some(Input::EndOfInput(_)), _) => drop(queue.shutdown().await),
             (Some(Input::Resize(size)), Some(window)) => window.resize(size).await,
-            (Some(Input::Resize(_) | Input::Start(_)) | None, _) => {}
+            (Some(Input::Resize(_) | Input::Start(_) | Input::Volume(_)) | None, _) => {}
         }
     }
     Ok(())

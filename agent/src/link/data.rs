@@ -1,17 +1,18 @@
-//! Files of sandboxes and sessions in tasks, on connections of their own: a slow reader hurts nobody else.
+//! Files of sandboxes and volumes, and sessions in tasks, on connections of their own: a slow reader hurts nobody else.
 
 use crate::{
     completed_tasks::CompletedTasks,
     exec::Sessions,
     read_model::Model,
     sandbox::{executor_files, files},
+    volume_transfers::VolumeTransfers,
 };
 use agent_executor::{docker::Engine, layout::Layout};
 use proffer_client::credentials::Credential;
 use proffer_proto::v1::{
     AgentData, DataHeader, FileError, MasterData, agent_data::Data, agent_service_client::AgentServiceClient,
 };
-use proto_types::files::{FileRequest, OpenData};
+use proto_types::{TaskKey, files::FileRequest};
 use std::sync::Arc;
 use tokio::sync::{Semaphore, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
@@ -35,10 +36,11 @@ enum StreamError {
     Call(#[from] Status),
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug)]
 pub(crate) enum Purpose {
-    Files,
-    Session,
+    Files(FileRequest),
+    Session(TaskKey),
+    Volume,
 }
 
 #[derive(Debug, Clone)]
@@ -48,6 +50,7 @@ pub(crate) struct DataStreams {
     completed_tasks: CompletedTasks,
     credential: Credential,
     sessions: Sessions,
+    volumes: VolumeTransfers,
     streams: Arc<Semaphore>,
 }
 
@@ -58,9 +61,11 @@ impl DataStreams {
         completed_tasks: CompletedTasks,
         credential: Credential,
         engine: Engine,
+        volumes: VolumeTransfers,
     ) -> Self {
         let sessions = Sessions::new(layout.clone(), model.clone(), engine);
-        Self { layout, model, completed_tasks, credential, sessions, streams: Arc::new(Semaphore::new(STREAMS_MAX)) }
+        let streams = Arc::new(Semaphore::new(STREAMS_MAX));
+        Self { layout, model, completed_tasks, credential, sessions, volumes, streams }
     }
 
     pub(crate) fn admitted_by(&self, address: &str) {
@@ -68,30 +73,40 @@ impl DataStreams {
     }
 
     /// Opens a stream to the master and serves what it asked for.
-    pub(crate) fn open(&self, address: &str, open: OpenData, purpose: Purpose) {
+    pub(crate) fn open(&self, address: &str, token: String, purpose: Purpose) {
         let Ok(permit) = Arc::clone(&self.streams).try_acquire_owned() else {
             warn!("refused a file transfer, because {STREAMS_MAX} transfers are already open");
             return;
         };
         let (this, address) = (self.clone(), address.to_owned());
         tokio::spawn(async move {
-            if let Err(why) = Box::pin(this.serve(&address, open, purpose)).await {
+            if let Err(why) = Box::pin(this.serve(&address, token, purpose)).await {
                 debug!(%address, "a file transfer failed: {}", proffer_client::exit::chain(&why));
             }
             drop(permit);
         });
     }
 
-    async fn serve(&self, address: &str, open: OpenData, purpose: Purpose) -> Result<(), StreamError> {
+    async fn serve(&self, address: &str, token: String, purpose: Purpose) -> Result<(), StreamError> {
         let channel = proffer_client::channel::to_master(address, &self.credential).await?;
         let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
-        let header = Data::Header(DataHeader { token: open.token, session: purpose == Purpose::Session });
+        let is_files = matches!(purpose, Purpose::Files(_));
+        let header = Data::Header(DataHeader { token, session: !is_files, confirms_end: is_files });
         sender.send(AgentData { data: Some(header) }).await.map_err(|_| StreamError::Closed)?;
         let mut client = AgentServiceClient::new(channel);
-        let opening = async { Ok(client.data(ReceiverStream::new(receiver)).await?.into_inner()) };
+        let opening = async { Ok::<_, Status>(client.data(ReceiverStream::new(receiver)).await?.into_inner()) };
         let served = match purpose {
-            Purpose::Files => self.send_files(&open.request, opening, sender).await,
-            Purpose::Session => self.hold_session(&open.request, opening, sender).await,
+            Purpose::Files(request) => self.send_files(&request, opening, sender).await,
+            Purpose::Session(key) => {
+                let mut incoming = opening.await?;
+                let failure = self.sessions.serve(&key, &mut incoming, &sender).await.err();
+                end_session(failure.map(|error| error.to_string()), incoming, sender).await
+            }
+            Purpose::Volume => {
+                let mut incoming = opening.await?;
+                let failure = self.volumes.serve(&mut incoming, &sender).await.err();
+                end_session(failure.map(|error| error.to_string()), incoming, sender).await
+            }
         };
         Ok(served?)
     }
@@ -104,10 +119,11 @@ impl DataStreams {
     ) -> Result<(), Status> {
         let producing = async move {
             let root = executor_files::root(&self.layout, &self.model, &self.completed_tasks, request).await;
-            if let Err(error) = files::send(&root, request, &self.model, &sender).await {
-                let error = FileError { not_found: error.is_not_found(), message: error.to_string() };
-                let _ = sender.send(AgentData { data: Some(Data::Error(error)) }).await;
-            }
+            let last = match files::send(&root, request, &self.model, &sender).await {
+                Ok(()) => Data::Complete(true),
+                Err(error) => Data::Error(FileError { not_found: error.is_not_found(), message: error.to_string() }),
+            };
+            let _ = sender.send(AgentData { data: Some(last) }).await;
         };
         let reading = async { read_to_end(opening.await?).await };
         tokio::pin!(producing, reading);
@@ -117,21 +133,18 @@ impl DataStreams {
             read = &mut reading => read,
         }
     }
+}
 
-    async fn hold_session(
-        &self,
-        request: &FileRequest,
-        opening: impl Future<Output = Result<Streaming<MasterData>, Status>>,
-        sender: mpsc::Sender<AgentData>,
-    ) -> Result<(), Status> {
-        let mut incoming = opening.await?;
-        if let Err(error) = self.sessions.serve(&request.key, &mut incoming, &sender).await {
-            let message = error.to_string();
-            let _ = sender.send(AgentData { data: Some(Data::Error(FileError { not_found: false, message })) }).await;
-        }
-        drop(sender);
-        read_to_end(incoming).await
+async fn end_session(
+    failure: Option<String>,
+    incoming: Streaming<MasterData>,
+    sender: mpsc::Sender<AgentData>,
+) -> Result<(), Status> {
+    if let Some(message) = failure {
+        let _ = sender.send(AgentData { data: Some(Data::Error(FileError { not_found: false, message })) }).await;
     }
+    drop(sender);
+    read_to_end(incoming).await
 }
 
 /// Keeps the connection open until the master has all that was sent.

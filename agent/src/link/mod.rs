@@ -310,8 +310,9 @@ impl Connector {
         };
         let mut pings = None;
         match message {
-            FromMaster::OpenData(open) => self.files.open(address, open, Purpose::Files),
-            FromMaster::OpenSession(open) => self.files.open(address, open, Purpose::Session),
+            FromMaster::OpenData(open) => self.files.open(address, open.token, Purpose::Files(open.request)),
+            FromMaster::OpenSession(open) => self.files.open(address, open.token, Purpose::Session(open.request.key)),
+            FromMaster::OpenVolume(token) => self.files.open(address, token, Purpose::Volume),
             FromMaster::Control(message) => {
                 let mut completed_wanted = 0;
                 if let ToAgent::Registered { id, cluster, reconnect_within, ping_interval, past_tasks_max, .. } =

@@ -86,6 +86,7 @@ mod tests {
             task_format: 0,
             capabilities: Default::default(),
             places: Vec::new(),
+            volumes: Vec::new(),
         }))
     }
 

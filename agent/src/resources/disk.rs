@@ -65,6 +65,12 @@ pub(crate) fn used_fraction(directory: &std::path::Path) -> f64 {
     measure(directory).map_or(0.0, DiskSpace::used_fraction)
 }
 
+/// The bytes that can be written before this directory's disk counts as full. None if that is unknown.
+pub(crate) fn spare_bytes(directory: &std::path::Path) -> Option<u64> {
+    let space = measure(directory)?;
+    Some(if space.is_full(false) { 0 } else { space.free - FREE_MIN.min(space.size / FULL_PARTS) })
+}
+
 /// Tells the driver and the readers of `status` how the disk is, until there is no driver.
 pub(crate) async fn run(directory: PathBuf, events: mpsc::Sender<Event>, status: watch::Sender<Option<Disk>>) {
     let mut interval = tokio::time::interval(INTERVAL);

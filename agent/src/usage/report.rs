@@ -34,6 +34,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// Reports for ever: whenever tasks have been measured, and otherwise at each interval.
 pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec<v1::AgentProblem>) {
     let (mut leader, mut refusals, mut pause) = (None, 0, Duration::ZERO);
+    let mut behind_ms = 0;
     loop {
         let listens = |(_, epoch): &(AgentId, Epoch)| leader != Some(*epoch) || refusals < REFUSALS_MAX;
         let Some((id, epoch)) = registration(&usages).filter(listens) else {
@@ -48,8 +49,11 @@ pub(super) async fn keep_reporting(usages: Usages, member: Member, problems: Vec
         }
         let current = usages.current();
         let interval = if current.tasks.is_empty() { usages.interval * IDLE_FACTOR } else { usages.interval };
-        match send(&member, &id, records(&id, &current), &problems, interval).await {
-            Ok(asked) => (pause, refusals) = (asked.min(PAUSE_MAX), 0),
+        match send(&member, &id, records(&id, &current), &problems, interval, behind_ms).await {
+            Ok(response) => {
+                (pause, refusals) = (Duration::from_millis(response.pause_ms).min(PAUSE_MAX), 0);
+                behind_ms = response.now_ms.saturating_sub(proffer_client::datetime::now());
+            }
             Err(status) if is_refusal(&status) => refusals += 1,
             Err(status) => debug!(%status, "the master did not accept the usage report"),
         }
@@ -98,27 +102,29 @@ fn records(id: &AgentId, current: &Current) -> Vec<v1::UsageRecord> {
     [record(Subject::new(SubjectKind::Agent, id), &current.machine)].into_iter().chain(executors).chain(tasks).collect()
 }
 
-/// Returns the pause that the master asks for.
+/// Returns the response to the last part.
 async fn send(
     member: &Member,
     id: &AgentId,
     records: Vec<v1::UsageRecord>,
     problems: &[v1::AgentProblem],
     interval: Duration,
-) -> Result<Duration, Status> {
-    let mut pause_ms = 0;
+    behind_ms: u64,
+) -> Result<v1::ReportUsageResponse, Status> {
+    let mut response = v1::ReportUsageResponse::default();
     for part in records.chunks(RECORDS_MAX) {
         let call = |channel| async move {
             let report = v1::UsageReport {
                 agent_id: id.to_string(),
                 now_ms: proffer_client::datetime::now(),
+                behind_ms: Some(behind_ms),
                 records: part.to_vec(),
                 problems: problems.to_vec(),
                 interval_ms: u64::try_from(interval.as_millis()).unwrap_or(u64::MAX),
             };
             UsageServiceClient::new(channel).report_usage(report).await
         };
-        pause_ms = Box::pin(member.ask(call)).await?.pause_ms;
+        response = Box::pin(member.ask(call)).await?;
     }
-    Ok(Duration::from_millis(pause_ms))
+    Ok(response)
 }

@@ -26,7 +26,7 @@ pub enum WorkDirectoryError {
     },
     #[error(
         "the work directory {} is a copy of {original}; two agents must not share a journal. Remove the copy to start a \
-         new agent. If the original will never be used again, keep the copy and remove {}",
+         new agent without its persistent volumes. If the original will never be used again, keep the copy and remove {}",
         .path.display(), .note.display()
     )]
     Copied {

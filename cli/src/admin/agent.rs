@@ -5,6 +5,7 @@ use crate::{
     dry_run,
     lookup::{agent_ids, agent_name, agent_names, find_agents},
     master_option::MasterOption,
+    volume::confirm::Confirmation,
 };
 use anyhow::{Result, bail};
 use clap::{Args, Subcommand};
@@ -26,10 +27,10 @@ pub(crate) enum Action {
     Reactivate(Named),
     /// Reserve resources of an agent for a role, with persistent volumes.
     Reserve(Reserve),
-    /// Remove a reservation and the data of its volumes.
+    /// Remove a reservation and destroy the data of its volumes.
     Unreserve(Unreserve),
-    /// Remove agents permanently and report their tasks as gone.
-    Gone(Named),
+    /// Remove agents permanently and report their tasks as gone. Their persistent volumes don't move.
+    Gone(Gone),
     /// Prepare the work directory of a stopped agent for a rollback to version 0.1.
     Downgrade(agent::journal::Downgrade),
 }
@@ -42,6 +43,15 @@ pub(crate) struct Named {
     /// The agents, by id or hostname.
     #[arg(required = true, value_name = "AGENT")]
     agents: Vec<String>,
+}
+
+/// What `agent gone` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Gone {
+    #[command(flatten)]
+    named: Named,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 /// What `agent drain` takes.
@@ -62,6 +72,8 @@ pub(crate) struct Drain {
     /// Remove the agents permanently after the drain.
     #[arg(long)]
     mark_gone: bool,
+    #[command(flatten)]
+    confirmation: Confirmation,
     /// Wait until no task runs on the agents.
     #[arg(long)]
     wait: bool,
@@ -97,9 +109,11 @@ pub(crate) async fn run(action: Action) -> Result<ExitCode> {
         Action::Reserve(reserve) => reservation::reserve(reserve).await?,
         Action::Unreserve(unreserve) => reservation::unreserve(unreserve).await?,
         Action::Downgrade(downgrade) => eprintln!("{}", downgrade.run()?),
-        Action::Gone(named) => {
+        Action::Gone(Gone { named, confirmation }) => {
             let mut operator = named.master.operator();
-            for agent in find_agents(&mut operator, &named.agents).await? {
+            let agents = find_agents(&mut operator, &named.agents).await?;
+            confirmation.before_marking_gone(&mut operator, &agents).await?;
+            for agent in agents {
                 operator.mark_agent_gone(&agent.id).await?;
                 eprintln!("agent {} is marked gone, and its tasks are reported as gone", agent_name(&agent));
             }
@@ -112,6 +126,9 @@ async fn drain_all(drain: Drain) -> Result<()> {
     let mut operator = drain.named.master.operator();
     let agents = find_agents(&mut operator, &drain.named.agents).await?;
     dry_run::warn(&mut operator, &agents, drain.let_jobs_finish, "").await;
+    if drain.mark_gone {
+        drain.confirmation.before_marking_gone(&mut operator, &agents).await?;
+    }
     for agent in &agents {
         let request = v1::DrainAgentRequest {
             agent_id: agent.id.clone(),
@@ -152,7 +169,10 @@ async fn wait(operator: &mut Operator, agents: &[String]) -> Result<()> {
 /// Whether nothing runs on any of these; an error if one is not drained any more.
 fn are_drained(listed: &[v1::AgentRecord], agents: &[String]) -> Result<bool> {
     let mut all = true;
-    for agent in listed.iter().filter(|agent| agents.contains(&agent.id)) {
+    for id in agents {
+        let Some(agent) = listed.iter().find(|agent| agent.id == *id) else {
+            bail!("the master no longer knows agent {id}, so its tasks may still run");
+        };
         match (agent.state(), agent.duty()) {
             (v1::AgentState::Gone, _) | (_, v1::AgentDuty::Drained) => {}
             (_, v1::AgentDuty::Draining) => all = false,
@@ -184,6 +204,7 @@ mod tests {
         let with = |duty| [agent("A1", duty, here), agent("A2", v1::AgentDuty::Active, gone)];
         assert!(!are_drained(&with(v1::AgentDuty::Draining), &names).unwrap());
         assert!(are_drained(&with(v1::AgentDuty::Drained), &names).unwrap());
+        assert!(are_drained(&[], &names).is_err());
         let error = are_drained(&with(v1::AgentDuty::Active), &names).unwrap_err().to_string();
         assert_eq!(error, "agent A1 was reactivated before its drain finished");
     }

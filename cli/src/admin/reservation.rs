@@ -4,6 +4,7 @@ use crate::{
     lookup::{agent_name, find_agents},
     master_option::MasterOption,
     usage,
+    volume::confirm::Confirmation,
 };
 use anyhow::{Context, Result};
 use clap::Args;
@@ -24,7 +25,7 @@ pub(crate) struct Reserve {
     /// Resources to reserve, such as cpus:2;mem:1024. They replace the reservation's current resources.
     #[arg(long, value_name = "RESOURCES", default_value = "")]
     resources: String,
-    /// Persistent volume, as ID:MIB. If you leave out an existing volume, it is removed with its data.
+    /// Persistent volume, as ID:MIB. The reservation keeps its other volumes.
     #[arg(long = "volume", value_name = "ID:MIB", value_parser = volume)]
     volumes: Vec<v1::PersistentVolume>,
 }
@@ -34,6 +35,8 @@ pub(crate) struct Reserve {
 pub(crate) struct Unreserve {
     #[command(flatten)]
     place: Place,
+    #[command(flatten)]
+    confirmation: Confirmation,
 }
 
 /// A reservation.
@@ -52,14 +55,20 @@ pub(crate) async fn reserve(options: Reserve) -> Result<()> {
     let Place { master, agent, reservation } = options.place;
     let mut operator = master.operator();
     let agent = find(&mut operator, agent).await?;
+    // The master destroys the volumes that a request leaves out.
+    let present = agent.reservations.iter().filter(|info| info.id == reservation).flat_map(|info| &info.volumes);
+    let kept: Vec<_> = present.filter(|old| options.volumes.iter().all(|new| new.id != old.id)).cloned().collect();
     let info = v1::ReservationInfo {
         id: reservation.clone(),
         role: options.role,
         resources: resources_to_wire(&resources),
-        volumes: options.volumes,
+        volumes: [options.volumes, kept.clone()].concat(),
     };
     operator.reserve(&agent.id, info).await?;
     eprintln!("{reservation} is reserved on agent {}", agent_name(&agent));
+    for volume in kept {
+        eprintln!("it keeps its volume {}; `proffer volume rm` destroys a volume", volume.id);
+    }
     Ok(())
 }
 
@@ -67,6 +76,10 @@ pub(crate) async fn unreserve(options: Unreserve) -> Result<()> {
     let Place { master, agent, reservation } = options.place;
     let mut operator = master.operator();
     let agent = find(&mut operator, agent).await?;
+    let mut volumes = operator.volumes().await?;
+    volumes
+        .retain(|volume| volume.is_available() && volume.agent_id == agent.id && volume.reservation_id == reservation);
+    options.confirmation.before_destroying(&volumes)?;
     operator.unreserve(&agent.id, &reservation).await?;
     let name = agent_name(&agent);
     if agent.reservations.iter().any(|info| info.id == reservation) {

@@ -12,7 +12,7 @@ use crate::{
     job::{self, slurm},
     pilot, security, services,
     task::{cp, exec, files, kill, logs, map, run},
-    up,
+    up, volume,
 };
 use clap::{CommandFactory, Parser, Subcommand};
 use std::ffi::OsString;
@@ -54,6 +54,9 @@ pub(crate) enum Command {
     Secret(Lazy<Box<services::secrets::SecretOptions>>),
     /// Store configuration files for apps, pods and jobs.
     Config(Lazy<Box<services::secrets::ConfigOptions>>),
+    /// List, move and remove persistent volumes.
+    #[command(subcommand)]
+    Volume(Lazy<Box<volume::Action>>),
     /// List, follow and roll back deployments.
     Deployment(Lazy<services::deployment::Options>),
     /// Spread the instances of services evenly over the agents again.

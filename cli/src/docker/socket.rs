@@ -1,6 +1,7 @@
 //! A private Unix socket that leads to the Docker front with the user's login. Docker's clients cannot send a token.
 
 use anyhow::{Context, Result, anyhow};
+use docker_front::relay::{self, relay};
 use nix::sys::{
     socket::{setsockopt, sockopt},
     stat::{Mode, fchmod},
@@ -19,7 +20,7 @@ use std::{
 };
 use tempfile::TempDir;
 use tokio::{
-    io::{AsyncReadExt, AsyncWriteExt, copy, copy_bidirectional_with_sizes, sink},
+    io::{AsyncReadExt, AsyncWriteExt, copy, sink},
     net::{TcpStream, UnixListener, UnixSocket, UnixStream},
     task::{AbortHandle, JoinSet},
     time::{sleep, timeout},
@@ -28,7 +29,6 @@ use tokio::{
 /// The longest path of a Unix socket, in bytes.
 const PATH_BYTES_MAX: usize = 107;
 const BACKLOG: u32 = 1024;
-const BUFFER_BYTES: usize = 64 * 1024;
 /// How long an instance may take to accept a connection before another one is tried.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Before the next try when a connection could not be accepted, such as for want of descriptors.
@@ -108,12 +108,11 @@ async fn serve(listener: UnixListener, front: Instances) {
     }
 }
 
-/// Copies bytes in both directions. The end of one direction, such as that of standard input, leaves the other open.
 async fn pass_on(mut client: UnixStream, front: Instances) -> io::Result<()> {
     let why = match Box::pin(connect(&front)).await {
-        Ok(mut server) => {
-            return copy_bidirectional_with_sizes(&mut client, &mut server, BUFFER_BYTES, BUFFER_BYTES).await.map(drop);
-        }
+        Ok(Stream::Left(plain)) => return Box::pin(relay(client, plain, relay::Expected::Head, || ())).await,
+        // Without its wrapper, TLS tells a cut from a proper end.
+        Ok(Stream::Right(secure)) => return Box::pin(relay(client, secure.0, relay::Expected::Head, || ())).await,
         Err(why) => why,
     };
     let body = serde_json::json!({ "message": format!("cannot reach `proffer docker`: {why:#}") }).to_string();

@@ -7,7 +7,7 @@ use std::fmt::Write;
 const COLUMNS: usize = 100;
 
 /// Values for settings without a default. Settings that are missing here show the placeholder of their value.
-const EXAMPLES: [(&str, &str); 42] = [
+const EXAMPLES: [(&str, &str); 43] = [
     ("access-control-allow-origin", "https://dashboard.example.com"),
     ("acme-ca", "/etc/proffer/acme-ca.pem"),
     ("acme-server", "https://acme.example.com/directory"),
@@ -40,6 +40,7 @@ const EXAMPLES: [(&str, &str); 42] = [
     ("own-certificate", "/etc/proffer/own-certificate.pem"),
     ("prolog", "/etc/proffer/prolog"),
     ("region", "europe"),
+    ("reset-setting", "failover-timeout"),
     ("resources", "cpus:4;mem:8192"),
     ("seccomp-config-dir", "/etc/proffer/seccomp"),
     ("secrets-dir", "/etc/proffer/secrets"),

@@ -12,7 +12,7 @@ mod target;
 mod wait;
 
 pub(crate) use batch_commands::Refusal;
-pub(crate) use show::describe_at as describe;
+pub(crate) use show::{describe_at as describe, may_continue};
 pub(crate) use target::Target;
 
 use crate::arguments::Lazy;

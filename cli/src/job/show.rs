@@ -49,6 +49,13 @@ pub(crate) async fn describe_at(url: &str, job: &str) -> Option<(String, serde_j
     Some((describe(&detail), serde_json::to_value(&detail).ok()?))
 }
 
+/// Whether the job with this number has not ended, or its framework is away and cannot tell.
+pub(crate) async fn may_continue(url: &str, number: &str) -> bool {
+    let Some(client) = url.parse().ok().and_then(|address| BatchClient::at(address).ok()) else { return false };
+    let detail = client.get::<JobDetail>(&[number], &[]).await;
+    detail.map_or_else(|refusal| refusal.is_passing(), |detail| detail.job.ended_ms.is_none())
+}
+
 /// A job for people.
 fn describe(detail: &JobDetail) -> String {
     let (job, spec) = (&detail.job, &detail.spec);

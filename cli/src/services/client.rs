@@ -60,11 +60,19 @@ pub(crate) struct Request {
 }
 
 impl MarathonOption {
+    /// A client of the masters.
+    pub(crate) fn operator(&self) -> anyhow::Result<Operator> {
+        let masters = self.masters().map_err(|error| crate::usage(format!("--master: {error}")))?;
+        Ok(crate::master_option::operator(masters))
+    }
+
+    fn masters(&self) -> Result<Vec<MasterAddress>, proffer_framework::Error> {
+        MasterAddress::list(self.master.as_deref().filter(|list| !list.is_empty()).unwrap_or(&LOGIN.master))
+    }
+
     /// A client of whichever of them answers.
     pub(crate) fn client(&self) -> Result<Marathon, Refusal> {
-        let masters = match MasterAddress::list(
-            self.master.as_deref().filter(|list| !list.is_empty()).unwrap_or(&LOGIN.master),
-        ) {
+        let masters = match self.masters() {
             Ok(masters) => Some(Operator::of(masters).discovery().clone()),
             // A real Marathon needs no master.
             Err(_) if !self.addresses.is_empty() => None,
@@ -113,6 +121,13 @@ impl Marathon {
     /// A client of the instances at these addresses.
     pub(crate) fn of(addresses: Vec<ApiAddress>) -> Result<Self, Refusal> {
         Ok(Self(Servers::at(addresses)?))
+    }
+
+    /// A client of the one that these masters know.
+    pub(crate) fn of_cluster(operator: &Operator) -> Self {
+        let wanted =
+            Wanted::usual("marathon", Vec::new(), USUAL_ADDRESS).with_login(Some(&operator.master().to_string()));
+        Self(Servers::of(Instances::new(wanted, Some(operator.discovery().clone()))))
     }
 
     /// A client of the one that listens here.

@@ -1,12 +1,23 @@
 //! `FIELD=VALUE`: single fields of a definition on the command line.
 
-use super::apply::parse::json_field;
+use super::{additions, apply::parse::json_field};
 use crate::usage;
 use serde_json::{Map, Value};
 use std::str::FromStr;
 
 /// Fields that are texts, whatever they look like; so is everything in `env` and `labels`.
 const TEXTS: [&str; 6] = ["cmd", "executor", "id", "image", "role", "user"];
+
+/// Fields that have no default, and the field that holds their content, if any.
+const WITHOUT_DEFAULT: [(&str, Option<&str>); 7] = [
+    ("id", None),
+    ("version", None),
+    ("versionInfo", None),
+    ("ports", Some("portDefinitions")),
+    ("uris", Some("fetch")),
+    ("ipAddress", Some("networks")),
+    ("container.docker.network", Some("networks")),
+];
 
 /// A field and what it is to be.
 #[derive(Debug, Clone, PartialEq)]
@@ -30,6 +41,42 @@ impl FromStr for Field {
         }
         Ok(Self { value: value_of(&path, value), path })
     }
+}
+
+impl Field {
+    pub(super) fn name(&self) -> String {
+        self.path.join(".")
+    }
+
+    /// The same field with a value, if it is reset although the app lacks it. The server then tells whether it exists.
+    pub(super) fn probe(&self, app: &Value) -> Option<Self> {
+        let is_absent = self.path.iter().fold(app, |place, part| &place[part]).is_null();
+        (self.value.is_null() && is_absent).then(|| Self { path: self.path.clone(), value: false.into() })
+    }
+}
+
+/// Changes fields of an app as the server shows it. Returns the changed top-level fields, and whether sending only
+/// those is enough. It is not for a reset, because Marathon ignores null.
+pub(super) fn update(app: &mut Value, fields: &[Field]) -> anyhow::Result<(Map<String, Value>, bool)> {
+    let mut has_moved = false;
+    for field in fields {
+        let name = field.name();
+        if let Some((_, other)) = WITHOUT_DEFAULT.iter().find(|(one, _)| *one == name && field.value.is_null()) {
+            let remedy = other.map(|other| format!("; write {other}=null")).unwrap_or_default();
+            return Err(usage(format!("{name} cannot be reset{remedy}")));
+        }
+        if field.path.len() > 1 || field.value.is_null() || without_nulls(field.value.clone()) != field.value {
+            has_moved |= additions::move_into(app, &field.path[0]);
+        }
+    }
+    let mut changed = changes(app, fields)?;
+    // A whole app without a number would keep its number.
+    if let Some(instances) = changed.get_mut("instances").filter(|instances| instances.is_null()) {
+        *instances = 1.into();
+    }
+    changed.iter().for_each(|(key, value)| app[key] = value.clone());
+    let is_enough = !has_moved && !changed.values().any(Value::is_null);
+    Ok((changed, is_enough))
 }
 
 /// JSON is taken as what it is, and everything else as a text.
@@ -110,6 +157,36 @@ mod tests {
         let expected = json!({"env": {"B": "3", "C": "4"}, "container": {"docker": {"image": "web:1"}}});
         assert_eq!(changed(app.clone(), &fields), Ok(expected));
         assert!(changed(app, &["healthChecks.path=/"]).unwrap_err().contains("healthChecks has no subfields"));
+    }
+
+    #[test]
+    fn null_resets_additions_that_the_server_shows_as_labels() {
+        let updated = |labels: &Value, field: &str| {
+            let mut app = json!({"labels": labels});
+            let (_, is_enough) = update(&mut app, &[field.parse().unwrap()]).unwrap();
+            assert!(!is_enough, "{field}");
+            assert_eq!(app["labels"].take(), json!({}), "{field}");
+            without_nulls(app)
+        };
+        let strategy = json!({"PROFFER_CANARY_STEPS": "[{}]", "PROFFER_ROLLBACK_ON_FAILURE": "true"});
+        let autoscale = json!({"PROFFER_AUTOSCALE": r#"{"maxInstances": 3, "cpuPercent": 5}"#});
+        let once = json!({"PROFFER_RUN_ONCE": "3"});
+        for (labels, field, left) in [
+            (&strategy, "upgradeStrategy=null", json!({})),
+            (&strategy, "upgradeStrategy.canarySteps=null", json!({"upgradeStrategy": {"rollbackOnFailure": true}})),
+            (&strategy, r#"upgradeStrategy={"canarySteps": null}"#, json!({"upgradeStrategy": {}})),
+            (&autoscale, "autoscale=null", json!({})),
+            (&autoscale, "autoscale.cpuPercent=null", json!({"autoscale": {"maxInstances": 3}})),
+            (&once, "runOnce=null", json!({})),
+            (&once, "runOncePolicy=null", json!({"runOnce": true})),
+            (&json!({"PROFFER_EVERY_AGENT": "true"}), "everyAgent=null", json!({})),
+            (&json!({"PROFFER_PLACEMENT_STRATEGY": "spread"}), "placementStrategy=null", json!({})),
+        ] {
+            assert_eq!(updated(labels, field), left, "{field}");
+        }
+        let mut app = json!({"instances": 5});
+        assert_eq!(update(&mut app, &["instances=null".parse().unwrap()]).unwrap().0["instances"], 1);
+        assert!(update(&mut app, &["uris=null".parse().unwrap()]).unwrap_err().to_string().contains("fetch=null"));
     }
 
     #[test]

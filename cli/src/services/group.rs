@@ -148,7 +148,9 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
         }
         Action::Rm(Named { change, id }) => {
             let request = Request::new(Method::DELETE, format!("groups/{id}"));
-            change.submit(request, &[], &format!("group {id} is removed")).await
+            let done =
+                crate::volume::apps::removal_message(&change.wait.marathon.client()?, "group", &id.to_string()).await?;
+            change.submit(request, &[], &done).await
         }
         Action::Versions(options) => versions::list(options, Kind::Group).await,
         Action::Rollback(options) => versions::roll_back(options, Kind::Group).await,

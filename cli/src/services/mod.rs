@@ -1,5 +1,6 @@
 //! Services: the commands that speak to marathon-lite.
 
+mod additions;
 pub(crate) mod app;
 pub(crate) mod apply;
 pub(crate) mod client;
@@ -8,7 +9,7 @@ mod diff;
 mod explanations;
 mod fields;
 pub(crate) mod group;
-mod ids;
+pub(crate) mod ids;
 mod lists;
 pub(crate) mod pod;
 pub(crate) mod rebalance;

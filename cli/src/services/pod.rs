@@ -7,6 +7,7 @@ use super::{
     explanations,
     ids::Id,
     lists::{self, ListOptions},
+    versions::{self, Kind},
 };
 use crate::output::{self, Listed, Output};
 use anyhow::Result;
@@ -28,6 +29,8 @@ enum Action {
     List(ListOptions),
     /// Show a pod and its instances.
     Show(Show),
+    /// Undo the last release, and keep the number of instances.
+    Rollback(versions::Rollback),
     /// Remove a pod and stop its instances.
     Rm(Named),
 }
@@ -116,9 +119,12 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             lists::show(&options, fetch).await
         }
         Action::Show(options) => show(options).await,
+        Action::Rollback(options) => versions::roll_back(options, Kind::Pod).await,
         Action::Rm(Named { change, id }) => {
             let request = Request::new(Method::DELETE, format!("pods/{id}"));
-            change.submit(request, &[], &format!("pod {id} is removed")).await
+            let done =
+                crate::volume::apps::removal_message(&change.wait.marathon.client()?, "pod", &id.to_string()).await?;
+            change.submit(request, &[], &done).await
         }
     }
 }

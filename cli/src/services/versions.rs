@@ -1,6 +1,7 @@
 //! Versions of apps and groups, and going back to them.
 
 use super::{
+    apply::plan::{self, Change},
     client::{Marathon, MarathonOption, Request},
     deployment::wait::ChangeOptions,
     diff::{differences, without_counts},
@@ -8,7 +9,7 @@ use super::{
     refusal::Refusal,
 };
 use crate::output::{Listed, Output};
-use anyhow::{Result, bail};
+use anyhow::Result;
 use clap::Args;
 use reqwest::Method;
 use serde_json::{Value, json};
@@ -18,6 +19,7 @@ use std::{collections::BTreeSet, process::ExitCode};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Kind {
     App,
+    Pod,
     Group,
 }
 
@@ -38,10 +40,13 @@ pub(super) struct Options {
 pub(super) struct Rollback {
     #[command(flatten)]
     change: ChangeOptions,
-    /// The app or group.
+    /// Print the changes, but change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// The app, pod or group.
     id: Id,
-    /// Version from the output of `versions`. Default: the last deployed version that differs in more than the number
-    /// of instances.
+    /// Version from the output of `versions`. Default: the last version that worked, and differs in more than the number
+    /// of instances and the values of secrets. Those two never change.
     #[arg(value_name = "VERSION")]
     to: Option<String>,
 }
@@ -97,6 +102,7 @@ impl Kind {
     const fn path(self) -> &'static str {
         match self {
             Self::App => "apps",
+            Self::Pod => "pods",
             Self::Group => "groups",
         }
     }
@@ -104,6 +110,7 @@ impl Kind {
     const fn name(self) -> &'static str {
         match self {
             Self::App => "app",
+            Self::Pod => "pod",
             Self::Group => "group",
         }
     }
@@ -116,7 +123,7 @@ impl Kind {
         let current = match self {
             // An app that was taken back has its old version again.
             Self::App => marathon.get(format!("apps/{id}")).await?["app"]["version"].as_str().map(str::to_owned),
-            Self::Group => names.first().cloned(),
+            Self::Pod | Self::Group => names.first().cloned(),
         };
         let ended = marathon.ask(Request::get("deployments").with("ended", true)).await?.body;
         let failed = ended.as_array().into_iter().flatten().filter(|one| one["state"] == "failed");
@@ -159,27 +166,82 @@ pub(super) async fn list(options: Options, kind: Kind) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-pub(super) async fn roll_back(Rollback { change, id, to }: Rollback, kind: Kind) -> Result<ExitCode> {
-    let version = match to {
-        Some(version) => version,
-        None => before(&change.wait.marathon.client()?, kind, &id).await?,
+pub(super) async fn roll_back(Rollback { change, dry_run, id, to }: Rollback, kind: Kind) -> Result<ExitCode> {
+    let marathon = change.wait.marathon.client()?;
+    // The route below takes any kind.
+    marathon.get(format!("{}/{id}", kind.path())).await?;
+    let (request, planned) = match plan_rollback(&marathon, kind, &id, to.as_deref()).await {
+        Err(Refusal::Other { status: 404 | 405, .. }) if kind != Kind::Pod => {
+            plan_for_old_server(&marathon, kind, &id, to).await?
+        }
+        other => other?,
     };
-    let request = Request::new(Method::PUT, format!("{}/{id}", kind.path())).json(json!({"version": version}));
-    let running = if kind == Kind::App { vec![id.to_string()] } else { Vec::new() };
-    change.submit(request, &running, &format!("{} {id} is rolled back to version {version}", kind.name())).await
+    let changes = plan::changes_with_volumes(&marathon, &planned["changes"]).await?;
+    changes.iter().for_each(|change| eprintln!("{change}"));
+    if dry_run {
+        return Ok(ExitCode::SUCCESS);
+    }
+    let running = match kind {
+        Kind::Group => changes.iter().filter_map(Change::runs).map(str::to_owned).collect(),
+        Kind::App | Kind::Pod => vec![id.to_string()],
+    };
+    let result = if changes.is_empty() { "already matches" } else { "is rolled back to" };
+    let version = planned["version"].as_str().unwrap_or_default();
+    change.submit(request, &running, &format!("{} {id} {result} version {version}", kind.name())).await
 }
 
-/// The last version before the present one that is another configuration and did not fail.
-async fn before(marathon: &Marathon, kind: Kind, id: &Id) -> Result<String> {
-    let history = kind.history(marathon, id).await?;
-    let now = without_counts(&kind.definition(marathon, id, &history.current).await?);
-    for name in history.before() {
-        if without_counts(&kind.definition(marathon, id, name).await?) != now {
-            return Ok(name.to_owned());
+/// The request for a rollback, and its `version` and `changes`.
+async fn plan_rollback(
+    marathon: &Marathon,
+    kind: Kind,
+    id: &Id,
+    to: Option<&str>,
+) -> Result<(Request, Value), Refusal> {
+    let request = Request::new(Method::POST, format!("rollback/{id}"));
+    // The server only knows the last good versions of apps and pods.
+    let searches = kind == Kind::Group && to.is_none();
+    let candidates: Vec<Request> = match to {
+        Some(version) => vec![request.clone().with("version", version)],
+        None if searches => {
+            kind.history(marathon, id).await?.before().map(|one| request.clone().with("version", one)).collect()
+        }
+        None => vec![request.clone()],
+    };
+    for candidate in candidates {
+        let planned = marathon.ask(candidate.with("dryRun", true)).await?.body;
+        if !searches || !plan::changes(&planned["changes"]).is_empty() {
+            return Ok((request.with("version", planned["version"].as_str().unwrap_or_default()), planned));
         }
     }
-    let what = "that was deployed and differs by more than the number of instances";
-    bail!("{} {id} has no earlier version {what}; `proffer {0} versions {id}` lists all versions", kind.name())
+    Err(no_earlier_version(kind, id))
+}
+
+/// Before 0.4, marathon-lite only has Marathon's call.
+async fn plan_for_old_server(
+    marathon: &Marathon,
+    kind: Kind,
+    id: &Id,
+    to: Option<String>,
+) -> Result<(Request, Value), Refusal> {
+    let history = kind.history(marathon, id).await?;
+    let before = kind.definition(marathon, id, &history.current).await?;
+    for version in to.as_deref().into_iter().chain(history.before()) {
+        let after = kind.definition(marathon, id, version).await?;
+        if to.is_some() || without_counts(&after) != without_counts(&before) {
+            eprintln!("proffer: warning: this older marathon-lite also rolls back instances and secrets");
+            let request = Request::new(Method::PUT, format!("{}/{id}", kind.path())).json(json!({"version": version}));
+            let change = json!({(kind.name()): id.to_string(), "before": before, "after": after});
+            return Ok((request, json!({"version": version, "changes": [change]})));
+        }
+    }
+    Err(no_earlier_version(kind, id))
+}
+
+fn no_earlier_version(kind: Kind, id: &Id) -> Refusal {
+    let (kind, what) = (kind.name(), "that was deployed and differs by more than the number of instances");
+    Refusal::NotFound(format!(
+        "{kind} {id} has no earlier version {what}; `proffer {kind} versions {id}` lists all versions"
+    ))
 }
 
 impl History {

@@ -216,7 +216,7 @@ impl Layout {
                     .concat()
             }
             Role::Marathon => {
-                let drain: &[&str] = if self.http.is_some() { &["--drain", DRAIN] } else { &[] };
+                let drain: &[&str] = if self.http.is_some() { &["--drain", DRAIN] } else { &["--reset-setting=drain"] };
                 let own = ["marathon", "--listen", marathon, "--dir", &home, "--earlier-role", "marathon"];
                 words(&[&own, drain, &["--stable-addresses", &stable_addresses()]].concat())
             }

@@ -28,13 +28,16 @@ impl LeaderFactory for BatchLeaderFactory {
         self.metrics.terms.inc();
         let options = &self.options;
         let mut settings = StoredSettings::of(&objects);
+        options.settings.check_name(&options.instance, &mut settings)?;
+        let flags = options.settings.resolve(&mut settings)?;
         let role = settings.role(options.role.as_deref(), Fallback { new: "jobs", earlier: "*" })?;
         let builder = instance.framework(&options.instance, objects.epoch().0).roles([role.as_str()]);
+        let builder = builder.failover_timeout(flags.failover_timeout);
         let framework =
             builder.drain_policy(proffer_framework::DrainPolicy::FinishJobs).build().map_err(Error::Framework)?;
         let stored: Vec<(String, Vec<u8>)> =
             objects.list("").map(|(key, object)| (key.to_owned(), object.value.to_vec())).collect();
-        let config = options.core(instance.leadership.address(), &instance.member);
+        let config = options.core(&flags, instance.leadership.address(), &instance.member);
         let derive_key = Arc::clone(&config.derive_key);
         let core =
             Batch::recover(config, stored, framework_durable::now()).map_err(|error| Error::Stored(error.into()))?;
@@ -45,7 +48,7 @@ impl LeaderFactory for BatchLeaderFactory {
         let (common, messages) = framework_durable::Term::new(view, framework.handle(), TIMEOUT);
         let operator = Operator::of(masters);
         let accounting = self.accounting.clone();
-        let secrets = crate::secrets::SecretStore::of(&instance.member);
+        let secrets = crate::secrets::SecretStore::of(&instance.member, options.instance.framework_name.clone());
         let term = Arc::new(Term {
             common,
             accounting,
@@ -59,6 +62,7 @@ impl LeaderFactory for BatchLeaderFactory {
         crate::restore::check(&term);
         crate::secrets::supply(&term);
         crate::agents::supply(&term);
+        crate::step_files::supply(&term);
         if let Some(accounting) = &self.accounting {
             accounting.write_during(&term);
         }

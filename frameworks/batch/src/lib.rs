@@ -17,9 +17,12 @@ mod metrics;
 mod options;
 mod problem_detector;
 mod restore;
+mod secret_holds;
 mod secrets;
+mod step_files;
 mod term;
 
+pub use accounting::backup;
 pub use api::{openapi, routes};
 pub use batch_steps as step;
 pub use framework_durable::Error;
@@ -43,7 +46,7 @@ pub async fn run(options: Options, stop: CancellationToken, ready: impl FnOnce(S
     let accounting = options.accounting.then(|| Accounting::new(&options).map(Arc::new)).transpose();
     let accounting = accounting.map_err(membership::Error::from)?;
     if let Some(accounting) = accounting.clone() {
-        let copying = accounting.copy(Arc::clone(&instance.leadership), instance.member.clone());
+        let copying = accounting.exchange(Arc::clone(&instance.leadership), instance.member.clone());
         tokio::spawn(stop.run_until_cancelled_owned(Box::pin(copying)));
     }
     let (metrics, registry) = Metrics::new(&instance.leadership);

@@ -3,7 +3,7 @@
 use crate::keys;
 use batch_core::Config;
 use clap::Args;
-use framework_durable::Defaults;
+use framework_durable::{Defaults, StoredFlags};
 use membership::Member;
 use std::{sync::Arc, time::Duration};
 
@@ -16,18 +16,28 @@ pub struct Options {
     /// Role of all jobs. The framework stores it. Default: the stored role, or "jobs" at the first start.
     #[arg(long, env = "PROFFER_BATCH_ROLE", value_name = "ROLE")]
     pub role: Option<String>,
-    /// Time after which jobs on an unreachable agent run again elsewhere.
-    #[arg(long, env = "PROFFER_BATCH_LOST_AFTER", default_value = "5min", value_name = "TIME", value_parser = humantime::parse_duration)]
-    pub lost_after: Duration,
-    /// How long to keep ended jobs. Their accounting records stay.
-    #[arg(long, env = "PROFFER_BATCH_KEEP", default_value = "7days", value_name = "TIME", value_parser = humantime::parse_duration)]
-    pub keep: Duration,
+    #[command(flatten)]
+    pub settings: StoredFlags<Settings>,
     /// Whether to keep a permanent record of every job: in the database of --history, or else in a SQLite file in --dir.
     #[arg(long, env = "PROFFER_BATCH_ACCOUNTING", default_value_t = true, value_name = "BOOL", action = clap::ArgAction::Set)]
     pub accounting: bool,
     /// How mail about jobs is sent.
     #[command(flatten)]
     pub mail: crate::mail::MailOptions,
+}
+
+/// What is equal on all instances.
+#[derive(Debug, Clone, Args)]
+pub struct Settings {
+    /// Time after which jobs on an unreachable agent run again elsewhere.
+    #[arg(long, env = "PROFFER_BATCH_LOST_AFTER", default_value = "5min", value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub lost_after: Duration,
+    /// How long to keep ended jobs. Their accounting records stay.
+    #[arg(long, env = "PROFFER_BATCH_KEEP", default_value = "7days", value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub keep: Duration,
+    /// How long tasks keep running while the framework is down.
+    #[arg(long, env = "PROFFER_BATCH_FAILOVER_TIMEOUT", default_value = "7days", value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub failover_timeout: Duration,
 }
 
 #[derive(Debug, Clone)]
@@ -42,11 +52,11 @@ impl Defaults for BatchDefaults {
 
 impl Options {
     /// What the core is told.
-    pub(crate) fn core(&self, address: &str, member: &Member) -> Config {
+    pub(crate) fn core(&self, settings: &Settings, address: &str, member: &Member) -> Config {
         let drawer = member.clone();
         Config {
-            lost_after: self.lost_after,
-            keep: self.keep,
+            lost_after: settings.lost_after,
+            keep: settings.keep,
             sends_mail: self.mail.mail_program.is_some(),
             accounting: self.accounting,
             key: Arc::new(move || keys::draw(&drawer)),

@@ -1,6 +1,11 @@
 //! Fetches the secrets and configuration files of jobs from marathon-lite.
 
-use crate::{api::Failure, driver::Message, term::Term};
+use crate::{
+    api::Failure,
+    driver::Message,
+    secret_holds::{self, SecretHolds},
+    term::Term,
+};
 use axum::http::{Method, StatusCode};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use batch_core::{Caller, Input, Refused, SecretValues, Spec, spec::Source};
@@ -27,12 +32,23 @@ const PAUSE: Duration = Duration::from_millis(50);
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
 /// The cluster's marathon-lite, as the masters list it.
-pub(crate) struct SecretStore(Servers);
+pub(crate) struct SecretStore {
+    servers: Servers,
+    pub(crate) holds: SecretHolds,
+}
 
 impl SecretStore {
-    pub(crate) fn of(member: &Member) -> Self {
+    pub(crate) fn of(member: &Member, framework: String) -> Self {
         let wanted = Wanted { role: "marathon", name: "marathon".to_owned(), ..Wanted::default() };
-        Self(Servers::of(Instances::new(wanted, member.discovery())))
+        Self { servers: Servers::of(Instances::new(wanted, member.discovery())), holds: SecretHolds::new(framework) }
+    }
+
+    /// Sends the list of [`SecretHolds`].
+    pub(crate) async fn hold(&self, body: &serde_json::Value) -> Result<(), String> {
+        let url = |server: &ApiAddress| server.at("/v2/secret-holds").unwrap_or_else(|_| server.url().clone());
+        let answer = timeout(TIMEOUT, self.servers.ask_idempotent(&Method::PUT, url, Some(body))).await;
+        let status = answer.map_err(|_| "it does not answer")?.map_err(|why| why.to_string())?.status;
+        if status.is_success() { Ok(()) } else { Err(format!("it answers with {status}")) }
     }
 
     /// Checks the sources of a submission with the caller's permissions, and gives each one its version.
@@ -59,7 +75,7 @@ impl SecretStore {
             url.set_query(source.version.map(|version| format!("version={version}")).as_deref());
             url
         };
-        let answer = timeout(TIMEOUT, self.0.ask(&Method::GET, url, None)).await;
+        let answer = timeout(TIMEOUT, self.servers.ask(&Method::GET, url, None)).await;
         let answer = answer.map_err(|_| failed("it does not answer"))?.map_err(|why| failed(&why.to_string()))?;
         let body = answer.json();
         let message = body["message"].as_str().unwrap_or("its answer has no value");
@@ -74,6 +90,7 @@ impl SecretStore {
 
 /// Gives jobs their values in the background until the term ends.
 pub(crate) fn supply(term: &Arc<Term>) {
+    tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(secret_holds::keep_sending(Arc::clone(term)))));
     tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(keep_supplying(Arc::clone(term)))));
 }
 
@@ -84,6 +101,8 @@ async fn keep_supplying(term: Arc<Term>) {
         let mut fetched: BTreeMap<Source, Result<Arc<[u8]>, String>> = BTreeMap::new();
         let mut pause = PAUSE;
         for job in view.without_secrets().cloned().collect::<Vec<_>>() {
+            // A requeued job needs its values again.
+            term.secrets.holds.add(&term, &job).await;
             let sources: Vec<Source> = job.spec.sources().cloned().collect();
             for source in &sources {
                 if !fetched.contains_key(source) {

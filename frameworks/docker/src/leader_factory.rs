@@ -11,7 +11,7 @@ use crate::{
 use coordination::Objects;
 use docker_front_core::{Config, Input, NodeReport, Pool, Publish};
 use durable_core::Machine;
-use framework_durable::{DurableCore, Error, Inbox, Instance, LeaderFactory, NewTerm};
+use framework_durable::{DurableCore, Error, Inbox, Instance, LeaderFactory, NewTerm, StoredSettings};
 use proffer_framework::Framework;
 use proto_types::AgentId;
 use std::{sync::Arc, time::Duration};
@@ -33,22 +33,27 @@ impl LeaderFactory for DockerLeaderFactory {
         objects: Objects,
     ) -> Result<(NewTerm<DockerShell>, Framework), Error> {
         let (options, member) = (&self.options, instance.member.clone());
-        let config = Config { cluster: Arc::new(move || member.cluster()), ..options.core() };
-        let builder = instance.framework(&options.instance, objects.epoch().0).roles([&options.role]);
+        let mut stored_settings = StoredSettings::of(&objects);
+        options.settings.check_name(&options.instance, &mut stored_settings)?;
+        let settings = options.settings.resolve(&mut stored_settings)?;
+        let config = Config { cluster: Arc::new(move || member.cluster()), ..settings.core() };
+        let builder = instance.framework(&options.instance, objects.epoch().0).roles([&settings.role]);
         // Node executors must also start on full agents.
-        let framework = builder.small_offers().build().map_err(Error::Framework)?;
+        let framework =
+            builder.failover_timeout(settings.failover_timeout).small_offers().build().map_err(Error::Framework)?;
         let stored = objects.list("").map(|(key, object)| (key, &*object.value));
         let core = Pool::recover(config.clone(), stored, framework_durable::now())
             .map_err(|error| Error::Stored(error.into()))?;
         let (common, messages) = framework_durable::Term::new(core.view(), framework.handle(), config.wait + TIMEOUT);
-        let durable = DurableCore::new(core, objects, framework.handle());
+        let mut durable = DurableCore::new(core, objects, framework.handle());
+        durable.change(stored_settings.into_objects().into_iter().map(|(key, value)| (key, Some(value))).collect());
         let (engines, reports) = Engines::new(Setup {
             address: instance.leadership.address().to_owned(),
             keyring: Arc::clone(instance.member.credential().keyring()),
             executor: config.executor_id,
             stop: common.over(),
         });
-        let ip = (options.publish == Publish::Front).then_some(instance.bound.ip());
+        let ip = (settings.publish == Publish::Front).then_some(instance.bound.ip());
         let term = Arc::new(Term {
             ports: Ports::start(engines.clone(), common.views(), ip, common.over()),
             common,
@@ -58,7 +63,7 @@ impl LeaderFactory for DockerLeaderFactory {
             execs: Execs::default(),
             name: options.instance.framework_name.clone(),
             defaults: config.defaults,
-            names: options.names,
+            names: settings.names,
         });
         tokio::spawn(term.over().run_until_cancelled_owned(forward(reports, term.inbox().clone())));
         let owners = Box::pin(crate::owners::watch(Arc::clone(&term), instance.member.clone()));

@@ -15,6 +15,7 @@ pub mod node;
 mod options;
 mod owners;
 mod ports;
+pub mod relay;
 mod term;
 mod tunnel;
 

@@ -2,7 +2,7 @@
 
 use clap::{Args, ValueEnum};
 use docker_front_core::{Amounts, Config, Publish};
-use framework_durable::Defaults;
+use framework_durable::{Defaults, StoredFlags};
 use proffer_framework::placement::Strategy;
 use proto_types::{ExecutorId, Scalar, release::VERSION, task::Command};
 use std::time::Duration;
@@ -16,6 +16,13 @@ pub struct Options {
     /// The settings that every framework with stored state has.
     #[command(flatten)]
     pub instance: framework_durable::Options<DockerDefaults>,
+    #[command(flatten)]
+    pub settings: StoredFlags<Settings>,
+}
+
+/// What is equal on all instances.
+#[derive(Debug, Clone, Args)]
+pub struct Settings {
     /// Role of all containers.
     #[arg(long, default_value = "*", value_name = "ROLE")]
     pub role: String,
@@ -50,6 +57,9 @@ pub struct Options {
     /// Unix user of the node executors. This user must be able to open the socket of each agent's engine.
     #[arg(long, default_value = "root", value_name = "USER")]
     pub executor_user: String,
+    /// How long tasks keep running while the framework is down.
+    #[arg(long, env = "PROFFER_DOCKER_FAILOVER_TIMEOUT", default_value = "7days", value_name = "TIME", value_parser = humantime::parse_duration)]
+    pub failover_timeout: Duration,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -70,7 +80,7 @@ impl Defaults for DockerDefaults {
     const SESSION_TIMEOUT_MIN: Duration = Duration::ZERO;
 }
 
-impl Options {
+impl Settings {
     /// What the core of a new term is told.
     pub(crate) fn core(&self) -> Config {
         let command = Command {
@@ -128,7 +138,7 @@ mod tests {
 
     fn parse(flags: &str) -> Result<Config, String> {
         let line = Line::try_parse_from(["docker"].into_iter().chain(flags.split_whitespace()));
-        line.map(|line| line.options.core()).map_err(|error| error.to_string())
+        line.map(|line| line.options.settings.own().core()).map_err(|error| error.to_string())
     }
 
     #[test]

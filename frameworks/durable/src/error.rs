@@ -36,6 +36,14 @@ pub enum Error {
         /// The file that names the store.
         id_file: std::path::PathBuf,
     },
+    #[error("--zk: this is the path of --master; give the framework a path of its own")]
+    MastersPath,
+    /// The instance has the default name, and the state has another.
+    #[error(
+        "the state belongs to the framework {0:?}. If that is this framework, pass --framework-name {0}, or rename it \
+         with --reset-setting framework-name. Otherwise correct --dir or --zk"
+    )]
+    OtherName(String),
     /// A restore has created the store, and not filled it.
     #[error("a restore of the framework's state has not finished; run `proffer backup restore` again")]
     RestoreUnfinished,
@@ -59,7 +67,7 @@ impl Error {
         use proffer_framework::Error as Framework;
         match self {
             Self::Listen(_) | Self::Advertise(_) | Self::Join(_) | Self::Store { .. } => true,
-            Self::StateMissing { .. } | Self::RestoreUnfinished => true,
+            Self::StateMissing { .. } | Self::RestoreUnfinished | Self::MastersPath | Self::OtherName(_) => true,
             Self::Framework(error) => matches!(
                 error,
                 Framework::Role(_) | Framework::Address { .. } | Framework::Election { .. } | Framework::IdFile { .. }

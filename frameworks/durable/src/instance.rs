@@ -48,12 +48,15 @@ impl<T> Instance<T> {
         options: &Options<D>,
         stop: CancellationToken,
     ) -> Result<Option<(Self, Listener)>, Error> {
+        if options.has_masters_path() {
+            return Err(Error::MastersPath);
+        }
         let id_file = IdFile::of_framework(&options.dir);
         let store: Box<dyn Store<ObjectChange>> = match options.zk.clone() {
             None => Box::new(Embedded::objects(options.dir.clone()).with_id_file(id_file.clone())),
             Some(address) => {
                 let store = ZooKeeper::objects(address).with_session_timeout(options.zk_session_timeout);
-                Box::new(store.with_id_file(id_file.clone()))
+                Box::new(store.with_kind(D::NAME).with_id_file(id_file.clone()))
             }
         };
         proffer_os::rlimits::raise_open_files();
@@ -91,12 +94,12 @@ impl<T> Instance<T> {
         OriginCheck::new(&options.guard).known_as(address).with_gate(gate)
     }
 
-    /// The framework of a term, still without roles. The epoch is its incarnation, so only a later leader can take over.
+    /// The framework of a term, still without its stored settings. The epoch is its incarnation, so only a later leader
+    /// can take over.
     #[must_use]
     pub fn framework<D: Defaults>(&self, options: &Options<D>, epoch: u64) -> Builder {
         let builder = Framework::builder(&options.framework_name)
             .master(&options.master)
-            .failover_timeout(options.failover_timeout)
             .webui_url(self.url())
             .incarnation(epoch)
             .explicit_acknowledgements();

@@ -25,6 +25,7 @@ pub mod openapi;
 mod options;
 pub mod proxy;
 mod settings;
+mod stored_flags;
 
 pub use announce::Problems;
 pub use backup::restore::{FrameworkRestore, RestoreError};
@@ -44,3 +45,4 @@ pub use leadership::{
 };
 pub use options::{Defaults, Options, time_of_at_least};
 pub use settings::{Fallback, StoredSettings};
+pub use stored_flags::StoredFlags;

@@ -67,20 +67,19 @@ pub struct Options<D: Defaults> {
     /// The framework's name.
     #[arg(long, env = variable::<D>("FRAMEWORK_NAME"), default_value = D::NAME, value_name = "NAME")]
     pub framework_name: String,
-    /// How long tasks keep running while the framework is down.
-    #[arg(
-        long,
-        env = variable::<D>("FAILOVER_TIMEOUT"),
-        default_value = "7days",
-        value_name = "TIME",
-        value_parser = humantime::parse_duration
-    )]
-    pub failover_timeout: Duration,
     /// TOML file with settings, named like these flags. Flags and variables take precedence.
     #[arg(long, value_name = "FILE")]
     pub config: Option<PathBuf>,
     #[arg(skip)]
     defaults: PhantomData<D>,
+}
+
+impl<D: Defaults> Options<D> {
+    /// Whether `--zk` and `--master` name the same place.
+    pub(crate) fn has_masters_path(&self) -> bool {
+        let (Some(own), Ok(masters)) = (&self.zk, self.master.parse::<Address>()) else { return false };
+        own.path() == masters.path() && own.servers().iter().any(|server| masters.servers().contains(server))
+    }
 }
 
 /// The name of a framework's variable, such as `PROFFER_BATCH_LISTEN`.

@@ -129,18 +129,20 @@ pub async fn find_leader<T>(leadership: &Leadership<T>) -> Result<Leader<T>, Req
 }
 
 impl Proxy {
-    /// Reads something from the leader as this instance. The error is a text for the log.
-    pub async fn get(
+    /// Sends a request with a JSON body to the leader as this instance. The error is a text for the log.
+    pub async fn ask(
         &self,
         leader: &str,
         has_tls: bool,
-        path: &str,
+        (method, path): (Method, &str),
         query: &[(&str, String)],
+        body: Vec<u8>,
     ) -> Result<Vec<u8>, String> {
         let url =
             Url::parse_with_params(&format!("http://{leader}{path}"), query).map_err(|error| error.to_string())?;
-        let request = self.sender.request(has_tls.then_some(&self.credential), &Method::GET, &url);
-        let request = request.map_err(|error| error.to_string())?;
+        let request = self.sender.request(has_tls.then_some(&self.credential), &method, &url);
+        let request =
+            request.map_err(|error| error.to_string())?.header(header::CONTENT_TYPE, "application/json").body(body);
         let answer = async { request.send().await?.error_for_status()?.bytes().await };
         answer.await.map(Vec::from).map_err(|error| proffer_client::exit::chain(&error))
     }

@@ -64,6 +64,18 @@ impl StoredSettings {
         Ok(value)
     }
 
+    /// The stored value.
+    pub fn get<T: DeserializeOwned>(&self, name: &str) -> Result<Option<T>, Error> {
+        let stored = self.values.get(&format!("{PREFIX}{name}"));
+        stored.map(|bytes| serde_json::from_slice(bytes).map_err(|error| Error::Stored(error.into()))).transpose()
+    }
+
+    pub fn set(&mut self, name: &str, value: &impl Serialize) -> Result<(), Error> {
+        let bytes = serde_json::to_vec(value).map_err(|error| Error::Stored(error.into()))?;
+        self.values.insert(format!("{PREFIX}{name}"), bytes);
+        Ok(())
+    }
+
     /// Resolves `--role`.
     pub fn role(&mut self, flag: Option<&str>, fallback: Fallback<&str>) -> Result<Role, Error> {
         let fallback = Fallback { new: fallback.new.to_owned(), earlier: fallback.earlier.to_owned() };

@@ -21,6 +21,11 @@ POLL_INTERVAL = 0.2
 RETRIED = {TaskState.UNKNOWN, TaskState.DROPPED, TaskState.GONE, TaskState.GONE_BY_OPERATOR}
 
 
+def agent_of(task_id: str) -> str:
+    """A task's id is JOB.RANDOM@AGENT, so one rename stores a launch with its agent."""
+    return Path(task_id).suffix.partition("@")[2]
+
+
 class Queue:
     """The queue on disk. Each job is a file, and its directory is its state."""
 
@@ -56,8 +61,9 @@ class WorkQueue(proffer.Scheduler):
     def on_subscribed(self, framework_id: str, resumed: bool) -> None:
         if not self.has_started:
             self.has_started = True
-            # The previous scheduler may have died between storing a launch and sending it. The answer is then UNKNOWN.
-            self.reconcile(self.queue.jobs("running"))
+            # The previous scheduler may have died between storing a launch and sending it. The answer is then GONE.
+            # Without the task's agent, the master could not answer while any other agent is missing.
+            self.reconcile({task_id: agent_of(task_id) for task_id in self.queue.jobs("running")})
             self.poll()
 
     def on_offers(self, offers: list[proffer.Offer]) -> None:
@@ -66,7 +72,7 @@ class WorkQueue(proffer.Scheduler):
             packing, tasks = proffer.Packing(offer), []
             while backlog and (resources := packing.take(self.needed)):
                 while backlog:
-                    if task := self.store_launch(backlog.pop(), resources):
+                    if task := self.store_launch(backlog.pop(), offer.agent_id, resources):
                         tasks.append(task)
                         break
             if tasks:
@@ -79,6 +85,8 @@ class WorkQueue(proffer.Scheduler):
         is_reclaimed = status.state is TaskState.KILLED and status.reason is proffer.Reason.CONTAINER_PREEMPTED
         if status.state in RETRIED or is_reclaimed:
             self.store_end(status.task_id, "waiting", status.message)
+        elif status.state is TaskState.UNREACHABLE:
+            print(f"{status.task_id!r} may still run", status.message, flush=True)
         elif status.state.is_terminal:
             self.store_end(status.task_id, "done" if status.state is TaskState.FINISHED else "failed", status.message)
 
@@ -86,12 +94,13 @@ class WorkQueue(proffer.Scheduler):
         is_final = rejection.kind in (RejectionKind.INVALID, RejectionKind.UNAUTHORIZED)
         self.store_end(task_id, "failed" if is_final else "waiting", str(rejection))
 
-    def store_launch(self, name: str, resources: proffer.Resources) -> proffer.Task | None:
+    def store_launch(self, name: str, agent_id: str, resources: proffer.Resources) -> proffer.Task | None:
         """Stores the launch before it is sent. A job that is not a valid script fails instead."""
         job = self.queue.root / "waiting" / name
         try:
             # Every attempt needs a new task id.
-            task = proffer.Task(f"{name}.{secrets.token_hex(4)}", job.read_text("utf-8"), resources=resources)
+            task_id = f"{name}.{secrets.token_hex(4)}@{agent_id}"
+            task = proffer.Task(task_id, job.read_text("utf-8"), resources=resources)
         except (OSError, ValueError) as error:
             if os.path.lexists(job):
                 self.queue.move(job, "failed", name, ascii(str(error)))

@@ -6,6 +6,7 @@ import math
 import os
 import random
 import re
+import runpy
 import signal
 import subprocess
 import sys
@@ -17,6 +18,7 @@ import pytest
 
 import proffer
 from processes import free_port, until
+from proffer.testing import World
 
 SAMPLES = Path(__file__).parent.parent / "samples"
 
@@ -87,6 +89,30 @@ def test_the_work_queue_follows_its_backlog_and_continues_after_a_kill(start_clu
     run(cluster, "work_queue", jobs.queue, "--until-empty")
     assert jobs.evidence() == jobs.names("done") == list("abcdefg")
     assert jobs.names("failed") == sorted(invalid)
+
+
+def test_a_dead_agent_delays_only_launches_that_were_stored_without_their_agent(binary, tmp_path, caplog):
+    module = runpy.run_path(str(SAMPLES / "work_queue.py"))
+    queue = module["Queue"](tmp_path)
+    first, second = (module["WorkQueue"](queue, proffer.Resources(cpus=1, mem=32), False) for _ in range(2))
+    with World(binary) as world:
+        world.add_agent("dead")
+        world.lose_agent("dead")
+        world.new_leader()
+        world.advance(900)
+        (tmp_path / "waiting/job").write_text("true")
+        world.start(first, id_file=tmp_path / "id")
+        world.delay_calls()
+        world.add_agent("good")
+        world.kill_scheduler()
+        world.deliver_calls()
+        assert queue.jobs("running") and not world.started()
+        (tmp_path / "running/old.0000abcd").write_text("true")
+        world.restart_scheduler(second)
+        world.advance(50)
+        assert len(world.running()) == 1 and "still waiting" not in caplog.text
+        world.advance(30)
+        assert caplog.text.count("still waiting for the state of task old.0000abcd") == 1
 
 
 # It starts thousands of processes, so its duration grows with the load of the machine.

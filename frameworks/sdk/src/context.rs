@@ -129,6 +129,8 @@ impl Context<'_> {
     }
 
     /// Requests the status of these tasks. An empty list means all tasks. The answers arrive as updates.
+    ///
+    /// Name each task's agent. Otherwise a task that was never launched gets no answer while any agent is missing.
     pub fn reconcile(&mut self, queries: impl IntoIterator<Item = Query>) {
         self.calls.push(UserCall::Reconcile(queries.into_iter().collect()));
     }

@@ -174,6 +174,7 @@ impl<'a, S: Scheduler> Driver<'a, S> {
                         id_store.write(&Identity { framework, cluster, incarnation: self.incarnation }).await?;
                     }
                 }
+                Effect::Warn(warning) => crate::scheduler::warn(&warning),
                 Effect::Forget => {
                     if let Some(id_store) = &self.id_store {
                         id_store.remove().await?;

@@ -21,11 +21,7 @@ pub trait Scheduler: Send {
     /// every 15 seconds until it is subscribed. By default, this logs the reason, or prints it if logging is not set
     /// up.
     fn disconnected(&mut self, context: &mut Context<'_>, message: &str) {
-        if tracing::dispatcher::has_been_set() {
-            tracing::warn!("not connected to a master: {message}");
-        } else {
-            eprintln!("not connected to a master: {message}");
-        }
+        warn(&format!("not connected to a master: {message}"));
     }
 
     /// New offers have arrived. If you neither accept nor decline an offer, you hold it until the master rescinds it.
@@ -77,4 +73,13 @@ pub trait Scheduler: Send {
 
     /// Somebody called [`crate::Handle::wake`].
     fn woken(&mut self, context: &mut Context<'_>) {}
+}
+
+/// Logs a warning, or prints it if logging is not set up.
+pub(crate) fn warn(message: &str) {
+    if tracing::dispatcher::has_been_set() {
+        tracing::warn!("{message}");
+    } else {
+        eprintln!("{message}");
+    }
 }

@@ -9,9 +9,11 @@ impl Driver {
     /// `read_at` is the time at which HAProxy answered with `running`.
     pub(super) async fn report_load(&mut self, apps: &Apps, model: &Model, running: &Running, read_at: Monotonic) {
         // A proxy for stable addresses is no load balancer.
-        if self.parts.route.is_none() && self.load_meter.note(apps, model, running, read_at) {
+        if self.parts.route.is_none() && self.load_meter.note(model, running, read_at) {
             let earlier = self.old_workers.sessions(self.parts.haproxy.master(), &self.status.old_workers).await;
-            self.parts.load_reports.send_replace(self.load_meter.finish_period(&earlier, read_at));
+            let period = self.load_meter.finish_period(model, &earlier, read_at);
+            self.parts.metrics.apps.add(&period);
+            self.parts.load_reports.send_replace(period.without_idle(apps));
         }
     }
 }

@@ -1,17 +1,24 @@
-//! Reports the load of apps to marathon-lite, which scales them by it.
+//! Reports the load of apps to marathon-lite, which scales them by it, charts it and notices failing requests.
 
-use super::{Source, api::Api, drained::BalancerIdentity};
+use super::{
+    Source,
+    api::{Api, Error},
+    drained::BalancerIdentity,
+};
 use haproxy_gen_core::{
-    load::Load,
+    load::{Load, Period},
     source::{AppId, Digest},
 };
 use proffer_server::shutdown::CancellationToken;
 use serde_json::{Map, Value, json};
-use std::{collections::BTreeMap, path::Path};
+use std::{path::Path, time::Duration};
 use tokio::sync::watch;
 
+/// A real Marathon refuses every report, and marathon-lite records each refused one in its audit log.
+const PAUSE_AFTER_REFUSAL: Duration = Duration::from_secs(60);
+
 /// Takes the newest measurement. One that was not sent yet is replaced.
-pub(crate) type LoadReports = watch::Sender<BTreeMap<AppId, Load>>;
+pub(crate) type LoadReports = watch::Sender<Period>;
 
 /// Sends each measurement to the source until it is asked to stop.
 pub(crate) fn report_load(
@@ -23,25 +30,47 @@ pub(crate) fn report_load(
     // marathon-lite adds up the reports by name, so the name must be unique and stay the same after a restart.
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let name = format!("{}-{:016x}", host.trim(), Digest::of(&(&identity.balancer, directory)).number());
-    let (sender, loads) = watch::channel(BTreeMap::new());
+    let (sender, loads) = watch::channel(Period::default());
     tokio::spawn(stop.run_until_cancelled_owned(keep_reporting(Api::new(source), name, loads)));
     sender
 }
 
-async fn keep_reporting(mut api: Api, name: String, mut loads: watch::Receiver<BTreeMap<AppId, Load>>) {
-    let entry = |(app, load): (&AppId, &Load)| {
-        (app.to_string(), json!({"requestsPerSecond": load.requests_per_second, "connections": load.connections}))
-    };
+async fn keep_reporting(mut api: Api, name: String, mut periods: watch::Receiver<Period>) {
     let mut is_failing = false;
-    while loads.changed().await.is_ok() {
-        let apps: Map<String, Value> = loads.borrow_and_update().iter().map(entry).collect();
+    while periods.changed().await.is_ok() {
+        let apps = render(&periods.borrow_and_update());
+        if apps.is_empty() {
+            continue;
+        }
         let sent = api.post_json("/v2/load", &json!({"balancer": name, "apps": apps})).await;
         if let Err(error) = &sent {
-            if !is_failing {
+            let refusal = if let Error::Refused { status, .. } = error { Some(status.as_u16()) } else { None };
+            let is_unknown_route = matches!(refusal, Some(404 | 405));
+            if !is_failing && !is_unknown_route {
                 tracing::warn!(why = proffer_client::exit::chain(error), "cannot report the load of apps to Marathon");
             }
-            api.next_instance();
+            if is_unknown_route || error.is_denial() {
+                tokio::time::sleep(PAUSE_AFTER_REFUSAL).await;
+            } else {
+                api.next_instance();
+            }
         }
         is_failing = sent.is_err();
     }
+}
+
+fn render(period: &Period) -> Map<String, Value> {
+    let seconds = period.length.as_secs_f64();
+    let entry = |(app, load): (&AppId, &Load)| {
+        let numbers = json!({
+            "requestsPerSecond": load.requests as f64 / seconds,
+            "connections": load.connections,
+            "seconds": seconds,
+            "responses": load.responses,
+            "errors": load.errors,
+            "responseTimeMs": load.response_ms.checked_div(load.responses).unwrap_or(0),
+        });
+        (app.to_string(), numbers)
+    };
+    period.apps.iter().map(entry).collect()
 }

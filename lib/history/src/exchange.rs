@@ -2,13 +2,13 @@
 //!
 //! A cursor advances only after the entries are stored, so a failure repeats entries but never skips any.
 
-use std::{convert::Infallible, time::Duration};
+use std::{convert::Infallible, sync::Mutex, time::Duration};
 
 use crate::{
     Entry, Error,
     shared::{Shared, lock},
     sql::record::Record,
-    sqlite::{Cursor, File},
+    sqlite::Cursor,
 };
 
 pub(crate) const BATCH_ENTRIES_MAX: usize = 1000;
@@ -31,12 +31,29 @@ pub struct Batch<R = Entry> {
     pub position: u64,
 }
 
-/// A batch that is not full is the last one.
-fn is_full<R: Record>(entries: &[R]) -> bool {
-    entries.len() >= BATCH_ENTRIES_MAX || entries.iter().map(R::bytes).sum::<usize>() >= BATCH_BYTES_MAX
+/// The local database of an exchange.
+pub(crate) trait Replica<R>: Sync {
+    /// The size of an entry in a batch.
+    fn bytes(entry: &R) -> usize;
+
+    /// The position of the last entry.
+    fn head(&self) -> impl Future<Output = Result<u64, Error>> + Send;
+
+    /// The next batch behind the position `after`. It may leave out the entries that came from `for_store`.
+    fn batch(&self, for_store: &str, after: u64) -> impl Future<Output = Result<Batch<R>, Error>> + Send;
+
+    /// The remembered position, or 0.
+    fn cursor(&self, cursor: Cursor<'_>) -> impl Future<Output = Result<u64, Error>> + Send;
+
+    fn set_cursor(&self, cursor: Cursor<'_>, position: u64) -> impl Future<Output = Result<(), Error>> + Send;
+
+    /// A batch that is not full is the last one.
+    fn is_full(&self, entries: &[R]) -> bool {
+        entries.len() >= BATCH_ENTRIES_MAX || entries.iter().map(Self::bytes).sum::<usize>() >= BATCH_BYTES_MAX
+    }
 }
 
-/// The [`Log`](crate::Log) of another process. A different process may answer each call.
+/// The [`Log`](crate::Log) or [`JobStore`](crate::JobStore) of another process. A different process may answer each call.
 ///
 /// Implementations set their own timeouts.
 pub trait Peer<R = Entry>: Sync {
@@ -55,8 +72,8 @@ pub trait Peer<R = Entry>: Sync {
 }
 
 /// Sends the entries that the receiving store lacks. Returns the local position up to which it has them all.
-pub(crate) async fn push<R: Record, E: ToString, Sent>(
-    file: &File<R>,
+pub(crate) async fn push<R, E: ToString, Sent>(
+    file: &impl Replica<R>,
     send: impl Fn(Vec<R>) -> Sent,
 ) -> Result<u64, Error>
 where
@@ -69,7 +86,7 @@ where
         let mut position = file.cursor(Cursor::Pushed(&store)).await?;
         let mut saved = Ok(());
         while position < goal {
-            let batch = file.read(&store, position).await?;
+            let batch = file.batch(&store, position).await?;
             if !batch.entries.is_empty() {
                 let receiver = send(batch.entries).await.map_err(Error::peer)?;
                 if receiver != store {
@@ -86,23 +103,30 @@ where
     Err(unstable_peer())
 }
 
-/// Fetches the entries that the local file lacks.
-pub(crate) async fn pull<R: Record>(shared: &Shared<R>, peer: &impl Peer<R>) -> Result<(), Error> {
-    let file = shared.local.open().await?;
-    let mut store = lock(&shared.last_pulled).clone();
+/// Fetches the entries that the local store `own` lacks, and passes them to `receive` with the id of their store.
+pub(crate) async fn pull<R, Stored>(
+    (file, own): (&impl Replica<R>, &str),
+    last_pulled: &Mutex<String>,
+    peer: &impl Peer<R>,
+    receive: impl Fn(String, Vec<R>) -> Stored,
+) -> Result<(), Error>
+where
+    Stored: Future<Output = Result<String, Error>>,
+{
+    let mut store = lock(last_pulled).clone();
     let mut changes = 0;
     while changes < STORE_CHANGES_MAX {
         let after = file.cursor(Cursor::Pulled(&store)).await?;
-        let batch = peer.read(&file.store, &store, after).await.map_err(Error::peer)?;
-        let is_last = !is_full(&batch.entries);
+        let batch = peer.read(own, &store, after).await.map_err(Error::peer)?;
+        let is_last = !file.is_full(&batch.entries);
         let Batch { store: sender, entries, mut position } = batch;
-        shared.receive(&sender, entries).await?;
+        receive(sender.clone(), entries).await?;
         if sender != store {
             // Another store answered from its start. An earlier pull from it may have come further.
             store = sender;
             changes += 1;
-            lock(&shared.last_pulled).clone_from(&store);
-            if !is_last {
+            lock(last_pulled).clone_from(&store);
+            if !is_last || position == 0 {
                 position = position.max(file.cursor(Cursor::Pulled(&store)).await?);
             }
         }
@@ -124,7 +148,7 @@ pub(crate) async fn follow<R: Record>(
     let (mut store, mut after) = (String::new(), NEWEST);
     loop {
         let batch = peer.read(&file.store, &store, after).await.map_err(Error::peer)?;
-        let is_last = !is_full(&batch.entries);
+        let is_last = !file.is_full(&batch.entries);
         shared.receive(&batch.store, batch.entries).await?;
         after = match after {
             NEWEST => batch.position.max(file.cursor(Cursor::Pulled(&batch.store)).await?),

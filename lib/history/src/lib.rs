@@ -5,6 +5,7 @@
 //! Copying is safe to repeat, because every entry has a unique id and a database ignores ids that it already has.
 //!
 //! The [`JobStore`] keeps the batch framework's records in the same databases, without any limit of age or size.
+//! Its files are copied in the same way.
 
 mod audit;
 mod error;
@@ -26,6 +27,6 @@ pub use audit::{Entry, Filter, MESSAGE_BYTES_MAX, OBJECT_BYTES_MAX, TEXT_BYTES_M
 pub use error::{Error, InvalidUrl};
 pub use event::{Audience, Event, EventFilter, Subject};
 pub use exchange::{Batch, Peer};
-pub use jobs::{JobBatch, JobFilter, JobNumber, JobRecord, JobStore, JobUsage};
+pub use jobs::{JobFilter, JobKey, JobNumber, JobRecord, JobStore, JobUsage};
 pub use log::{AuditLog, EventLog, Log};
 pub use settings::Settings;

@@ -38,7 +38,7 @@ enum SecondInterrupt {
 pub struct Requests {
     interrupt: Signal,
     terminate: Signal,
-    /// None if the process was started to survive its terminal, as `nohup` does.
+    /// None if the process was started to survive its terminal, as `nohup` does, or if it reloads on SIGHUP.
     hangup: Option<Signal>,
     second: SecondInterrupt,
     first: Option<Instant>,
@@ -105,8 +105,17 @@ fn is_ignored(signal: SignalKind) -> bool {
 /// A token that is cancelled by the first SIGINT, SIGTERM or SIGHUP. Further signals change nothing, except Ctrl-C after
 /// [`GRACE`]: it ends the process at once.
 pub fn on_signal() -> std::io::Result<CancellationToken> {
+    Requests::of_role().map(cancel_on)
+}
+
+/// The same for a role that reloads on SIGHUP. That signal ends nothing, even before the role listens for it.
+pub fn on_signal_except_hangup() -> std::io::Result<CancellationToken> {
+    // The signal's handler stays when its listener is dropped.
+    Requests::of_role().map(|requests| cancel_on(Requests { hangup: None, ..requests }))
+}
+
+fn cancel_on(mut requests: Requests) -> CancellationToken {
     let token = CancellationToken::new();
-    let mut requests = Requests::of_role()?;
     let cancelled = token.clone();
     tokio::spawn(async move {
         requests.next().await;
@@ -114,7 +123,7 @@ pub fn on_signal() -> std::io::Result<CancellationToken> {
         requests.next().await;
         std::process::exit(INTERRUPTED);
     });
-    Ok(token)
+    token
 }
 
 #[cfg(test)]

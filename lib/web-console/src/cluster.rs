@@ -72,7 +72,7 @@ impl Cluster {
     pub async fn frame(&self, server: &str, request: &PageRequest) -> Frame {
         match self.status().await {
             Ok(status) => {
-                let problems = if request.caller.may(&Permission::View) { status.problems.len() } else { 0 };
+                let problems = if request.caller.may(&Permission::View) { status.problems_by_cause().len() } else { 0 };
                 Frame { problems, ..Frame::new(server, Places::of(&status.console_url, &status.servers, request)) }
             }
             Err(why) => Frame { master_down: Some(why.to_string()), ..Frame::new(server, Places::default()) },

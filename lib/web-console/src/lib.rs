@@ -43,7 +43,7 @@ pub use cluster::{Cluster, MasterError};
 pub use components::action::Action;
 pub use components::body::Body;
 pub use components::cell::{Cell, Tone};
-pub use components::chart::SharePoint;
+pub use components::chart::{SharePoint, TimeSeries};
 pub use components::figure::Figure;
 pub use components::table::{Filter, List};
 pub use failure::{Failure, error_pages};

@@ -34,4 +34,5 @@ pub mod scheduler;
 pub mod scope;
 pub mod secrets;
 mod stored;
+pub mod traffic;
 pub mod validate;

@@ -8,9 +8,9 @@ mod renewer;
 mod server;
 mod stored;
 
+pub(crate) use options::server_of_term;
 pub use options::{AcmeError, AcmeOptions};
 pub(crate) use renewer::start;
-pub(crate) use server::Server;
 pub(crate) use stored::select;
 
 use marathon_lite_core::{

@@ -2,8 +2,15 @@
 
 use super::server::Server;
 use clap::Args;
+use framework_durable::{Error, StoredSettings};
+use proffer_client::tls::certificate;
 use reqwest::{Certificate, Client, Url};
-use std::{net::IpAddr, path::PathBuf, time::Duration};
+use serde::{Deserialize, Serialize};
+use std::{
+    net::IpAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 /// How long the server may take for one request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
@@ -11,13 +18,11 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Where certificates come from.
 #[derive(Debug, Clone, Args)]
 pub struct AcmeOptions {
-    /// Directory URL of the ACME server that issues certificates for apps with the label HAPROXY_0_ACME. Default: none.
-    #[arg(long, env = "PROFFER_MARATHON_ACME_SERVER", value_name = "URL", value_parser = https_url)]
-    pub acme_server: Option<Url>,
     /// Accept the terms of service of --acme-server.
     #[arg(long, env = "PROFFER_MARATHON_ACME_ACCEPT_TERMS")]
     pub acme_accept_terms: bool,
-    /// Certificate of the CA that signed the HTTPS certificate of --acme-server, as PEM. Default: the system's CAs.
+    /// Certificate of the CA that signed the HTTPS certificate of --acme-server, as PEM. It is stored with that
+    /// server. Default: the system's CAs.
     #[arg(long, env = "PROFFER_MARATHON_ACME_CA", value_name = "FILE")]
     pub acme_ca: Option<PathBuf>,
 }
@@ -35,49 +40,98 @@ pub enum AcmeError {
     Client(#[source] reqwest::Error),
 }
 
+/// The stored contents of `--acme-ca`. They are only trusted for the server that they were given for.
+#[derive(Serialize, Deserialize)]
+struct StoredCa {
+    server: String,
+    pem: String,
+}
+
 impl AcmeOptions {
-    /// None: the operator has named no server.
-    pub(crate) fn server(&self) -> Result<Option<Server>, AcmeError> {
-        let Some(url) = &self.acme_server else { return Ok(None) };
-        let host = url.host_str().unwrap_or_default();
-        if !self.acme_accept_terms {
-            return Err(AcmeError::Terms(host.to_owned()));
+    /// Checks the flags, and returns the certificates of `--acme-ca`. `url` is the server that the flags name.
+    pub(crate) fn check(&self, url: Option<&Url>) -> Result<Option<String>, AcmeError> {
+        if let Some(url) = url.filter(|_| !self.acme_accept_terms) {
+            return Err(AcmeError::Terms(url.host_str().unwrap_or_default().to_owned()));
         }
-        let _ = rustls::crypto::ring::default_provider().install_default();
-        let mut client = Client::builder().https_only(true).timeout(REQUEST_TIMEOUT);
-        if host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback()) {
-            client = client.no_proxy();
-        }
-        if let Some(path) = &self.acme_ca {
-            let text = std::fs::read_to_string(path).map_err(|error| AcmeError::Read(path.clone(), error))?;
-            let unusable = || AcmeError::NoCertificate(path.clone());
-            let read = proffer_client::tls::certificate::read(&text).map_err(|_| unusable())?;
-            let roots: Result<Vec<_>, _> = read.iter().map(|root| Certificate::from_der(root)).collect();
-            client = client.tls_certs_only(roots.map_err(|_| unusable())?);
-        }
-        Ok(Some(Server { url: url.to_string(), client: client.build().map_err(AcmeError::Client)? }))
+        let ca = self.acme_ca.as_deref().map(read_ca).transpose()?;
+        url.map(|url| connect(url, ca.as_deref())).transpose()?;
+        Ok(ca)
     }
 }
 
-fn https_url(text: &str) -> Result<Url, String> {
-    let url = Url::parse(text).ok().filter(|url| url.scheme() == "https");
-    url.ok_or_else(|| "write the server's directory URL, such as https://acme.example.com/directory".to_owned())
+/// Only the lines of certificates are kept, because the file may also contain a key.
+fn read_ca(path: &Path) -> Result<String, AcmeError> {
+    const END: &str = "-----END CERTIFICATE-----";
+    let text = std::fs::read_to_string(path).map_err(|error| AcmeError::Read(path.to_owned(), error))?;
+    certificate::read(&text).map_err(|_| AcmeError::NoCertificate(path.to_owned()))?;
+    let blocks = text.split_inclusive(END).filter_map(|part| part.get(part.rfind("-----BEGIN CERTIFICATE-----")?..));
+    Ok(blocks.collect::<Vec<_>>().join("\n"))
+}
+
+/// The server of a term. `ca` replaces the stored certificates.
+pub(crate) fn server_of_term(
+    url: Option<&Url>,
+    ca: Option<String>,
+    stored: &mut StoredSettings,
+) -> Result<Option<Server>, Error> {
+    let earlier = stored.get::<Option<StoredCa>>("acme-ca")?.flatten();
+    let ca = url.and_then(|url| {
+        let given = ca.map(|pem| StoredCa { server: url.to_string(), pem });
+        given.or(earlier).filter(|ca| ca.server == url.as_str())
+    });
+    stored.set("acme-ca", &ca)?;
+    // Apps keep running on a machine that cannot order certificates.
+    let server = url.map(|url| connect(url, ca.as_ref().map(|ca| ca.pem.as_str())));
+    Ok(server.and_then(|server| server.inspect_err(|error| tracing::error!("{error}")).ok()))
+}
+
+fn connect(url: &Url, ca: Option<&str>) -> Result<Server, AcmeError> {
+    let _ = rustls::crypto::ring::default_provider().install_default();
+    let mut client = Client::builder().https_only(true).timeout(REQUEST_TIMEOUT);
+    let host = url.host_str().unwrap_or_default();
+    if host == "localhost" || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback()) {
+        client = client.no_proxy();
+    }
+    if let Some(pem) = ca {
+        let read = certificate::read(pem).unwrap_or_default();
+        let roots: Result<Vec<_>, _> = read.iter().map(|root| Certificate::from_der(root)).collect();
+        client = client.tls_certs_only(roots.map_err(AcmeError::Client)?);
+    }
+    Ok(Server { url: url.to_string(), client: client.build().map_err(AcmeError::Client)? })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::settings::Settings;
+
+    fn url(text: &str) -> Option<Url> {
+        Settings::of(&["--acme-server", text]).ok()?.acme_server
+    }
 
     #[test]
     fn a_server_needs_https_accepted_terms_and_a_readable_ca() {
-        assert!(https_url("http://127.0.0.1:1/dir").is_err() && https_url("letsencrypt").is_err());
+        assert!(url("http://127.0.0.1:1/dir").is_none() && url("letsencrypt").is_none());
         let empty = tempfile::NamedTempFile::new().unwrap();
         let error = |acme_accept_terms, ca: PathBuf| {
-            let acme_server = https_url("https://127.0.0.1:1/dir").ok();
-            AcmeOptions { acme_server, acme_accept_terms, acme_ca: Some(ca) }.server().err().unwrap().to_string()
+            let options = AcmeOptions { acme_accept_terms, acme_ca: Some(ca) };
+            options.check(url("https://127.0.0.1:1/dir").as_ref()).unwrap_err().to_string()
         };
         assert!(error(false, empty.path().into()).contains("--acme-accept-terms"));
         assert!(error(true, empty.path().into()).contains("has no complete certificate"));
         assert!(error(true, empty.path().join("missing")).starts_with("--acme-ca: cannot read"));
+    }
+
+    #[test]
+    fn the_stored_ca_stays_until_the_server_changes() {
+        let mut stored = StoredSettings::default();
+        for (path, given, expected) in
+            [("a", Some("first"), Some("first")), ("a", None, Some("first")), ("b", None, None)]
+        {
+            server_of_term(url(&format!("https://127.0.0.1:1/{path}")).as_ref(), given.map(str::to_owned), &mut stored)
+                .unwrap();
+            let ca = stored.get::<Option<StoredCa>>("acme-ca").unwrap().flatten();
+            assert_eq!(ca.map(|ca| ca.pem).as_deref(), expected);
+        }
     }
 }

@@ -23,22 +23,24 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
         return Err(Failure::method("PUT"));
     }
     let dry_run = call.query.flag("dryRun", false);
-    let command = Command::Edit { edit: Edit::Apply(call.json()?), force: call.force(), dry_run };
+    let edit = Edit::Apply(call.json()?);
+    let named: Vec<String> = edit.named().specs.iter().map(ToString::to_string).collect();
+    let command = Command::Edit { edit, force: call.force(), dry_run };
     match call.ask(term, command, Some(Notice::app(call))).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Planned(plan) => {
-            let body = json!({"steps": render_steps(&plan.steps), "changes": changes(&plan)});
+            let body = json!({"steps": render_steps(&plan.steps), "changes": changes(&plan), "named": named});
             match call.query.flag("placements", false) {
                 true => dry_run::with_placements(api, term, call, plan, body).await,
                 false => ok(&body),
             }
         }
-        Answer::Killed(_) | Answer::Done => Err(unexpected()),
+        Answer::Killed(_) | Answer::Done | Answer::Volumes(_) => Err(unexpected()),
     }
 }
 
 /// Everything that would change, as it was and as it would be; null: it is not there.
-fn changes(plan: &Deployment) -> Vec<Value> {
+pub(super) fn changes(plan: &Deployment) -> Vec<Value> {
     let (before, after) = (&plan.original, &plan.target);
     let groups = after.changed_groups(before).into_iter().filter(is_changed).map(|change| {
         let shown = |group: Option<&Group>| {

@@ -28,6 +28,9 @@ pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -
             if let Some(restarted) = view.restarts_of(&spec) {
                 out.insert("restarts".to_owned(), restarts(spec.id(), restarted, view.is_restarting(&spec, now)));
             }
+            if view.failing_requests(&spec, now).is_some() {
+                out.insert("requestsFail".to_owned(), true.into());
+            }
             if out.is_empty() {
                 return None;
             }
@@ -41,7 +44,14 @@ pub(crate) async fn answer(dry_runs: &DryRunContext, term: &Term, call: &Call) -
     let is_loop = RunSpec::find(&view.root, &id).is_some_and(|spec| view.is_restarting(&spec, now));
     let mut explanation = view.explain(&id, now).ok_or_else(missing)?;
     explanation.reasons.extend(demand_line(dry_runs, term, call, &id).await);
-    ok(&render(&id, &explanation, is_loop))
+    let mut out = render(&id, &explanation, is_loop);
+    if RunSpec::find(&view.root, &id).is_some_and(|spec| view.failing_requests(&spec, now).is_some()) {
+        out["requestsFail"] = true.into();
+    }
+    if let Some(failure) = RunSpec::find(&view.root, &id).and_then(|spec| view.failed_release(&spec)) {
+        out["failedRelease"] = failure.reason.as_str().into();
+    }
+    ok(&out)
 }
 
 /// The master's line about an app's demand: what is kept for it, and who holds the rest.

@@ -125,7 +125,7 @@ async fn deploy(term: &Term, edit: Edit, call: &Call, dry_run: bool, status: Sta
     match call.ask(term, Command::Edit { edit, force: call.force(), dry_run }, None).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(status, &deployment, version),
         Answer::Planned(plan) => ok(&json!({"steps": render_steps(&plan.steps)})),
-        Answer::Killed(_) | Answer::Done => Err(unexpected()),
+        Answer::Killed(_) | Answer::Done | Answer::Volumes(_) => Err(unexpected()),
     }
 }
 

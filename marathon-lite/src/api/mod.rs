@@ -16,10 +16,12 @@ mod permissions;
 mod pods;
 mod queue;
 mod request;
+mod rollback;
 mod scaling;
 mod secrets;
 mod system;
 mod tasks;
+mod volumes;
 
 #[cfg(test)]
 mod tests;
@@ -70,8 +72,6 @@ pub(crate) struct ServerSettings {
     pub(crate) marathon_config: Value,
     /// `zookeeper_config` of `/v2/info`.
     pub(crate) zookeeper_config: Value,
-    /// Whether events are posted to addresses.
-    pub(crate) callbacks: bool,
     /// The largest body taken.
     pub(crate) body_bytes_max: usize,
     /// Which pages of other sites may ask.
@@ -196,16 +196,19 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
         Some("tasks") => tasks::answer(api, &term, &call).await,
         Some("queue") => queue::answer(&term, &call).await,
         Some("events") => events::answer(&term, &call, version),
-        Some("eventSubscriptions") => events::subscriptions::answer(api, &term, &call).await,
+        Some("eventSubscriptions") => events::subscriptions::answer(&term, &call).await,
         Some("secrets") => secrets::answer(api, &term, &call, Kind::Secret).await,
         Some("configs") => secrets::answer(api, &term, &call, Kind::Config).await,
         Some("secret-values") => secrets::value(api, &term, &call, Kind::Secret),
         Some("config-values") => secrets::value(api, &term, &call, Kind::Config),
+        Some("secret-holds") if call.segments.len() == 2 => secrets::hold(&term, &call).await,
+        Some("rollback") => rollback::answer(&term, &call).await,
         Some("plugins") => system::plugins(&call),
         Some("info") if call.segments.len() == 2 => system::info(api, &term, &call),
         Some("leader") if call.segments.len() == 2 => system::leader(api, &term, &call).await,
         Some("load") if call.segments.len() == 2 => scaling::load(&term, &call).await,
         Some("rebalance") => scaling::rebalance(api, &term, &call).await,
+        Some("volumes") => volumes::answer(&term, &call).await,
         Some("pods") => pods::answer(&term, &call).await,
         _ => Err(Failure::no_such_address()),
     }

@@ -17,10 +17,13 @@ use marathon_lite_core::{
     scheduler::{Command, DryRun, MOVES_MAX, Move, Moves, Traffic},
 };
 use serde_json::{Value, json};
-use std::{collections::BTreeSet, num::NonZeroU32, sync::Arc};
+use std::{collections::BTreeSet, num::NonZeroU32, sync::Arc, time::Duration};
 
 /// The longest name of a load balancer, in bytes.
 const NAME_MAX: usize = 255;
+
+/// The time that a report covers, unless it says so.
+const REPORT_PERIOD: Duration = Duration::from_secs(2);
 
 const MOVES_PER_HOUR: &str = "60";
 const MOVES_PER_HOUR_MAX: u32 = 3600;
@@ -46,7 +49,17 @@ fn read_load(body: &Value) -> Result<Command, Failure> {
         let id = PathId::parse(id).map_err(|error| item.refuse(error.to_string())).ok()?;
         let numbers = item.object()?;
         let number = |name| numbers.required(name)?.number(0.0..=1e12);
-        Some((id, Traffic { requests_per_second: number("requestsPerSecond")?, connections: number("connections")? }))
+        let optional = |name, most: f64| numbers.get(name).and_then(|item| item.number(0.0..=most));
+        let responses = optional("responses", 1e9).unwrap_or(0.0);
+        let traffic = Traffic {
+            requests_per_second: number("requestsPerSecond")?,
+            connections: number("connections")?,
+            period: optional("seconds", 1e9).map_or(REPORT_PERIOD, Duration::from_secs_f64),
+            responses: responses as u64,
+            errors: optional("errors", responses).unwrap_or(0.0) as u64,
+            response_ms: optional("responseTimeMs", 1e12).unwrap_or(0.0),
+        };
+        Some((id, traffic))
     };
     let apps = fields.and_then(|fields| fields.required("apps")?.object());
     let apps = apps.map(|apps| apps.entries().filter_map(traffic).collect()).unwrap_or_default();
@@ -118,11 +131,16 @@ mod tests {
     fn a_report_needs_a_name_and_both_numbers() {
         let report = |balancer: &str, web: Value| read_load(&json!({"balancer": balancer, "apps": {"/web": web}})).ok();
         let valid = json!({"requestsPerSecond": 1.5, "connections": 2});
-        let apps = [(PathId::parse("/web").unwrap(), Traffic { requests_per_second: 1.5, connections: 2.0 })].into();
+        let apps = [(
+            PathId::parse("/web").unwrap(),
+            Traffic { requests_per_second: 1.5, connections: 2.0, period: REPORT_PERIOD, ..Traffic::default() },
+        )]
+        .into();
         assert_eq!(report("a", valid.clone()), Some(Command::ReportTraffic { balancer: "a".into(), apps }));
         assert_eq!(report("", valid.clone()), None);
         assert_eq!(report(&"a".repeat(256), valid), None);
         assert_eq!(report("a", json!({"connections": 2})), None);
+        assert_eq!(report("a", json!({"requestsPerSecond": 1, "connections": 2, "responses": 1, "errors": 2})), None);
         assert_eq!(report("a", json!({"requestsPerSecond": -1, "connections": 2})), None);
     }
 }

@@ -18,7 +18,16 @@ use marathon_lite_core::{
     secrets::{self, Content, Entry, Kind, Name},
 };
 use serde_json::{Value, json};
-use std::collections::{BTreeMap, BTreeSet};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
+
+/// A removal waits this long for the report about a job that has just ended.
+const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The longest name of a framework that holds secrets.
+const FRAMEWORK_BYTES_MAX: usize = 255;
 
 /// The apps and pods that use each version of a name.
 type Users = BTreeMap<(Name, u32), BTreeSet<PathId>>;
@@ -40,11 +49,30 @@ pub(super) async fn answer(api: &Api, term: &Term, call: &Call, kind: Kind) -> A
         Some(change) => change,
         None => SecretChange::Set(content(api, call, &name)?),
     };
+    if change == SecretChange::Remove && !call.force() {
+        let mut views = term.views();
+        let released = views.wait_for(|view| view.secrets.holds_on(&name).next().is_none());
+        let _ = tokio::time::timeout(HOLD_TIMEOUT, released).await;
+    }
     match call.ask(term, Command::Secret { name, change, force: call.force() }, None).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Done => Ok(StatusCode::NO_CONTENT.into_response()),
         _ => Err(unexpected()),
     }
+}
+
+/// Answers `PUT /v2/secret-holds`.
+pub(super) async fn hold(term: &Term, call: &Call) -> Answered {
+    if call.method != "PUT" {
+        return Err(Failure::method("PUT"));
+    }
+    let body = call.json()?;
+    let framework = body["framework"].as_str().filter(|name| (1..=FRAMEWORK_BYTES_MAX).contains(&name.len()));
+    let framework = framework.ok_or_else(|| Failure::invalid("/framework", "must be a framework's name"))?.to_owned();
+    let holds = serde_json::from_value(body["holds"].clone());
+    let holds = holds.map_err(|_| Failure::invalid("/holds", "must have a job's number for each source"))?;
+    call.ask(term, Command::HoldSecrets { framework, holds }, None).await?;
+    Ok(StatusCode::NO_CONTENT.into_response())
 }
 
 /// Answers `/v2/secret-values` and `/v2/config-values`.

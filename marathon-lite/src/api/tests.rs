@@ -169,8 +169,13 @@ fn view() -> View {
     View {
         awaited: Default::default(),
         scaling: Default::default(),
+        dropped_since: Default::default(),
+        at_maximum: Default::default(),
+        traffic: Default::default(),
         rebalancing: Default::default(),
         failed_moves: Default::default(),
+        releases: Default::default(),
+        images: Default::default(),
         settings: Default::default(),
         framework: Some(FrameworkId::new("F-1").unwrap()),
         instances: [
@@ -208,6 +213,10 @@ impl World {
     }
 
     fn with(view: View, result: Option<Result<Answer, Refused>>) -> Self {
+        Self::with_flags(view, result, &[])
+    }
+
+    fn with_flags(view: View, result: Option<Result<Answer, Refused>>, flags: &[&str]) -> Self {
         let _ = rustls::crypto::ring::default_provider().install_default();
         let bell = proffer_framework::Framework::builder("test").build().unwrap().handle();
         let (common, mut messages) = framework_durable::Term::new(view, bell, Duration::from_millis(500));
@@ -230,13 +239,13 @@ impl World {
         let events = Arc::new(Events::new(3, LogLimits { events: 100, ..LogLimits::DEFAULT }));
         let callbacks =
             Callbacks::new(reqwest::Client::builder().tls_certs_only([]).build().unwrap(), Arc::clone(&events), &[]);
-        let term = Arc::new(Term::new(common, Default::default(), events, callbacks));
+        let term =
+            Arc::new(Term::new(common, Default::default(), crate::Settings::of(flags).unwrap(), events, callbacks));
         let leadership = Arc::new(Leadership::new("h0:8080".into(), None));
         leadership.begin(Arc::clone(&term));
         let shown = ServerSettings {
             framework_name: "marathon".into(),
             http_port: 8080,
-            callbacks: true,
             body_bytes_max: 10_000,
             allowed_origins: vec!["http://ui".into()],
             ..ServerSettings::default()

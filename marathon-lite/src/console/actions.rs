@@ -48,7 +48,8 @@ pub(super) fn of_spec(context: &PageContext<'_>, spec: &RunSpec, has_problem: bo
     let rollback = context.view.rollback_target(spec).map(|target| {
         let (version, fields) = (target.version(), listed(&changed_fields(spec, &target)));
         let (time, instances) = (clock::second(version.millis()), count(target.instances().into(), "instance"));
-        let explanation = format!("Returns {id} to its version from {time}, with {instances}. That changes {fields}.");
+        let changes = if fields.is_empty() { String::new() } else { format!(" That changes {fields}.") };
+        let explanation = format!("Returns {id} to its version from {time}, and keeps its {instances}.{changes}");
         let label = format!("Roll back to {}", clock::minute(version.millis()));
         let action = button(&label, "rollback", explanation, &format!(" {version}")).hidden("version", version);
         if has_problem { action.main() } else { action }
@@ -112,12 +113,9 @@ fn edit(term: &Term, call: &Call, name: &str, id: &PathId, fields: &Fields) -> R
         ("scale", None) => Ok(of_app(json!({"instances": instances()?}))),
         ("scale", Some(pod)) => Ok(of_pod(&PodDefinition { instances: instances()?, ..PodDefinition::clone(pod) })),
         ("restart", _) => Ok((Edit::RestartApp(id.clone()), None)),
-        ("rollback", None) => Ok(of_app(json!({"version": version()?.to_string()}))),
-        ("rollback", Some(_)) => {
-            let version = version()?;
-            let kept = view.pod_versions.get(id).and_then(|versions| versions.get(&version));
-            kept.map(|pod| of_pod(pod))
-                .ok_or_else(|| Failure::not_found(format!("version {version} of {id} is not kept")))
+        ("rollback", pod) => {
+            let notice = if pod.is_some() { Notice::pod(call, pod_updated) } else { Notice::of_app(call, id) };
+            Ok((Edit::RollBack { id: id.clone(), version: Some(version()?) }, Some(notice)))
         }
         _ => Err(Failure::not_found("there is no such action")),
     }

@@ -1,9 +1,14 @@
 //! The page of one app or pod.
 
-use super::{PageContext, actions, definition, group_path, instances, output, page_path, state::AppState};
+use super::{
+    PageContext, actions, definition, group_path, instances, output, page_path, requests, state::AppState, volumes,
+};
 use axum::response::Response;
 use marathon_lite_core::{app::PathId, run_spec::RunSpec};
-use proto_types::{problem::Problem, subject::SubjectKind};
+use proto_types::{
+    problem::{Problem, ProblemKind},
+    subject::SubjectKind,
+};
 use web_console::{Body, Cell, Failure, Page, Section, Tone};
 
 /// The page of an app or pod that the viewer may see. `demand` is the master's line about its waiting instances.
@@ -20,17 +25,22 @@ pub(super) async fn page(context: &PageContext<'_>, id: &PathId, demand: Option<
         cluster.usage(SubjectKind::Task, context.framework(), Some(&subject)),
     );
     let output = output::section(context, id, events.as_deref().unwrap_or_default()).await;
-    let problems = problems(context, &spec);
+    let mut problems = problems(context, &spec);
+    problems.sort_by_key(|problem| problem.severity);
     let traffic = context.traffic(Some(id));
     let app_state = AppState::of(view, spec.clone(), problems.first(), *now).with_traffic(traffic.first());
     let page = heading(id)
         .state(app_state.tone, app_state.state)
         .summary(app_state.summary())
-        .actions(actions::of_spec(context, &spec, !problems.is_empty()))
+        .actions(actions::of_spec(context, &spec, problems.iter().any(|one| one.kind != ProblemKind::AutoscaleLimit)))
         .section(context.problems(problems))
         .section(context.traffic_section(&traffic))
-        .section(why(context, id, demand))
-        .section(instances::section(context, &spec, &usage))
+        .section(why(context, id, demand));
+    let page = requests::section(context, id)
+        .into_iter()
+        .fold(page, Page::section)
+        .section(instances::section(context, &spec, &usage));
+    let page = volumes::add(page, context, id)
         .section(output)
         .pair(context.timeline(&subject, &events), charts)
         .pair(definition::versions(context, &spec), definition::section(&spec));
@@ -51,7 +61,11 @@ fn problems(context: &PageContext<'_>, spec: &RunSpec) -> Vec<Problem> {
     let (view, id) = (&context.view, spec.id());
     let stuck = view.deployment_of(id).and_then(|deployment| view.stuck(deployment, context.now));
     let names_it = |problem: &Problem| problem.subjects.iter().any(|subject| subject.id == id.as_str());
-    view.problem_of(spec, context.now).into_iter().chain(stuck.filter(names_it)).collect()
+    view.problem_of(spec, context.now)
+        .into_iter()
+        .chain(view.load_problems(spec, context.now))
+        .chain(stuck.filter(names_it))
+        .collect()
 }
 
 /// What `proffer app why` says.
@@ -75,10 +89,13 @@ fn why(context: &PageContext<'_>, id: &PathId, demand: Option<String>) -> Sectio
 async fn removed(context: &PageContext<'_>, id: &PathId) -> Result<Response, Failure> {
     let subject = context.view.subject(SubjectKind::App, id);
     let events = context.events(&subject).await;
-    let Some(known) = events.as_deref().ok().filter(|events| !events.is_empty()) else {
+    let known = events.as_deref().unwrap_or_default();
+    if known.is_empty() && context.view.reservations.of_app(id).next().is_none() {
         return Err(Failure::not_found(format!("there is no app or pod {id}")));
-    };
+    }
     let output = output::section(context, id, known).await;
-    let page = heading(id).state(Tone::Off, "removed").section(context.timeline(&subject, &events)).section(output);
+    let page = volumes::add(heading(id).state(Tone::Off, "removed"), context, id)
+        .section(context.timeline(&subject, &events))
+        .section(output);
     Ok(context.render(&page))
 }

@@ -12,7 +12,9 @@ mod deployments;
 mod editor;
 mod instances;
 mod output;
+mod requests;
 mod state;
+mod volumes;
 
 use crate::{
     api::{Call, DryRunContext, VisibleView, demand_line},

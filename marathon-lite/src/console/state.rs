@@ -65,6 +65,10 @@ fn of_problem(problem: &Problem, waits: bool) -> (Tone, &'static str) {
     match problem.kind {
         ProblemKind::CrashLoop => (tone, "keeps failing"),
         ProblemKind::DeploymentStuck => (tone, "deployment stuck"),
+        ProblemKind::RequestsFailing => (tone, "requests fail"),
+        ProblemKind::RunFailed => (Tone::Bad, "failed"),
+        ProblemKind::ReleaseFailed => (tone, "release failed"),
+        ProblemKind::AutoscaleLimit => (tone, "at its maximum"),
         _ if waits => (tone, "cannot start"),
         _ => (tone, "unhealthy"),
     }

@@ -232,6 +232,9 @@ impl Shell for MarathonShell {
             Body::Unreserve(agent, reservation) => {
                 reservations::unreserve(context.handle(), self.term.inbox(), agent, reservation)
             }
+            Body::ListVolumes => {
+                crate::master::volumes::list(&self.masters, self.term.inbox(), self.term.config.launch.role.clone())
+            }
             Body::Decline(offers, refuse) => context.decline_for(offers, refuse),
             Body::Kill(task, policy) => context.kill_all([task], policy),
             Body::Acknowledge(status) => context.acknowledge(&status),

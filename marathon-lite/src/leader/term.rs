@@ -26,6 +26,7 @@ pub(crate) struct Term {
     common: framework_durable::Term<View, Message>,
     /// The flags together with the stored settings.
     pub(crate) config: Arc<Config>,
+    pub(crate) settings: crate::Settings,
     events: Arc<Events>,
     callbacks: Callbacks,
     pub(crate) balancers: Balancers,
@@ -47,12 +48,14 @@ impl Term {
     pub(crate) fn new(
         common: framework_durable::Term<View, Message>,
         config: Config,
+        settings: crate::Settings,
         events: Arc<Events>,
         callbacks: Callbacks,
     ) -> Self {
         Self {
             common,
             config: Arc::new(config),
+            settings,
             events,
             callbacks,
             balancers: Balancers::new(crate::clock::timestamp()),

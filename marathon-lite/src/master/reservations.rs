@@ -34,7 +34,7 @@ async fn report(
     let outcome = match answer {
         Ok(outcome) => outcome,
         Err(Unanswered::Refused(Refusal::NotFound(why))) => {
-            warn!(%reservation, why, "an app's data was lost with its agent");
+            warn!(%reservation, why, "the agent of a persistent volume is gone");
             ReservationOutcome::Gone
         }
         Err(Unanswered::Refused(refusal)) => {

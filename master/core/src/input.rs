@@ -2,7 +2,7 @@
 
 use crate::{Audience, DemandExplanation, DemandQuery, RoleShare};
 use proto_types::{
-    AgentId, FrameworkId, KillPolicy, Principal, ReservationId, ReservationInfo, Role, SessionId, TaskId,
+    AgentId, FrameworkId, KillPolicy, Principal, ReservationId, ReservationInfo, Role, SessionId, TaskId, VolumeId,
     agent::Unavailability,
     link::FromAgent,
     resources::{Limits, Quantities},
@@ -105,6 +105,10 @@ pub enum OperatorCall {
         agent: AgentId,
         reservation: ReservationId,
     },
+    /// Destroys the data of one volume.
+    RemoveVolume(AgentId, VolumeId),
+    /// Answers `VolumesIncomplete` while agents may still report volumes that the registry has lost.
+    CheckVolumeReports,
     KillTask {
         /// Whose; none: of the only framework that has it.
         framework: Option<FrameworkId>,
@@ -137,6 +141,11 @@ pub enum OperatorCall {
     /// Stores encrypted records about users, tokens and machines by their keys, and removes those that are none.
     StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
     StoreServers(Vec<ServerChange>),
+    /// Finds the link for an export or an import.
+    LocateVolume {
+        agent: AgentId,
+        volume: proto_types::VolumeId,
+    },
     /// Where is this task? So that the shell can ask its agent for files.
     LocateTask {
         /// Whose; none: of the only framework that has it.
@@ -175,7 +184,13 @@ pub enum OperatorReply {
         /// On which link; none: the agent is not connected.
         link: Option<LinkId>,
     },
+    VolumeLocated {
+        link: LinkId,
+        /// In MiB. None: the volume has no reservation.
+        size: Option<proto_types::Scalar>,
+    },
     /// Of `KillTask` and `LocateTask`: the task is not known, but an agent that is yet to return may have it.
     Recovering,
+    VolumesIncomplete,
     Done,
 }

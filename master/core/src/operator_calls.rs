@@ -41,6 +41,12 @@ impl Master {
                 let written = self.unreserve(None, principal, &agent, &reservation);
                 return self.answer_written(call, written);
             }
+            OperatorCall::CheckVolumeReports if self.expects_lost_volumes() => Ok(OperatorReply::VolumesIncomplete),
+            OperatorCall::CheckVolumeReports => Ok(OperatorReply::Done),
+            OperatorCall::RemoveVolume(agent, volume) => {
+                let written = self.remove_volume(principal, &agent, &volume);
+                return self.answer_written(call, written);
+            }
             OperatorCall::KillTask { framework, task, policy } => self.find_task(framework, task).map(|key| {
                 let owner = key.framework.clone();
                 self.kill(vec![key], policy);
@@ -88,6 +94,7 @@ impl Master {
                 let written = self.store_servers(principal, changes);
                 return self.answer_written(call, Ok(written));
             }
+            OperatorCall::LocateVolume { agent, volume } => self.locate_volume(&agent, &volume),
             OperatorCall::LocateTask { framework, task, agent } => {
                 let found = self.find_task(framework.clone(), task).and_then(|key| self.locate(&key));
                 found.or_else(|refusal| self.locate_by_hint(framework, agent).ok_or(refusal))

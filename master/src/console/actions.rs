@@ -43,10 +43,9 @@ pub(super) fn of_agent(context: &PageContext, id: &AgentId, agent: &AgentView) -
     }
     if agent.state != AgentState::Connected {
         let tasks = count(agent.tasks.into(), "task");
-        let explanation = format!(
-            "Removes {name} permanently and reports {tasks} as gone. Its volumes can no longer be used. This cannot \
-             be undone."
-        );
+        let volumes = master_core::problems::volumes_at_stake([agent]).unwrap_or_default();
+        let explanation =
+            format!("Removes {name} permanently and reports {tasks} as gone. This cannot be undone. {volumes}");
         actions.push(button("Mark as gone", GONE, "gone", explanation).confirm(format!("Remove {name} permanently")));
     }
     actions

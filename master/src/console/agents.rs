@@ -15,6 +15,8 @@ use proto_types::{AgentId, agent::AdminState, subject::Subject, wording};
 use std::{ops::Bound, sync::Arc};
 use web_console::{Area, Body, Cell, Failure, Figure, Filter, List, Page, Section, Tone, clock};
 
+pub(super) const TABS: [(&str, &str); 2] = [("Agents", "/ui/agents"), ("Volumes", "/ui/volumes")];
+
 pub(super) async fn list_page(context: PageContext) -> Response {
     let mut agents: Vec<_> = context.snapshot.agents.iter().collect();
     agents.sort_by_key(|(_, agent)| (state(agent).0, agent.info.hostname.as_str()));
@@ -25,7 +27,7 @@ pub(super) async fn list_page(context: PageContext) -> Response {
         |filter, (id, agent)| matches_filter(filter, id, agent),
         |(id, agent)| row(&context, id, agent),
     );
-    context.render(&Page::new("Agents").section(Section::new("", list)), Area::Agents)
+    context.render(&Page::new("Agents").tabs(&TABS, "Agents").section(Section::new("", list)), Area::Agents)
 }
 
 pub(super) fn matches_filter(filter: &Filter, id: &AgentId, agent: &AgentView) -> bool {
@@ -111,6 +113,7 @@ fn facts(id: &AgentId, agent: &AgentView) -> Body {
         ("Region", info.region.iter().map(Cell::text).collect()),
         ("Zone", info.zone.iter().map(Cell::text).collect()),
         ("Reservations", agent.reservations.iter().map(|reservation| Cell::code(reservation.id.as_str())).collect()),
+        ("Volumes", agent.volumes().map(|volume| Cell::link(volume.info.id.as_str(), "/ui/volumes")).collect()),
         ("Maintenance", maintenance.iter().map(Cell::text).collect()),
         ("Drain deadline", deadline.into_iter().collect()),
         ("Isolation", unless_empty(&info.isolation, Cell::text)),

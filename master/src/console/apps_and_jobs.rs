@@ -34,7 +34,7 @@ pub(super) struct AppsAndJobs {
 }
 
 #[derive(Debug, thiserror::Error)]
-enum SearchError {
+pub(super) enum SearchError {
     #[error("it is down")]
     Down,
     #[error("it only listens on {0}")]
@@ -68,10 +68,7 @@ struct Job {
 
 /// All apps and pods, and the jobs that have not ended.
 pub(super) async fn read(context: &PageContext) -> AppsAndJobs {
-    let servers = context.status.servers.iter().filter_map(|server| Some((server, server.announcement.as_ref()?)));
-    // Only a service that may run a framework can announce its id, so only those get the viewer's token.
-    let leaders = servers.filter(|(_, said)| !said.is_standby && !said.framework_id.is_empty());
-    let leaders = leaders.filter(|(_, said)| said.role != DOCKER);
+    let leaders = leaders(context).filter(|(_, said)| said.role != DOCKER);
     let answers = leaders.map(|(server, said)| async move { (said, Box::pin(objects(context, server, said)).await) });
     let mut listed = AppsAndJobs::default();
     for (said, answer) in join_all(answers.collect::<Vec<_>>()).await {
@@ -86,17 +83,28 @@ pub(super) async fn read(context: &PageContext) -> AppsAndJobs {
     listed
 }
 
-async fn objects(
-    context: &PageContext,
-    server: &v1::ServerRecord,
-    said: &v1::Announcement,
-) -> Result<Vec<(Subject, String)>, SearchError> {
+/// Only a service that may run a framework can announce its id, so only those get the viewer's token.
+pub(super) fn leaders(context: &PageContext) -> impl Iterator<Item = (&v1::ServerRecord, &v1::Announcement)> {
+    let servers = context.status.servers.iter().filter_map(|server| Some((server, server.announcement.as_ref()?)));
+    servers.filter(|(_, said)| !said.is_standby && !said.framework_id.is_empty())
+}
+
+pub(super) fn check_reachable(server: &v1::ServerRecord, said: &v1::Announcement) -> Result<(), SearchError> {
     if !server.down.is_empty() {
         return Err(SearchError::Down);
     }
     if is_loopback(&said.address) && !is_loopback(&server.machine) {
         return Err(SearchError::OnlyLocal(server.machine.clone()));
     }
+    Ok(())
+}
+
+async fn objects(
+    context: &PageContext,
+    server: &v1::ServerRecord,
+    said: &v1::Announcement,
+) -> Result<Vec<(Subject, String)>, SearchError> {
+    check_reachable(server, said)?;
     let subject =
         |kind: SubjectKind, id: String| Subject { framework: said.framework_id.parse().ok(), ..Subject::new(kind, id) };
     match said.role.as_str() {
@@ -121,7 +129,11 @@ async fn objects(
 }
 
 /// Asks with the viewer's token, so that the framework decides what they see.
-async fn get<T: DeserializeOwned>(context: &PageContext, address: &str, path: &str) -> Result<T, SearchError> {
+pub(super) async fn get<T: DeserializeOwned>(
+    context: &PageContext,
+    address: &str,
+    path: &str,
+) -> Result<T, SearchError> {
     let mut headers = HeaderMap::new();
     let has_credential = context.request.caller.pass_on(&mut headers);
     // The framework would take the request for this master's own.

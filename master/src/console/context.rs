@@ -47,12 +47,17 @@ impl FromRequestParts<Shared> for PageContext {
 impl PageContext {
     pub(super) fn render(&self, page: &Page, area: Area) -> Response {
         let frame = Frame::new(&self.leader, self.places.clone());
-        page.render(&Frame { problems: self.problems().len(), ..frame }, area, &self.request)
+        page.render(&Frame { problems: self.causes().len(), ..frame }, area, &self.request)
     }
 
     /// The cluster's problems, if the viewer may see them.
     pub(super) fn problems(&self) -> &[v1::Problem] {
         if self.visibility.is_complete() { &self.status.problems } else { &[] }
+    }
+
+    /// The same, with one entry per cause.
+    pub(super) fn causes(&self) -> &[v1::Problem] {
+        if self.visibility.is_complete() { &self.status.causes } else { &[] }
     }
 
     /// The operators' service, and the viewer's request to it. So pages have the same checks as the API.

@@ -17,6 +17,7 @@ mod sections;
 mod task;
 mod tasks;
 mod terminal;
+mod volumes;
 
 use crate::shared::Shared;
 use axum::{
@@ -34,7 +35,7 @@ use std::sync::Arc;
 use web_console::{Failure, ticks};
 
 /// Who may ask for which page. Pages for every caller show only what that caller may see.
-pub(crate) const ROUTES: [Route; 29] = [
+pub(crate) const ROUTES: [Route; 30] = [
     Route::new("GET", "/", Caller),
     Route::new("GET", "/ui/agents", View),
     Route::new("GET", "/ui/agents/{id}", View),
@@ -45,6 +46,7 @@ pub(crate) const ROUTES: [Route; 29] = [
     Route::new("GET", "/ui/frameworks", Caller),
     Route::new("GET", "/ui/frameworks/{id}", Caller),
     Route::new("GET", "/ui/offers", Caller),
+    Route::new("GET", "/ui/volumes", View),
     Route::new("GET", "/ui/roles", Caller),
     Route::new("GET", "/ui/roles/**", Caller),
     Route::new("GET", "/ui/history", Caller),
@@ -79,6 +81,7 @@ pub(crate) fn router(shared: &Shared) -> Router {
         .route("/ui/frameworks", get(frameworks::list_page))
         .route("/ui/frameworks/{id}", get(frameworks::page))
         .route("/ui/offers", get(offers::list_page))
+        .route("/ui/volumes", get(volumes::list_page))
         .route("/ui/roles", get(roles::list_page))
         .route("/ui/roles/{*role}", get(roles::page))
         .route("/ui/history", get(history::page))

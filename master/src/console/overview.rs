@@ -13,14 +13,14 @@ pub(super) async fn page(context: PageContext) -> Response {
     if !context.visibility.is_complete() {
         return context.render(&own_tasks(&context), Area::Overview);
     }
-    let title = match context.problems().len() {
+    let title = match context.causes().len() {
         0 => "Nothing needs attention".to_owned(),
         1 => "1 thing needs attention".to_owned(),
         count => format!("{count} things need attention"),
     };
     let shares = Section::new("Largest roles", roles::largest(&context, ROWS_MAX as usize));
     let page = Page::new(title)
-        .section(Section::new("", Body::problems(context.problems(), &context.places)))
+        .section(Section::new("", Body::problems(context.causes(), &context.places)))
         .section(Section::new("Cluster", Body::figures(figures(&context))))
         .pair(shares.more("All roles", Some("/ui/roles".to_owned())), recent(&context).await)
         .section(Section::new("Servers", servers(&context)).note(&context.status.registry))

@@ -69,7 +69,8 @@ impl Item for LinkMessage {
                 | ToAgent::ControlTask(..)
                 | ToAgent::ShutdownFramework(_),
             )
-            | Self::OpenData(_) => BASE,
+            | Self::OpenData(_)
+            | Self::OpenVolume(_) => BASE,
         }
     }
 

@@ -90,7 +90,7 @@ pub(crate) enum Message {
     },
     OpenData {
         link: LinkId,
-        request: OpenData,
+        request: LinkMessage,
     },
     /// Asks for the whole registry.
     Snapshot(oneshot::Sender<Vec<RegistryChange>>),
@@ -101,6 +101,8 @@ pub(crate) enum Message {
 pub(crate) enum LinkMessage {
     Control(ToAgent),
     OpenData(OpenData),
+    /// The token of the stream.
+    OpenVolume(String),
 }
 
 pub(crate) struct Driver {
@@ -251,7 +253,7 @@ impl Driver {
                 self.operator_calls.insert(call, answer);
                 self.handle(input);
             }
-            Message::OpenData { link, request } => self.send_agent(link, LinkMessage::OpenData(request)),
+            Message::OpenData { link, request } => self.send_agent(link, request),
             Message::Registering { link } => {
                 self.send_agent(link, LinkMessage::Control(ToAgent::Ping(REGISTRATION_PING)))
             }

@@ -124,6 +124,7 @@ pub(super) mod tests {
             state,
             since: Wall(1),
             reservations: Vec::new(),
+            volume_details: Default::default(),
             duty: AdminState::Active,
             disk_full: false,
             silent_since: None,

@@ -76,9 +76,9 @@ impl PageRequest {
     }
 
     /// Takes as many records as a page holds. Those after them are neither made nor looked at.
-    pub(crate) fn fill<'a, K, R>(&self, stamp: (Epoch, u64), records: impl Iterator<Item = (&'a K, R)>) -> Page<R>
+    pub(crate) fn fill<K, R>(&self, stamp: (Epoch, u64), records: impl Iterator<Item = (K, R)>) -> Page<R>
     where
-        K: ToString + 'a,
+        K: ToString,
         R: Message,
     {
         let (mut items, mut bytes, mut last) = (Vec::new(), 0, None);
@@ -86,7 +86,7 @@ impl PageRequest {
             bytes += record.encoded_len();
             let full = items.len() == self.size || bytes > BYTES_MAX;
             if let Some(last) = last.filter(|_| full) {
-                return Page { items, next: write(stamp, last) };
+                return Page { items, next: write(stamp, &last) };
             }
             items.push(record);
             last = Some(key);

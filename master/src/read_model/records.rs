@@ -1,6 +1,6 @@
 //! Converts the core's views into the records of the API.
 
-use master_core::effect::{AgentState, AgentView, FrameworkView, RoleView, TaskView};
+use master_core::effect::{AgentState, AgentView, FrameworkView, RoleView, TaskView, VolumeState, VolumeView};
 use proffer_proto::{
     convert::{limits_to_wire, quantities_to_wire, resources_to_wire},
     v1,
@@ -22,6 +22,28 @@ pub(crate) fn agent_record(id: &AgentId, view: &AgentView) -> v1::AgentRecord {
         reservations: view.reservations.iter().map(|info| (&**info).into()).collect(),
         disk_full: view.disk_full,
         silent_since_ms: view.silent_since.filter(|_| view.is_silent()).map(|since| since.0),
+    }
+}
+
+pub(crate) fn volume_record(agent_id: &AgentId, agent: &AgentView, volume: VolumeView) -> v1::VolumeRecord {
+    let v1::VolumeInfo { id, reservation_id, role, size_mib, app_id } = volume.info.into();
+    let state = match volume.state {
+        VolumeState::Reserved => v1::VolumeState::Reserved,
+        VolumeState::Unreserved => v1::VolumeState::Unreserved,
+        VolumeState::Lost => v1::VolumeState::Lost,
+        VolumeState::Removing => v1::VolumeState::Removing,
+    };
+    v1::VolumeRecord {
+        id,
+        agent_id: agent_id.to_string(),
+        hostname: agent.info.hostname.clone(),
+        reservation_id,
+        role,
+        size_mib,
+        state: state.into(),
+        agent_state: agent_state(agent.state).into(),
+        in_use: volume.in_use,
+        app_id,
     }
 }
 

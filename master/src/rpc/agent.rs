@@ -166,6 +166,9 @@ fn write(epoch: Epoch, access: &AccessStore, transfers: &Transfers, message: Lin
     let mut written = match message {
         LinkMessage::Control(message) => v1::MasterMessage::from((epoch, message)),
         LinkMessage::OpenData(request) => v1::MasterMessage::from((epoch, request)),
+        LinkMessage::OpenVolume(token) => {
+            v1::MasterMessage { epoch: epoch.0, message: Some(v1::master_message::Message::OpenVolume(token)) }
+        }
     };
     match &mut written.message {
         Some(v1::master_message::Message::Launch(launch)) => access.add_task_credentials(launch),

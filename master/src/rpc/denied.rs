@@ -39,6 +39,10 @@ pub(crate) fn object(path: &str, body: &[u8]) -> Option<String> {
             let request: v1::UnreserveResourcesRequest = read(body)?;
             format!("{} on {}", request.reservation_id, request.agent_id)
         }
+        "RemoveVolume" => {
+            let request: v1::RemoveVolumeRequest = read(body)?;
+            format!("{} on {}", request.volume_id, request.agent_id)
+        }
         "RemoveServer" => read::<v1::RemoveServerRequest>(body)?.address,
         "Withdraw" => id_of(read::<v1::WithdrawRequest>(body)?.id),
         "CloseToken" => id_of(read::<v1::CloseTokenRequest>(body)?.id),

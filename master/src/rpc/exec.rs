@@ -77,6 +77,8 @@ pub(crate) fn check_permissions(caller: &Caller, snapshot: &Snapshot, key: &Task
 impl ExecService for ExecHandler {
     type ExecStream = Outputs;
     type CopyStream = Outputs;
+    type ExportVolumeStream = Outputs;
+    type ImportVolumeStream = Outputs;
 
     async fn exec(&self, request: Request<Streaming<v1::ExecInput>>) -> Result<Response<Outputs>, Status> {
         self.open(request, program).await.map(Response::new)
@@ -84,6 +86,14 @@ impl ExecService for ExecHandler {
 
     async fn copy(&self, request: Request<Streaming<v1::ExecInput>>) -> Result<Response<Outputs>, Status> {
         self.open(request, path).await.map(Response::new)
+    }
+
+    async fn export_volume(&self, request: Request<Streaming<v1::ExecInput>>) -> Result<Response<Outputs>, Status> {
+        self.open_volume(request, false).await.map(Response::new)
+    }
+
+    async fn import_volume(&self, request: Request<Streaming<v1::ExecInput>>) -> Result<Response<Outputs>, Status> {
+        self.open_volume(request, true).await.map(Response::new)
     }
 }
 
@@ -94,14 +104,20 @@ impl ExecHandler {
 
     async fn open(&self, request: Request<Streaming<v1::ExecInput>>, check: Check) -> Result<Outputs, Status> {
         let (caller, principal) = caller(&request)?;
-        let mut inputs = request.into_inner();
-        let late = |_| Status::deadline_exceeded("start: no message arrived");
-        let first = tokio::time::timeout(START_TIMEOUT, inputs.message()).await.map_err(late)??;
-        let Some(v1::ExecInput { input: Some(Input::Start(start)) }) = first else {
+        let (Some(Input::Start(start)), rest) = split_first(request.into_inner()).await? else {
             return Err(invalid("start", "must be the first message").into());
         };
-        let rest = inputs.scan((), |(), input| async { input.ok() });
-        self.start(&caller, principal, start, rest.boxed(), check).await
+        self.start(&caller, principal, start, rest, check).await
+    }
+
+    async fn open_volume(&self, request: Request<Streaming<v1::ExecInput>>, imports: bool) -> Result<Outputs, Status> {
+        let caller = caller(&request)?;
+        let (Some(Input::Volume(mut transfer)), rest) = split_first(request.into_inner()).await? else {
+            return Err(invalid("volume", "must be the first message").into());
+        };
+        // The audit log names the method, so the method decides the direction.
+        transfer.import_options = imports.then_some(transfer.import_options.unwrap_or_default());
+        self.transfers.volume(&self.handle, caller, transfer, rest).await
     }
 
     async fn start(
@@ -122,12 +138,19 @@ impl ExecHandler {
             proffer_client::printable::line(&what, AUDITED_CHARACTERS_MAX)
         ));
         let only_user = authorise(caller, &self.handle.model()?.snapshot(), &place.key)?;
-        let first = Some(v1::ExecInput { input: Some(Input::Start(start)) });
-        let rest = rest.map(|input| v1::MasterData { input: Some(input), only_user: None });
+        let input = Some(v1::ExecInput { input: Some(Input::Start(start)) });
+        let first = v1::MasterData { input, only_user, volume_bytes: None };
+        let rest = rest.map(|input| v1::MasterData { input: Some(input), ..Default::default() });
         // The session ends with the caller's interest in its output, not with its input.
-        let inputs = stream::iter([v1::MasterData { input: first, only_user }]).chain(rest).chain(stream::pending());
+        let inputs = stream::iter([first]).chain(rest).chain(stream::pending());
         self.transfers.session(&self.handle, caller, &place, inputs.boxed()).await
     }
+}
+
+async fn split_first(mut inputs: Streaming<v1::ExecInput>) -> Result<(Option<Input>, Inputs), Status> {
+    let late = |_| Status::deadline_exceeded("start: no message arrived");
+    let first = tokio::time::timeout(START_TIMEOUT, inputs.message()).await.map_err(late)??;
+    Ok((first.and_then(|first| first.input), inputs.scan((), |(), input| async { input.ok() }).boxed()))
 }
 
 fn invalid(field: &str, message: &str) -> Invalid {

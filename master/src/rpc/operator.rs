@@ -22,7 +22,8 @@ use proffer_proto::{
 };
 use proffer_server::gate::Caller;
 use proto_types::{
-    AgentId, FrameworkId, KillPolicy, Principal, ReservationId, Role, TaskId, TaskKey, scheduling::Explanation,
+    AgentId, FrameworkId, KillPolicy, Principal, ReservationId, Role, TaskId, TaskKey, VolumeId,
+    scheduling::Explanation,
 };
 use std::{sync::Arc, time::Duration};
 use tonic::{Request, Response, Status};
@@ -364,6 +365,31 @@ impl OperatorService for OperatorHandler {
         let call = OperatorCall::Unreserve { agent: agent_id(&request.agent_id)?, reservation };
         self.handle.operate(principal, call).await?;
         Ok(Response::new(v1::UnreserveResourcesResponse {}))
+    }
+
+    async fn list_volumes(
+        &self,
+        request: Request<v1::ListVolumesRequest>,
+    ) -> Result<Response<v1::ListVolumesResponse>, Status> {
+        let visibility = visibility(&request)?;
+        let is_first = request.get_ref().page.as_ref().is_none_or(|page| page.token.is_empty());
+        let page = page_request(request.into_inner().page)?;
+        let incomplete = is_first
+            && self.handle.operate(Principal::anonymous(), OperatorCall::CheckVolumeReports).await?
+                == OperatorReply::VolumesIncomplete;
+        let listed = lists::volumes(&*self.handle.model()?, &visibility, &page).map_err(unlisted)?;
+        Ok(Response::new(v1::ListVolumesResponse { incomplete, ..listed }))
+    }
+
+    async fn remove_volume(
+        &self,
+        request: Request<v1::RemoveVolumeRequest>,
+    ) -> Result<Response<v1::RemoveVolumeResponse>, Status> {
+        let principal = operator(&request, |request| format!("{} on {}", request.volume_id, request.agent_id))?;
+        let request = request.into_inner();
+        let volume = VolumeId::new(&request.volume_id).map_err(|error| invalid("volume_id", error))?;
+        self.handle.operate(principal, OperatorCall::RemoveVolume(agent_id(&request.agent_id)?, volume)).await?;
+        Ok(Response::new(v1::RemoveVolumeResponse {}))
     }
 
     async fn schedule_maintenance(

@@ -28,7 +28,7 @@ impl StatusService for StatusHandler {
     async fn announce(&self, request: Request<v1::Announcement>) -> Result<Response<v1::AnnounceResponse>, Status> {
         self.0.security.access().await?;
         self.0.monitor.receive_announcement(&Caller::of(request.extensions()), request.into_inner())?;
-        Ok(Response::new(v1::AnnounceResponse {}))
+        Ok(Response::new(v1::AnnounceResponse { now_ms: proffer_client::datetime::now() }))
     }
 
     async fn remove_server(

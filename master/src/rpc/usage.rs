@@ -36,7 +36,8 @@ impl UsageService for UsageHandler {
         request: Request<v1::UsageReport>,
     ) -> Result<Response<v1::ReportUsageResponse>, Status> {
         let pause = self.0.usages.report(&Caller::of(request.extensions()), request.get_ref())?;
-        Ok(Response::new(v1::ReportUsageResponse { pause_ms: u64::try_from(pause.as_millis()).unwrap_or(u64::MAX) }))
+        let pause_ms = u64::try_from(pause.as_millis()).unwrap_or(u64::MAX);
+        Ok(Response::new(v1::ReportUsageResponse { pause_ms, now_ms: proffer_client::datetime::now() }))
     }
 
     async fn list_usage(

@@ -32,6 +32,10 @@ impl Visibility {
         self.is_complete || self.caller.may(&Permission::Framework(role.to_owned()))
     }
 
+    pub(crate) fn volume(&self, volume: &v1::VolumeRecord) -> bool {
+        self.is_complete || !volume.role.is_empty() && self.role(&volume.role)
+    }
+
     pub(crate) fn offer(&self, offer: &v1::Offer) -> bool {
         self.role(&offer.role)
     }

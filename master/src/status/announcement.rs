@@ -54,7 +54,12 @@ pub(super) fn report(announcement: &v1::Announcement, framework: Option<Framewor
     let v1::Announcement { server_id, url, version, is_standby, now_ms, started_ms, .. } = announcement;
     let [id, url, version] = [server_id, url, version].map(String::clone);
     let state = ServerState { id, url, version, framework, is_standby: *is_standby, silent_since: None };
-    ServerReport { state, clock: Wall(*now_ms), started: (*started_ms > 0).then_some(Wall(*started_ms)) }
+    ServerReport {
+        state,
+        clock: Wall(*now_ms),
+        behind_ms: announcement.behind_ms,
+        started: (*started_ms > 0).then_some(Wall(*started_ms)),
+    }
 }
 
 /// Stands in for the announcement of a server that has not reported to this leader.
@@ -72,7 +77,7 @@ pub(super) fn stored(key: &ServerKey, state: &ServerState) -> v1::Announcement {
 
 /// The announcement without its clock, which differs each time.
 pub(super) fn without_clock(announcement: v1::Announcement) -> v1::Announcement {
-    v1::Announcement { now_ms: 0, ..announcement }
+    v1::Announcement { now_ms: 0, behind_ms: None, ..announcement }
 }
 
 fn authorise(caller: &Caller, announcement: &v1::Announcement) -> Result<(), Status> {
@@ -117,6 +122,7 @@ fn limited(problem: v1::Problem) -> v1::Problem {
         title: printable::line(&problem.title, NAME_MAX).into_owned(),
         reason: printable::line(&problem.reason, TEXT_MAX).into_owned(),
         remedy: if is_command { problem.remedy } else { String::new() },
+        consequences: Vec::new(),
         ..problem
     }
 }

@@ -4,6 +4,8 @@
 
 mod addresses;
 mod announcement;
+mod causes;
+mod machines;
 mod metrics;
 mod observe;
 mod servers;

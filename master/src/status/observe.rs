@@ -64,6 +64,7 @@ impl StatusMonitor {
             self.follow(model, access),
             self.read_elections(model),
             self.examine_zookeeper(model),
+            self.locate_machines(model),
             self.keep_servers_stored(model)
         );
     }

@@ -46,7 +46,7 @@ impl StatusMonitor {
         if self.zookeeper.is_none() {
             return;
         }
-        let own = self.security.member.stamp(self.as_standby());
+        let own = v1::Announcement { behind_ms: Some(0), ..self.security.member.stamp(self.as_standby()) };
         let principal = Some(self.security.member.principal()).filter(|principal| !principal.is_empty());
         let key = ServerKey {
             role: own.role.clone(),

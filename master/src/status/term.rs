@@ -1,6 +1,9 @@
 //! What the leader knows about problems during one term, and the status that follows from it.
 
-use super::announcement::{self, Checked};
+use super::{
+    announcement::{self, Checked},
+    causes,
+};
 use crate::read_model::{ReadModel, Snapshot};
 use imbl::{OrdMap, ordmap::DiffItem};
 use master_core::{
@@ -10,11 +13,9 @@ use master_core::{
 use proffer_proto::v1;
 use proto_types::{
     Epoch, Now,
-    problem::Severity,
     time::{Monotonic, Wall},
 };
 use std::{
-    cmp::Reverse,
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
     time::{Duration, Instant, UNIX_EPOCH},
@@ -152,10 +153,16 @@ impl Term {
             let announced = record.announcement.as_mut().map(|said| std::mem::take(&mut said.problems));
             problems.extend(announced.into_iter().flatten().filter(|_| record.down.is_empty()));
         }
-        problems.sort_by_key(|problem| (problem.severity != Severity::Critical.name(), Reverse(problem.since_ms)));
+        causes::sort(&mut problems);
         problems.truncate(PROBLEMS_MAX);
         let agent_versions = self.agent_versions.clone().into_iter().collect();
-        v1::ClusterStatus { problems, servers, agent_versions, ..v1::ClusterStatus::default() }
+        v1::ClusterStatus {
+            causes: causes::group(&problems),
+            problems,
+            servers,
+            agent_versions,
+            ..v1::ClusterStatus::default()
+        }
     }
 }
 

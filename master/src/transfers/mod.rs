@@ -1,9 +1,10 @@
-//! Connects a caller's stream to the stream that an agent opens for it: for sandbox files, `exec` and `cp`.
+//! Connects a caller's stream to the stream that an agent opens for it: for sandbox files, volumes, `exec` and `cp`.
 
 mod session_limits;
+mod volumes;
 
 use crate::{
-    driver::{Message, handle::Handle},
+    driver::{LinkMessage, Message, handle::Handle},
     events::Events,
     security::authorise::{Action, authorise, forbidden},
 };
@@ -50,7 +51,7 @@ struct PendingStream {
 }
 
 struct OpenedStream {
-    data: Streaming<v1::AgentData>,
+    data: BoxStream<'static, Result<v1::AgentData, Status>>,
     is_session: bool,
     /// Dropping this ends the stream to the agent.
     wanted: oneshot::Sender<()>,
@@ -78,6 +79,7 @@ impl Transfers {
         let gone = || Status::not_found("data.header.token: this stream is no longer needed");
         let asked = self.asked().remove(&header.token).ok_or_else(gone)?;
         let (wanted, unwanted) = oneshot::channel();
+        let data = if header.confirms_end { until_complete(data) } else { data.boxed() };
         asked.answer.send(OpenedStream { data, is_session: header.session, wanted }).map_err(|_| gone())?;
         let inputs = asked.inputs.filter(|_| header.session).unwrap_or_else(|| stream::pending().boxed());
         Ok(inputs.take_until(unwanted).boxed())
@@ -138,8 +140,19 @@ impl Transfers {
         let link = link.ok_or_else(|| {
             Status::unavailable(format!("agent {agent}, which has the task's files, is not connected"))
         })?;
+        self.request(handle, (agent, link), |token| LinkMessage::OpenData(OpenData { token, request }), inputs).await
+    }
+
+    /// Sends the agent a message with a new token, and waits for the stream with that token.
+    async fn request(
+        &self,
+        handle: &Handle,
+        (agent, link): (&AgentId, LinkId),
+        message: impl FnOnce(String) -> LinkMessage,
+        inputs: Option<ToAgent>,
+    ) -> Result<OpenedStream, Status> {
         let (asked, token) = self.ask(inputs)?;
-        let open = Message::OpenData { link, request: OpenData { token: token.name.clone(), request } };
+        let open = Message::OpenData { link, request: message(token.name.clone()) };
         handle
             .inputs()
             .await?
@@ -178,9 +191,6 @@ pub(crate) async fn locate(
     principal: Principal,
     [framework, task, agent]: [&str; 3],
 ) -> Result<TaskLocation, Status> {
-    let invalid = |field: &str, error: &dyn std::error::Error| {
-        Status::from(Invalid { field: field.to_owned(), message: error.to_string() })
-    };
     let task = TaskId::new(task).map_err(|error| invalid("task_id", &error))?;
     let framework = match framework {
         "" => None,
@@ -195,6 +205,17 @@ pub(crate) async fn locate(
         return Err(Status::internal("internal error: unexpected answer to a task lookup"));
     };
     Ok(TaskLocation { key: TaskKey { framework, task }, agent, link })
+}
+
+fn invalid(field: &str, error: &dyn std::error::Error) -> Status {
+    Status::from(Invalid { field: field.to_owned(), message: error.to_string() })
+}
+
+/// To a gRPC server, a cancelled stream looks like one that has ended.
+fn until_complete(data: Streaming<v1::AgentData>) -> BoxStream<'static, Result<v1::AgentData, Status>> {
+    let data = data.chain(stream::iter([Err(Status::unavailable("its stream ended early"))]));
+    data.take_while(|next| std::future::ready(!matches!(next, Ok(v1::AgentData { data: Some(Data::Complete(_)) }))))
+        .boxed()
 }
 
 /// A token that is forgotten when nobody waits for its stream any more.

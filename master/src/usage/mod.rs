@@ -96,6 +96,11 @@ impl Usages {
         self.reports().clock_differences(self.now().monotonic)
     }
 
+    /// The IP address from which an agent has last reported.
+    pub(crate) fn address_of(&self, agent: &AgentId) -> Option<String> {
+        Some(self.reports().agents.get(agent)?.address.clone())
+    }
+
     /// Takes in a report, and returns the least time until the agent's next one.
     ///
     /// # Errors
@@ -112,6 +117,9 @@ impl Usages {
             return Err(Status::permission_denied(format!("{} is not the agent {id}", caller.principal)));
         }
         self.reports().note(&snapshot, (id, agent), report, self.now());
+        if let Some(reported) = self.reports().agents.get_mut(id) {
+            caller.address().clone_into(&mut reported.address);
+        }
         self.reported.notify_one();
         Ok(reports::pause(&snapshot))
     }

@@ -4,7 +4,7 @@ use super::object_usage::{Latest, ObjectUsage, forget_old};
 use crate::read_model::Snapshot;
 use master_core::{
     effect::{AgentState, AgentView},
-    problems::SetupProblem,
+    problems::{SetupProblem, clock_ahead_ms},
 };
 use proffer_client::printable;
 use proffer_proto::v1;
@@ -46,6 +46,8 @@ pub(super) struct Reports {
 pub(super) struct Agent {
     pub(super) machine: ObjectUsage,
     pub(super) executors: BTreeMap<(FrameworkId, ExecutorId), Latest>,
+    /// The IP address from which it reports.
+    pub(super) address: String,
     clock: Option<ClockDifference>,
     problems: Vec<v1::AgentProblem>,
 }
@@ -54,7 +56,7 @@ pub(super) struct Agent {
 struct ClockDifference {
     ahead_ms: i64,
     since: Wall,
-    /// A delayed report looks like a clock that is behind, so that needs a second report.
+    /// A delayed report looks like a clock that is behind, so that needs the agent's measurement or a second report.
     is_confirmed: bool,
 }
 
@@ -96,13 +98,14 @@ impl Reports {
         let new = || Agent {
             machine: ObjectUsage::new(latest),
             executors: BTreeMap::new(),
+            address: String::new(),
             clock: None,
             problems: Vec::new(),
         };
         let agent = self.agents.entry(id.clone()).or_insert_with(new);
         agent.machine.note(latest, objects);
         agent.executors.clear();
-        agent.clock = ClockDifference::after(agent.clock, report.now_ms, latest.time.wall);
+        agent.clock = ClockDifference::after(agent.clock, report, latest.time.wall);
         agent.problems = report.problems.iter().take(PROBLEMS_MAX).map(limited).collect();
     }
 
@@ -157,12 +160,12 @@ fn limited(problem: &v1::AgentProblem) -> v1::AgentProblem {
 }
 
 impl ClockDifference {
-    fn after(before: Option<Self>, clock_ms: u64, now: Wall) -> Option<Self> {
-        let ahead_ms = clock_ms.wrapping_sub(now.0).cast_signed();
+    fn after(before: Option<Self>, report: &v1::UsageReport, now: Wall) -> Option<Self> {
+        let ahead_ms = clock_ahead_ms(Wall(report.now_ms), now, report.behind_ms);
         (ahead_ms.unsigned_abs() > CLOCK_TOLERANCE_MS).then(|| Self {
             ahead_ms,
             since: before.map_or(now, |before| before.since),
-            is_confirmed: ahead_ms > 0 || before.is_some(),
+            is_confirmed: ahead_ms > 0 || report.behind_ms.is_some() || before.is_some(),
         })
     }
 }

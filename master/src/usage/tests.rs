@@ -32,6 +32,7 @@ impl World {
                 state: AgentState::Connected,
                 since: Wall(0),
                 reservations: Vec::new(),
+                volume_details: Default::default(),
                 duty: AdminState::Active,
                 disk_full: false,
                 silent_since: None,
@@ -91,6 +92,7 @@ impl World {
             now_ms,
             records: records.collect(),
             interval_ms: 10_000,
+            behind_ms: None,
             problems: Vec::new(),
         };
         self.usages.report(caller, &report)
@@ -144,6 +146,7 @@ fn a_clock_that_seems_behind_needs_two_reports() {
         world.usages.clock_differences().iter().any(|(id, ..)| id.as_str() == agent)
     };
     assert_eq!([differing("a", 60_000), differing("a", 0)], [true, false]);
+    assert_eq!([differing("b", -9000), differing("b", -9000)], [false, false], "the reports may be slow");
     assert_eq!([differing("b", -60_000), differing("b", -60_000)], [false, true]);
 }
 

@@ -171,7 +171,7 @@ async fn files_go_from_an_agent_to_whoever_asks_until_they_go_away() {
     });
     let Some(ToAgent::OpenData(open)) = agent.receive().await.unwrap() else { panic!("no request") };
     assert_eq!(open.request.unwrap().framework_id, scheduler.id, "the master found out whose task it is");
-    let header = Data::Header(v1::DataHeader { token: open.token.clone(), session: false });
+    let header = Data::Header(v1::DataHeader { token: open.token.clone(), ..Default::default() });
     let chunk = Data::Chunk(v1::FileChunk { bytes: "hello".into(), offset: 5, ..v1::FileChunk::default() });
     let (sender, mut rest) = agent.data([header.clone(), chunk]).await.unwrap();
     let mut chunks = asking.await.unwrap().unwrap().into_inner();
@@ -183,6 +183,33 @@ async fn files_go_from_an_agent_to_whoever_asks_until_they_go_away() {
     assert_eq!(used.code(), Code::NotFound, "a token is good for one stream");
     let unknown = v1::FileRequest { task_id: "other".to_owned(), ..request };
     assert_eq!(master.operator().read_files(unknown).await.unwrap_err().code(), Code::NotFound);
+    master.stop().await;
+}
+
+#[tokio::test]
+async fn a_file_that_ends_without_the_promised_confirmation_is_incomplete() {
+    let directory = tempfile::tempdir().unwrap();
+    let master = Running::start(directory.path()).await;
+    let mut agent = Agent::register(&master.channel, "", "one", 2).await;
+    let mut scheduler = Scheduler::subscribe(&master.channel, framework("", "test")).await.unwrap();
+    let offers = scheduler.offered().await;
+    scheduler.launch(&offers[0], "t").await;
+    agent.launched().await;
+    for (confirms_end, is_confirmed, is_complete) in [(true, true, true), (true, false, false), (false, false, true)] {
+        let mut request = v1::FileRequest { task_id: "t".to_owned(), path: "stdout".to_owned(), ..Default::default() };
+        request.set_action(v1::FileAction::Read);
+        let mut operator = master.operator();
+        let asking = tokio::spawn(async move { operator.read_files(request).await });
+        let Some(ToAgent::OpenData(open)) = agent.receive().await.unwrap() else { panic!("no request") };
+        let header = Data::Header(v1::DataHeader { token: open.token, confirms_end, ..Default::default() });
+        let (sender, _rest) = agent.data([header]).await.unwrap();
+        let mut chunks = asking.await.unwrap().unwrap().into_inner();
+        if is_confirmed {
+            sender.send(v1::AgentData { data: Some(Data::Complete(true)) }).await.unwrap();
+        }
+        drop(sender);
+        assert_eq!(chunks.message().await.is_ok(), is_complete);
+    }
     master.stop().await;
 }
 
@@ -210,7 +237,7 @@ async fn an_agent_that_knows_no_sessions_is_called_too_old() {
     assert!(open.session);
     let as_read_before = v1::OpenData { session: false, ..open };
     let token = proto_types::files::OpenData::try_from(as_read_before).unwrap().token;
-    let _stream = agent.data([Data::Header(v1::DataHeader { token, session: false })]).await;
+    let _stream = agent.data([Data::Header(v1::DataHeader { token, ..Default::default() })]).await;
     let refusal = asking.await.unwrap().unwrap_err();
     assert!(refusal.message().contains("is too old for exec and cp"), "{refusal}");
     master.stop().await;

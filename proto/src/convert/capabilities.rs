@@ -16,6 +16,7 @@ fn number(capability: Capability) -> i32 {
     i32::from(match capability {
         Capability::TaskControl => v1::Capability::TaskControl,
         Capability::Demands => v1::Capability::Demands,
+        Capability::VolumeTransfers => v1::Capability::VolumeTransfers,
     })
 }
 

@@ -17,6 +17,7 @@ use super::{
         self, executor_id, framework_id, id, ids, kill_policy, message_data, millis, optional_id, or_empty, role,
         task_key, texts, to_millis,
     },
+    volume::volume_info,
 };
 use crate::v1::{self, agent_message::Message as WireFromAgent, master_message::Message as WireFromMaster};
 use proto_types::{
@@ -39,6 +40,8 @@ pub enum FromMaster {
     OpenData(OpenData),
     /// The wish for a stream that carries a session in the task of the request.
     OpenSession(OpenData),
+    /// The token of a stream that exports or imports a volume.
+    OpenVolume(String),
 }
 
 readable! {
@@ -108,6 +111,7 @@ fn registration(wire: v1::Register, at: &FieldPath<'_>) -> Result<Registration, 
         task_format: wire.task_format,
         capabilities: capabilities::from_wire(&wire.capabilities),
         places: list(wire.places, &at.field("places"), kept_place)?,
+        volumes: list(wire.volumes, &at.field("volumes"), volume_info)?,
     })
 }
 
@@ -216,6 +220,7 @@ fn from_master_message(wire: v1::MasterMessage, at: &FieldPath<'_>) -> Result<(E
         WireFromMaster::WipeVolumes(wire) => {
             ToAgent::WipeVolumes(ids(wire.volume_ids, &at.field("wipe_volumes").field("volume_ids"))?)
         }
+        WireFromMaster::OpenVolume(token) => return Ok((epoch, FromMaster::OpenVolume(token))),
         WireFromMaster::OpenData(wire) => {
             let wish = if wire.session { FromMaster::OpenSession } else { FromMaster::OpenData };
             return Ok((epoch, wish(open_data(wire, &at.field("open_data"))?)));
@@ -293,6 +298,7 @@ impl From<Registration> for v1::Register {
             task_format: registration.task_format,
             capabilities: capabilities::to_wire(registration.capabilities),
             places: registration.places.into_iter().map(Into::into).collect(),
+            volumes: registration.volumes.into_iter().map(Into::into).collect(),
         }
     }
 }

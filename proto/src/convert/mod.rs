@@ -21,6 +21,7 @@ pub mod storage;
 mod task;
 mod text;
 pub mod usage;
+mod volume;
 
 /// Checks that a request stays so small that what it changes can be stored whole.
 ///

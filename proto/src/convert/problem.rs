@@ -1,7 +1,10 @@
 //! Problems, and the objects that they concern.
 
 use crate::v1;
-use proto_types::{problem::Problem, subject::Subject};
+use proto_types::{
+    problem::{Problem, ProblemKind},
+    subject::Subject,
+};
 
 impl From<Subject> for v1::Subject {
     fn from(subject: Subject) -> Self {
@@ -20,6 +23,8 @@ impl From<Problem> for v1::Problem {
             title: problem.title,
             reason: problem.reason,
             remedy: problem.remedy,
+            is_symptom: matches!(problem.kind, ProblemKind::TrafficSymptom | ProblemKind::RequestsFailing),
+            consequences: Vec::new(),
         }
     }
 }
@@ -29,5 +34,13 @@ impl v1::Subject {
     #[must_use]
     pub fn label(&self) -> &str {
         if self.name.is_empty() { &self.id } else { &self.name }
+    }
+}
+
+impl v1::ClusterStatus {
+    /// One problem per cause, or all problems if the master does not group them.
+    #[must_use]
+    pub fn problems_by_cause(&self) -> &[v1::Problem] {
+        if self.causes.is_empty() { &self.problems } else { &self.causes }
     }
 }

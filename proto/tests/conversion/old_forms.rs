@@ -277,3 +277,19 @@ fn a_kept_place_has_a_limit_and_no_old_form() {
     assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(keeping(600_000)).unwrap()), keeping(600_000));
     assert_eq!(refusal(keeping(600_001)).field, "keep_place_ms");
 }
+
+#[test]
+fn a_resolved_image_is_checked_and_has_no_old_form() {
+    let image = |id: &str| Some(v1::ResolvedImage { id: id.to_owned(), digest: "sha256:0b".to_owned() });
+    let pinned = |id| v1::TaskInfo { pinned_image: image(id), ..old(&[], &[]) };
+    assert_eq!(v1::TaskInfo::from(&TaskInfo::try_from(pinned("sha256:0a")).unwrap()), pinned("sha256:0a"));
+    assert_eq!(refusal(pinned("a/b")).field, "pinned_image.id");
+    let status = v1::TaskStatus {
+        task_id: "t".to_owned(),
+        state: v1::TaskState::TaskRunning.into(),
+        source: v1::Source::Executor.into(),
+        image: image("sha256:0a"),
+        ..Default::default()
+    };
+    assert_eq!(v1::TaskStatus::from(TaskStatus::try_from(status.clone()).unwrap()), status);
+}

@@ -30,6 +30,7 @@ pub use agent::AgentInfo;
 pub use agents::{
     gpu::{GpuDevice, InvalidGpuDevice},
     reservation::ReservationInfo,
+    volume::VolumeInfo,
 };
 pub use attributes::{Attribute, Attributes};
 pub use framework::FrameworkInfo;
@@ -43,6 +44,7 @@ pub use resources::{Resource, ResourceName, Resources, Scalar};
 pub use status::{TaskStatus, UpdateId};
 pub use task::{TaskInfo, TaskKey, TaskState};
 pub use tasks::{
+    image::ResolvedImage,
     kill::KillPolicy,
     options::{JobDetails, JobStart, TaskOptions},
     task_format::TASK_FORMAT,

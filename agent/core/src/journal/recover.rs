@@ -50,6 +50,7 @@ impl Agent {
             chains: Chains::default(),
             places: Places::default(),
             wiping: BTreeSet::new(),
+            in_transfer: BTreeSet::new(),
             timers: Timers::default(),
             out: EffectQueue::default(),
             starts: 0,

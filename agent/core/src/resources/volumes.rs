@@ -19,15 +19,26 @@ impl Agent {
 
     /// The master knows that no task uses the volume; but what a task uses stays until its end, whoever errs.
     pub(crate) fn wipe(&mut self, volume: VolumeId) {
-        if self.is_used(&volume) {
+        if self.user_of(&volume).is_some() || self.in_transfer.contains(&volume) {
             self.timers.set(self.now.monotonic + RETRY, Timer::Wipe(volume));
         } else {
             self.out.push(None, Body::WipeVolume(volume));
         }
     }
 
-    fn is_used(&self, volume: &VolumeId) -> bool {
-        self.running().flat_map(|task| task.own_volumes().chain(task.borrowed_volumes())).any(|used| used == volume)
+    fn user_of(&self, volume: &VolumeId) -> Option<&TaskInfo> {
+        self.running().find(|task| task.own_volumes().chain(task.borrowed_volumes()).any(|used| used == volume))
+    }
+
+    /// Why a volume cannot be exported or imported now.
+    #[must_use]
+    pub fn transfer_conflict(&self, volume: &VolumeId) -> Option<String> {
+        if self.wiping.contains(volume) {
+            return Some("the agent is removing the volume's data".to_owned());
+        }
+        let task = self.user_of(volume)?;
+        let remedy = task.app_id().map(|app| format!(" by scaling {app} to 0")).unwrap_or_default();
+        Some(format!("task {} uses the volume; stop it first{remedy}", task.id))
     }
 
     fn running(&self) -> impl Iterator<Item = &TaskInfo> {
@@ -40,6 +51,9 @@ impl Agent {
         task.own_volumes().find_map(|volume| {
             if self.wiping.contains(volume) {
                 return Some(format!("the agent is still removing the data of an earlier volume {volume}"));
+            }
+            if self.in_transfer.contains(volume) {
+                return Some(format!("volume {volume} is being exported or imported; launch again afterwards"));
             }
             // Masters of the first release offer a group's volume as soon as its owner has ended.
             let borrower = self.running().find(|other| other.borrowed_volumes().any(|used| used == volume))?;

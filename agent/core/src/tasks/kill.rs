@@ -146,6 +146,10 @@ impl Agent {
 
     /// An executor outlives an upgrade of its agent, so it may only know the text form.
     pub(crate) fn on_control_task(&mut self, framework: &FrameworkId, control: TaskControl) {
+        if control.drops_successors {
+            let first = TaskKey { framework: framework.clone(), task: control.task.clone() };
+            self.drop_successors(&first, "its framework dropped this task before it started");
+        }
         let Some(executor) = self.frameworks.executor(framework, &ExecutorId::built_in()) else { return };
         let Some(connection) = executor.connection() else { return };
         let message = if executor.capabilities.contains(Capability::TaskControl) {

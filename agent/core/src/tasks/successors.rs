@@ -134,12 +134,17 @@ impl Agent {
 
     /// Drops the successors of a chain that have waited for too long.
     pub(crate) fn on_chain_expired(&mut self, first: &TaskKey) {
-        let Some(chain) = self.chains.all.get_mut(first) else { return };
+        let Some(chain) = self.chains.all.get(first) else { return };
         let message =
             format!("this task waited {WAIT_MAX:?} for task {} to end, but that task was still running", chain.current);
+        self.drop_successors(first, &message);
+    }
+
+    pub(crate) fn drop_successors(&mut self, first: &TaskKey, message: &str) {
+        let Some(chain) = self.chains.all.get_mut(first) else { return };
         for task in std::mem::take(&mut chain.queue) {
             let key = TaskKey { framework: first.framework.clone(), task };
-            self.end_successor(&key, TaskState::Dropped, Reason::ResourcesUnknown, &message);
+            self.end_successor(&key, TaskState::Dropped, Reason::ResourcesUnknown, message);
         }
     }
 

@@ -159,7 +159,7 @@ fn an_agent_that_is_gone_ends_its_tasks_and_begins_anew() {
     assert_eq!(world.done(), ["executor: safe a:2", "executor: shutdown", "forgot a"]);
     world.exit("built-in");
     world.give(Input::ExecutorClosed { connection });
-    assert_eq!(world.done(), ["machine: set volumes aside", "master: register nobody epoch 1"]);
+    assert_eq!(world.done(), ["master: register nobody epoch 1"]);
     world.register();
     world.launch(&[task("c", "cpus:4")]);
     assert_eq!(world.done(), ["machine: start built-in"]);
@@ -172,7 +172,7 @@ fn an_agent_without_work_begins_anew_at_once() {
     assert_eq!(world.all_done(), ["journal: abandoned", "master: closed, Refused"]);
     world.restart_rotated(false);
     world.open_link();
-    assert_eq!(world.done(), ["machine: set volumes aside", "master: register nobody epoch 1"]);
+    assert_eq!(world.done(), ["master: register nobody epoch 1"]);
 }
 
 #[test]

@@ -1,6 +1,6 @@
-use super::world::{World, id, status, task};
+use super::world::{World, framework, id, status, task};
 use crate::ConnectionId;
-use proto_types::{TaskInfo, TaskState};
+use proto_types::{TaskInfo, TaskState, control::TaskControl, link::ToAgent, old_forms::parse_control};
 use std::sync::Arc;
 
 const ALL: &str = "cpus:4;ports:[31000-31000]";
@@ -80,4 +80,17 @@ fn a_later_part_of_a_launch_joins_its_chain_or_starts_at_once() {
     world.done();
     world.launch(&[successor("e"), successor("f")]);
     assert_eq!(news(&mut world), ["executor: launch e"]);
+}
+
+#[test]
+fn a_control_drops_only_the_successors_that_still_wait() {
+    let (mut world, connection) = with_chain();
+    world.report(connection, 1, status("a", TaskState::Finished));
+    assert_eq!(news(&mut world), ["executor: launch b"]);
+    let control = TaskControl { drops_successors: true, ..parse_control(b"control a 0").unwrap() };
+    world.master(ToAgent::ControlTask(framework(), control));
+    assert!(news(&mut world).concat().contains("c#1 DROPPED"));
+    world.report(connection, 1, status("b", TaskState::Finished));
+    let after = news(&mut world).concat();
+    assert!(after.contains("b#1 FINISHED") && !after.contains("launch"), "{after}");
 }

@@ -76,3 +76,24 @@ fn a_borrowed_volume_is_neither_reused_nor_removed_after_its_owner_has_ended() {
     world.wait(10);
     assert!(world.done().contains(&"machine: wipe v".to_owned()));
 }
+
+#[test]
+fn a_transfer_excludes_tasks_and_wipes() {
+    let mut world = World::new();
+    world.launch(&[resident("a")]);
+    assert!(world.agent.transfer_conflict(&volume("v")).unwrap().starts_with("task a uses the volume"));
+    let connection = world.attach("built-in", &[], vec![]);
+    world.report(connection, 1, status("a", TaskState::Finished));
+    assert_eq!(world.agent.transfer_conflict(&volume("v")), None);
+
+    world.give(Input::VolumesInTransfer([volume("v")].into()));
+    world.launch(&[resident("b")]);
+    assert!(world.done().iter().any(|line| line.contains("b#1 DROPPED")));
+    world.master(ToAgent::WipeVolumes(vec![volume("v")]));
+    assert!(world.done().is_empty());
+
+    world.give(Input::VolumesInTransfer([].into()));
+    world.wait(10);
+    assert!(world.done().contains(&"machine: wipe v".to_owned()));
+    assert!(world.agent.transfer_conflict(&volume("v")).unwrap().contains("removing"));
+}

@@ -404,7 +404,6 @@ fn line(body: &Body) -> Option<String> {
         Body::WatchExecutor { executor, .. } => format!("machine: watch {executor}"),
         Body::KillExecutor { executor, .. } => format!("machine: kill {executor}"),
         Body::WipeVolume(volume) => format!("machine: wipe {volume}"),
-        Body::SetVolumesAside => "machine: set volumes aside".to_owned(),
         Body::RetireSandbox(_) | Body::Append(..) | Body::StartExecutor(_) => return None,
         Body::Changed(Change::TaskForgotten(key)) => format!("forgot {}", key.task),
         Body::Changed(_) => return None,

@@ -2,7 +2,7 @@
 
 use crate::{Script, ScriptError};
 use proto_types::{
-    TaskId,
+    ResolvedImage, TaskId,
     executor_messages::{FromExecutor, TaskLaunch, ToExecutor},
     metering::Usage,
     status::ContainerStatus,
@@ -40,6 +40,11 @@ pub enum Input {
     Warned {
         task: TaskId,
         message: String,
+    },
+    /// The image of a task's container is known. Its start follows.
+    ImageResolved {
+        task: TaskId,
+        image: Box<ResolvedImage>,
     },
     Started {
         task: TaskId,

@@ -7,7 +7,7 @@ use crate::{
     task::{KillReason, Phase, Task},
 };
 use proto_types::{
-    KillPolicy, Labels, Resources, TaskId, TaskInfo, TaskState,
+    KillPolicy, Labels, ResolvedImage, Resources, TaskId, TaskInfo, TaskState,
     executor_messages::{TaskLaunch, ToExecutor},
     status::{ContainerStatus, Reason},
     task::Command,
@@ -110,6 +110,12 @@ impl Executor {
     pub(crate) fn on_warned(&mut self, id: &TaskId, message: String) {
         if let Some(task) = self.tasks.get_mut(id) {
             task.warning = message;
+        }
+    }
+
+    pub(crate) fn on_image_resolved(&mut self, id: &TaskId, image: Box<ResolvedImage>) {
+        if let Some(task) = self.tasks.get_mut(id) {
+            task.image = Some(image);
         }
     }
 

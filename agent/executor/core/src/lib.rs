@@ -127,6 +127,7 @@ impl Executor {
             Input::ScriptEnded { task, result } => self.on_script_ended(&task, result),
             Input::Progress { task, message } => self.on_progress(&task, message),
             Input::Warned { task, message } => self.on_warned(&task, message),
+            Input::ImageResolved { task, image } => self.on_image_resolved(&task, image),
             Input::Started { task, container } => self.on_running(&task, container, Duration::ZERO),
             Input::StartFailed { task, message } => self.on_start_failed(&task, message),
             Input::Measured { task, usage } => self.on_measured(&task, usage),

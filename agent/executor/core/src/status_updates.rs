@@ -69,6 +69,7 @@ pub(crate) fn status(task: &Task, state: TaskState, now: Wall) -> TaskStatus {
     let mut status = TaskStatus::new(task.launch.task.id.clone(), state, Source::Executor, now);
     if let Phase::Running { container, health } = &task.phase {
         status.container = Some(container.clone());
+        status.set_image(task.image.as_deref());
         status.healthy = health.as_ref().and_then(crate::health::Health::healthy);
     }
     status

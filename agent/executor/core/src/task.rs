@@ -2,7 +2,7 @@
 
 use crate::health::Health;
 use proto_types::{
-    KillPolicy, TaskStatus,
+    KillPolicy, ResolvedImage, TaskStatus,
     executor_messages::{NumberedStatus, TaskLaunch},
     metering::Usage,
     status::ContainerStatus,
@@ -25,6 +25,7 @@ pub(crate) struct Task {
     pub(crate) progress: String,
     /// The message of its reports while it runs.
     pub(crate) warning: String,
+    pub(crate) image: Option<Box<ResolvedImage>>,
     pub(crate) updates: VecDeque<NumberedStatus>,
     pub(crate) number: u64,
     /// For its terminal update, if it requested that.
@@ -88,6 +89,7 @@ impl Task {
             control: crate::control::Controlled::default(),
             progress: String::new(),
             warning: String::new(),
+            image: None,
             updates: VecDeque::new(),
             number: 0,
             usage: None,

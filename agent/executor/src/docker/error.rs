@@ -12,6 +12,11 @@ pub enum Error {
     /// The image is neither here nor anywhere.
     #[error("image {image:?} does not exist here and cannot be pulled: {reason}")]
     MissingImage { image: String, reason: String },
+    #[error(
+        "this task must run version {id} of image {image:?}, which does not exist here and cannot be pulled: {reason}; \
+         give all agents the same image, and restart the app"
+    )]
+    MissingPinnedImage { image: String, id: String, reason: String },
     /// The image was to be pulled anew.
     #[error("image {image:?} cannot be pulled: {reason}")]
     Pull { image: String, reason: String },

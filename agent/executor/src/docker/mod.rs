@@ -10,6 +10,7 @@
 mod create;
 mod engine;
 mod error;
+mod image;
 mod list;
 mod logs;
 mod pull;

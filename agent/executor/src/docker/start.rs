@@ -2,10 +2,10 @@
 
 use super::{
     create::{self, SANDBOX, gpus, init::add_init},
-    engine::{Engine, LONG_TIMEOUT, SHORT_TIMEOUT, call},
+    engine::{Engine, LONG_TIMEOUT, call},
     error::{Error, lacks_image, lacks_init, status},
+    image::Image,
     logs::Output,
-    pull::{self, credentials},
     remove::discard,
     shared_namespaces, state,
     version::EngineKind,
@@ -17,7 +17,7 @@ use bollard::{
     query_parameters::CreateContainerOptionsBuilder,
 };
 use proffer_server::shutdown::CancellationToken;
-use proto_types::{GpuDevice, TaskInfo, container};
+use proto_types::{GpuDevice, ResolvedImage, TaskInfo, container};
 use std::{path::PathBuf, sync::Arc};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
@@ -45,6 +45,7 @@ pub struct Spec {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Started {
     pub id: String,
+    pub image: ResolvedImage,
     /// Its main process; 0: not asked for.
     pub pid: u32,
     pub ip_address: Option<String>,
@@ -74,28 +75,29 @@ impl Engine {
         let mut body = self.prepare(spec, engine_kind).await?;
         unless_cancelled(cancelled, Box::pin(self.set_cgroup_parent(&docker, engine_kind, &mut body))).await?;
         Box::pin(gpus::add(&docker, engine_kind, spec, &mut body)).await?;
-        if spec.docker.force_pull {
-            unless_cancelled(cancelled, self.pull(&docker, spec, false, progress)).await?;
-        }
-        // On the heap: what it waits for has room for every kind of answer.
+        // On the heap: what they wait for has room for every kind of answer.
+        let find_image = || unless_cancelled(cancelled, Box::pin(self.image(&docker, spec, progress)));
+        let mut image = find_image().await?;
         unless_cancelled(cancelled, Box::pin(shared_namespaces::wait(&docker, spec))).await?;
-        let mut launched = self.launch(&docker, spec, body.clone(), cancelled).await;
+        let mut launched = self.launch(&docker, spec, &image, body.clone(), cancelled).await;
         if let Err(Failure::LacksImage(_)) = launched {
-            unless_cancelled(cancelled, self.pull(&docker, spec, true, progress)).await?;
-            launched = self.launch(&docker, spec, body, cancelled).await;
+            image = find_image().await?;
+            launched = self.launch(&docker, spec, &image, body, cancelled).await;
         }
         let ContainerCreateResponse { id, warnings } = launched.map_err(|failure| match failure {
             Failure::LacksImage(reason) => Error::MissingImage { image: spec.docker.image.clone(), reason },
             Failure::Other(error) => error,
         })?;
         self.follow(&docker, &id, spec.sandbox.clone(), self.rotation(&spec.task));
-        if matches!(spec.docker.network, container::Network::Host | container::Network::None) {
-            return Ok(Started { id, pid: 0, ip_address: None, warnings });
+        let has_address = !matches!(spec.docker.network, container::Network::Host | container::Network::None);
+        // The agent needs the pid to adjust the scores of a task that may exceed its requested memory.
+        if !has_address && !spec.task.may_exceed_memory() {
+            return Ok(Started { id, image: image.resolved, pid: 0, ip_address: None, warnings });
         }
         // It runs, address or not.
         let state = state::state(&docker, &id).await.ok();
         let (pid, ip_address) = state.map_or((0, None), |state| (state.pid, state.ip_address));
-        Ok(Started { id, pid, ip_address, warnings })
+        Ok(Started { id, image: image.resolved, pid, ip_address, warnings })
     }
 
     /// Everything on disk that a container needs.
@@ -118,14 +120,15 @@ impl Engine {
         &self,
         docker: &Docker,
         spec: &Spec,
+        image: &Image,
         mut body: ContainerCreateBody,
         cancelled: &CancellationToken,
     ) -> Result<ContainerCreateResponse, Failure> {
-        let image = inspect_image(docker, &spec.docker.image).await?;
-        if begins_in_sandbox(&image, spec) {
+        body.image = Some(image.reference.clone());
+        if begins_in_sandbox(&image.config, spec) {
             body.working_dir = Some(SANDBOX.to_owned());
         }
-        add_init(&mut body, &image);
+        add_init(&mut body, &image.config);
         let permit = unless_cancelled(cancelled, self.permit(&self.shared.starts)).await.map_err(Failure::Other)?;
         let (answer, launched) = oneshot::channel();
         let (docker, name) = (docker.clone(), spec.name.clone());
@@ -139,20 +142,7 @@ impl Engine {
         launched.await.unwrap_or_else(|error| Err(Failure::Other(Error::Unreachable(error.to_string()))))
     }
 
-    async fn pull(
-        &self,
-        docker: &Docker,
-        spec: &Spec,
-        missing: bool,
-        progress: &(dyn Fn(String) + Send + Sync),
-    ) -> Result<(), Error> {
-        let _permit = self.permit(&self.shared.pulls).await?;
-        let of_agent = self.shared.settings.credentials.clone();
-        let credentials = credentials::search(&self.shared.searches, spec, of_agent).await;
-        Box::pin(pull::pull(docker, &spec.docker.image, credentials, missing, progress)).await
-    }
-
-    async fn permit(&self, of: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Error> {
+    pub(super) async fn permit(&self, of: &Arc<Semaphore>) -> Result<OwnedSemaphorePermit, Error> {
         of.clone().acquire_owned().await.map_err(|error| Error::Unreachable(error.to_string()))
     }
 
@@ -160,14 +150,6 @@ impl Engine {
     fn rotation(&self, task: &TaskInfo) -> Rotation {
         let otherwise = self.shared.settings.rotation;
         otherwise.of(task).unwrap_or(otherwise)
-    }
-}
-
-async fn inspect_image(docker: &Docker, image: &str) -> Result<ImageConfig, Failure> {
-    match call(SHORT_TIMEOUT, docker.inspect_image(image)).await.map_err(Failure::Other)? {
-        Ok(image) => Ok(image.config.unwrap_or_default()),
-        Err(error) if lacks_image(&error) => Err(Failure::LacksImage(MISSING_AFTER_PULL.to_owned())),
-        Err(error) => Err(Failure::Other(Error::of("inspect the image", &error))),
     }
 }
 

@@ -9,7 +9,7 @@ use flate2::bufread::MultiGzDecoder;
 use lzma_rust2::XzReader;
 use std::{
     fs::{self, File},
-    io::{self, BufReader, Cursor, Read},
+    io::{self, BufRead, BufReader, Cursor, Read},
     os::unix::fs::PermissionsExt,
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
@@ -42,13 +42,13 @@ pub(super) fn unpack(archive: &Path, name: &Path, address: &[String], sandbox: &
             sandbox.fill(&mut file, &mut MultiGzDecoder::new(open(archive)?))
         }
         _ if packing == Packing::Zip => unzip(archive, sandbox),
-        Kind::Archive => match tar(archive, packing)? {
+        Kind::Archive => match find_tar(open(archive)?, packing)? {
             Some(tar) => untar(tar, sandbox),
             // A program may stand before what it unpacks itself.
             None if zip::ZipArchive::new(open(archive)?).is_ok() => unzip(archive, sandbox),
             None => Err(no_archive(archive)?),
         },
-        Kind::Unknown => match tar(archive, packing) {
+        Kind::Unknown => match find_tar(open(archive)?, packing) {
             Ok(Some(tar)) => untar(tar, sandbox),
             Ok(None) | Err(_) => Ok(()),
         },
@@ -60,8 +60,7 @@ fn open(archive: &Path) -> io::Result<BufReader<File>> {
 }
 
 /// The tar archive in a file; none if there is another thing in it.
-fn tar(archive: &Path, packing: Packing) -> io::Result<Option<impl Read>> {
-    let file = open(archive)?;
+pub(crate) fn find_tar(file: impl BufRead + 'static, packing: Packing) -> io::Result<Option<impl Read>> {
     let mut inside: Box<dyn Read> = match packing {
         Packing::None | Packing::Zip => Box::new(file),
         Packing::Gzip => Box::new(MultiGzDecoder::new(file)),

@@ -1,9 +1,6 @@
 //! The kind of a fetched file, by its names and its first bytes.
 
-use std::{
-    fs::File,
-    io::{self, Read},
-};
+use std::io::{self, Read};
 
 const ARCHIVES: [&str; 9] = [".tar", ".tar.gz", ".tgz", ".tar.bz2", ".tbz2", ".tbz", ".tar.xz", ".txz", ".zip"];
 
@@ -59,7 +56,7 @@ impl Kind {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Packing {
+pub(crate) enum Packing {
     None,
     Gzip,
     Bzip2,
@@ -69,7 +66,7 @@ pub(super) enum Packing {
 
 impl Packing {
     /// The kind by the file's first bytes.
-    pub(super) fn of(file: &mut File) -> io::Result<Self> {
+    pub(crate) fn of(file: &mut impl Read) -> io::Result<Self> {
         let mut first = Vec::new();
         file.take(6).read_to_end(&mut first)?;
         Ok(match first.as_slice() {

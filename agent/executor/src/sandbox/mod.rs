@@ -2,7 +2,9 @@
 
 mod chown;
 pub(crate) mod prepare;
+pub mod replacement;
 pub(crate) mod secret_files;
+pub mod volume_list;
 pub mod volumes;
 
 use crate::{

@@ -1,13 +1,16 @@
 //! Persistent volumes, shared directories and host directories of tasks. Processes get links, and containers get mounts.
 
-use super::chown::chown_contents;
+use super::{
+    chown::chown_contents,
+    replacement::{remove_tree, remove_unused, unused_links},
+};
 use crate::{
     host::{
         safe_path::make_directory,
         users::{self, Owner},
     },
     layout::Layout,
-    sandbox::{Access, make_traversable},
+    sandbox::{Access, make_traversable, volume_list},
 };
 use nix::{
     errno::Errno,
@@ -15,7 +18,7 @@ use nix::{
     unistd::{Gid, symlinkat},
 };
 use proto_types::{
-    DirectoryId, VolumeId,
+    DirectoryId, VolumeId, VolumeInfo,
     executor_messages::TaskLaunch,
     task::{Directory, DirectorySource},
 };
@@ -33,12 +36,12 @@ pub const MEMBERS: &str = "members";
 /// Leads to what they have in it.
 pub const FILES: &str = "files";
 /// Tasks of different users write there: who knows its name, which only they do.
-const EVERYBODY: u32 = 0o777;
+pub(super) const EVERYBODY: u32 = 0o777;
 /// On a secured cluster, as long as all tasks that use the files have the same user. The name alone is no protection
 /// there: everybody can read the mounts of a process.
 const ONE_USER: u32 = 0o700;
 /// A link whose text is the number of that user.
-const SOLE_USER: &str = "user";
+pub(super) const SOLE_USER: &str = "user";
 
 pub(crate) fn source(sandbox: &Path, directory: &Directory) -> PathBuf {
     let layout = Layout::around(sandbox);
@@ -56,28 +59,13 @@ pub fn wipe_volume(layout: &Layout, id: &VolumeId) -> io::Result<()> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         removed => removed,
     };
+    unused_links(&volume).iter().try_for_each(|link| remove_unused(layout, link))?;
     // What leads to the data goes last: if this is cut short, it is found again.
     match leads_to(&volume, &layout.volume_files()) {
-        Ok(files) => gone(fs::remove_dir_all(files))?,
+        Ok(files) => gone(remove_tree(&files))?,
         Err(error) => gone(Err(error))?,
     }
     gone(fs::remove_dir_all(volume))
-}
-
-/// Takes all persistent volumes out of use, with their data; says where they are now, if there were any.
-pub fn set_volumes_aside(layout: &Layout) -> io::Result<Option<PathBuf>> {
-    let aside = layout.former_volumes().join(Uuid::new_v4().to_string());
-    if !layout.volumes().try_exists()? {
-        return Ok(None);
-    }
-    DirBuilder::new().recursive(true).mode(0o700).create(&aside)?;
-    for (from, name) in [(layout.volumes(), "volumes"), (layout.volume_files(), "files")] {
-        match fs::rename(from, aside.join(name)) {
-            Err(error) if error.kind() != ErrorKind::NotFound => return Err(error),
-            _ => {}
-        }
-    }
-    Ok(Some(aside))
 }
 
 /// Where the files are that a place leads to, among all of their kind. Only their name counts of what is noted there:
@@ -121,6 +109,10 @@ pub(crate) fn prepare(launch: &TaskLaunch, group: &[Arc<TaskLaunch>], access: Ac
                 &layout.volume_files(),
                 users_of_volume(launch, group, access, &directory.source),
             )?;
+            let tasks = group.iter().map(|other| &other.task).chain([&launch.task]);
+            if let Some(info) = tasks.flat_map(|task| VolumeInfo::of_task(task)).find(|info| info.id == *id) {
+                volume_list::describe(&layout, info);
+            }
         }
         // Directories outside the sandbox are mounted when the process starts.
         if launch.task.container.is_none() && !directory.path.starts_with('/') {
@@ -235,7 +227,7 @@ fn reserve(files: &Path, note: &Path, owner: Owner) -> io::Result<()> {
     symlink(owner.uid.to_string(), note)
 }
 
-fn forget(note: &Path) -> io::Result<()> {
+pub(super) fn forget(note: &Path) -> io::Result<()> {
     if note.is_symlink() { fs::remove_file(note) } else { Ok(()) }
 }
 
@@ -333,10 +325,7 @@ mod tests {
         wipe_volume(&layout, &id).unwrap();
         wipe_volume(&layout, &id).unwrap();
         assert_eq!(fs::read_dir(layout.volume_files()).unwrap().count(), 0);
-        fs::write(run("c").join("kept"), "kept").unwrap();
-        let aside = set_volumes_aside(&layout).unwrap().unwrap();
-        assert!(!run("d").join("kept").exists(), "another agent's volume");
-        assert_eq!(fs::read_dir(aside.join("files")).unwrap().count(), 1);
+        assert!(!run("c").join("kept").exists());
     }
 
     #[test]

@@ -82,6 +82,30 @@ fn engine_of_an_agent(file: &Path) -> Engine {
 }
 
 #[harness::test(multi_thread)]
+async fn a_task_runs_its_pinned_image_or_fails() {
+    harness::require!(Docker);
+    let (bench, other, registry) = (Bench::new().await, Bench::new().await, Registry::start().await);
+    let pinned = other.start(&other.spec("true")).await.unwrap().image;
+    let with_pin = |image: &str| {
+        let mut spec = bench.spec("true");
+        (spec.docker.image, spec.docker.credentials) = (image.to_owned(), Some(registry.login()));
+        std::sync::Arc::make_mut(&mut spec.task).options.pinned_image = Some(Box::new(pinned.clone()));
+        spec
+    };
+    let started = bench.start(&with_pin(&bench.image)).await.unwrap();
+    let container = bench.engine.docker().unwrap().inspect_container(&started.id, None).await.unwrap();
+    assert_eq!(container.image.unwrap(), pinned.id);
+    bench.clear().await;
+    other.end().await;
+
+    let image = publish(&bench, &registry).await;
+    let error = bench.start(&with_pin(&image)).await.unwrap_err().to_string();
+    assert!(error.contains(&format!("must run version {}", pinned.id)), "{error}");
+    forget(&bench, &image).await;
+    bench.end().await;
+}
+
+#[harness::test(multi_thread)]
 async fn private_images_are_pulled_as_who_the_task_or_the_agent_is() {
     harness::require!(Docker);
     let mut bench = Bench::new().await;

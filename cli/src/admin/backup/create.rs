@@ -13,11 +13,11 @@ use proffer_client::framework_api::Unanswered;
 use proffer_framework::operator::{Operator, v1};
 use proffer_proto::{
     convert::status::is_unknown_call,
-    storage::v1::{FrameworkBackup, backup_record::Content},
+    storage::v1::{AccountingBackup, FrameworkBackup, backup_record::Content},
     v1::backup_service_client::BackupServiceClient,
 };
 use prost::Message;
-use proto_types::wording;
+use proto_types::{release::Release, wording};
 use reqwest::Method;
 use std::{io::BufWriter, path::PathBuf, process::ExitCode, time::Duration};
 use tempfile::NamedTempFile;
@@ -25,6 +25,9 @@ use tonic::Status;
 
 /// How long the master may be silent between two chunks.
 const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// The first version whose batch framework serves its records for a backup.
+const ACCOUNTING_SINCE: &str = "0.4.0";
 
 /// The exit code after Ctrl-C.
 const INTERRUPTED: u8 = 130;
@@ -39,6 +42,9 @@ pub(crate) struct Options {
     /// Leave out the framework with this name, for example because it is down. Default: fail if one is down.
     #[arg(long, value_name = "FRAMEWORK")]
     without: Vec<String>,
+    /// Leave out the accounting's records, for example because their database is down or has its own backups.
+    #[arg(long)]
+    without_accounting: bool,
     #[command(flatten)]
     master: MasterOption,
 }
@@ -73,12 +79,11 @@ async fn create(options: &Options, destination: &Destination) -> Result<(NamedTe
     let shown = options.file.display();
     let draft = destination.draft().map_err(|error| usage(format!("cannot write {shown}: {error}")))?;
     let unwritten = || format!("cannot write {shown}");
-    let mut draft = Writer::new(BufWriter::new(draft)).with_context(unwritten)?;
     let mut operator = options.master.operator();
     let found = frameworks::find(&mut operator).await;
     if found.as_ref().is_err_and(|error| format!("{error:#}").contains("lacks the permission")) {
         // The list only needs `view`. This refusal names what a backup needs.
-        Box::pin(copy_master(&mut operator, &mut draft)).await?;
+        Box::pin(copy_master(&mut operator, &mut Writer::new(std::io::sink(), false)?)).await?;
     }
     let mut frameworks = found?;
     for name in options.without.iter().filter(|name| frameworks.iter().all(|framework| framework.name != **name)) {
@@ -86,12 +91,29 @@ async fn create(options: &Options, destination: &Destination) -> Result<(NamedTe
     }
     frameworks.retain(|framework| !options.without.contains(&framework.name));
     // The frameworks come first, so that the registry has every agent and reservation that they know.
+    let (mut states, mut accounted) = (Vec::new(), Vec::new());
     for framework in &frameworks {
         let name = &framework.name;
         let state = read_framework(framework).await.with_context(|| format!("cannot back up the framework {name}"))?;
+        if framework.role == "batch" && !options.without_accounting {
+            match Release::of(&state.version) < Release::of(ACCOUNTING_SINCE) {
+                true => warn_of_earlier_release(name),
+                false => accounted.push(framework),
+            }
+        }
+        states.push(state);
+    }
+    let mut draft = Writer::new(BufWriter::new(draft), !accounted.is_empty()).with_context(unwritten)?;
+    for state in states {
         draft.add(Content::Framework(state)).with_context(unwritten)?;
     }
     copy_master(&mut operator, &mut draft).await.context("cannot back up the master")?;
+    // The records come last, so that they include every job that the stored state has forgotten.
+    for framework in accounted {
+        let failed =
+            || format!("cannot back up the accounting of {}, which --without-accounting leaves out", framework.name);
+        Box::pin(copy_accounting(framework, &mut draft)).await.with_context(failed)?;
+    }
     let draft = draft.finish().and_then(|draft| draft.into_inner().map_err(std::io::IntoInnerError::into_error));
     let parts = ["master".to_owned()].into_iter().chain(frameworks.into_iter().map(|one| one.name)).collect();
     Ok((draft.with_context(unwritten)?, parts))
@@ -108,7 +130,26 @@ async fn read_framework(framework: &Framework) -> Result<FrameworkBackup> {
     Ok(state)
 }
 
-async fn copy_master(operator: &mut Operator, draft: &mut Draft) -> Result<()> {
+async fn copy_accounting(framework: &Framework, draft: &mut Draft) -> Result<()> {
+    let (name, mut query) = (&framework.name, None::<String>);
+    while let Some(page) = framework.ask_if_known(&Method::GET, batch::backup::PATH, query.as_deref()).await? {
+        query = serde_json::from_slice::<batch::backup::Page>(&page).context("its answer has no records")?.next_query();
+        if query.is_none() {
+            return Ok(());
+        }
+        let part = AccountingBackup { framework: name.clone(), page: page.into() };
+        draft.add(Content::Accounting(part)).context("cannot write the file")?;
+    }
+    ensure!(query.is_none(), "an instance of an earlier release has taken over; try again");
+    warn_of_earlier_release(name);
+    Ok(())
+}
+
+fn warn_of_earlier_release(name: &str) {
+    eprintln!("warning: the backup lacks the accounting of {name}, which runs an earlier release");
+}
+
+async fn copy_master(operator: &mut Operator, draft: &mut Writer<impl std::io::Write>) -> Result<()> {
     let chunks = operator.call(|channel| async move {
         let mut client = BackupServiceClient::new(channel).max_decoding_message_size(usize::MAX);
         client.read_backup(v1::ReadBackupRequest {}).await.map_err(|status| match is_unknown_call(&status) {

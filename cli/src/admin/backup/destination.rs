@@ -11,7 +11,7 @@ use std::{
 use tempfile::NamedTempFile;
 
 /// The place that the user has named. A link is never replaced.
-pub(super) enum Destination {
+pub(crate) enum Destination {
     /// A regular file, which is replaced in one step.
     File(PathBuf),
     /// Standard output, a pipe or a device.
@@ -20,7 +20,7 @@ pub(super) enum Destination {
 
 impl Destination {
     /// Opening a pipe blocks until it has a reader.
-    pub(super) fn open(path: &Path) -> Result<Self> {
+    pub(crate) fn open(path: &Path) -> Result<Self> {
         let refused = |why: &dyn std::fmt::Display| usage(format!("cannot write {}: {why}", path.display()));
         let stdout = File::from(io::stdout().as_fd().try_clone_to_owned()?);
         let is_stdout =
@@ -32,7 +32,7 @@ impl Destination {
                 return path.canonicalize().map(Self::File).map_err(|error| refused(&error));
             }
             Ok(found) if found.is_dir() => {
-                return Err(refused(&"it is a directory; name a file, such as proffer.backup"));
+                return Err(refused(&"it is a directory; name a file"));
             }
             Ok(_) => File::options().write(true).open(path).map_err(|error| refused(&error))?,
             Err(_) if path.is_symlink() => return Err(refused(&"it is a link to a file that does not exist")),
@@ -72,7 +72,7 @@ impl Destination {
     }
 }
 
-fn directory_of(path: &Path) -> &Path {
+pub(crate) fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 

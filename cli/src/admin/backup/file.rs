@@ -9,8 +9,8 @@ use std::io::{self, BufRead, ErrorKind, Read, Write};
 /// The first line is this, the format and a line break.
 const MAGIC: &str = "proffer backup ";
 
-/// The format that this version writes, and the highest that it reads.
-const FORMAT: u32 = 1;
+/// The highest format. It adds the accounting to format 1.
+const FORMAT: u32 = 2;
 
 /// The longest first line, in bytes.
 const LINE_MAX: u64 = 32;
@@ -22,9 +22,11 @@ pub(super) struct Writer<W> {
 }
 
 impl<W: Write> Writer<W> {
-    pub(super) fn new(output: W) -> io::Result<Self> {
+    /// Uses the lowest possible format, so that 0.3 can restore a backup of its own servers after a rollback.
+    pub(super) fn new(output: W, has_accounting: bool) -> io::Result<Self> {
+        let format = if has_accounting { FORMAT } else { 1 };
         let mut writer = Self { output, checksum: Sha256::new() };
-        writer.write(format!("{MAGIC}{FORMAT}\n").as_bytes())?;
+        writer.write(format!("{MAGIC}{format}\n").as_bytes())?;
         Ok(writer)
     }
 
@@ -112,7 +114,7 @@ mod tests {
     }
 
     fn written() -> Vec<u8> {
-        let mut writer = Writer::new(Vec::new()).unwrap();
+        let mut writer = Writer::new(Vec::new(), false).unwrap();
         records().into_iter().for_each(|record| writer.add(record).unwrap());
         writer.finish().unwrap()
     }
@@ -142,8 +144,13 @@ mod tests {
     }
 
     #[test]
+    fn a_backup_without_accounting_has_the_format_of_0_3() {
+        assert!(written().starts_with(b"proffer backup 1\n"));
+    }
+
+    #[test]
     fn a_newer_format_is_named() {
-        let error = read(b"proffer backup 2\nanything").unwrap_err().to_string();
-        assert!(error.contains("format 2") && error.contains("newer Proffer"), "{error}");
+        let error = read(b"proffer backup 3\nanything").unwrap_err().to_string();
+        assert!(error.contains("format 3") && error.contains("newer Proffer"), "{error}");
     }
 }

@@ -1,7 +1,7 @@
 //! Finds the instances of marathon-lite and the batch framework through the master, and sends them requests.
 
 use crate::lookup::trust::is_trusted;
-use anyhow::{Result, bail};
+use anyhow::{Context, Result, bail};
 use bytes::Bytes;
 use proffer_client::{
     api_address::ApiAddress,
@@ -17,6 +17,7 @@ use std::collections::BTreeSet;
 /// A registered framework that has stored state.
 pub(super) struct Framework {
     pub(super) name: String,
+    pub(super) role: &'static str,
     servers: Servers,
 }
 
@@ -38,7 +39,7 @@ pub(super) async fn find(operator: &mut Operator) -> Result<Vec<Framework>> {
     let framework = |(name, role): (String, &'static str)| {
         let wanted = Wanted { role, name: name.clone(), ..Wanted::default() };
         let servers = Servers::of(Instances::new(wanted, Some(operator.discovery().clone())));
-        Framework { name, servers: servers.on_wait(|why| eprintln!("proffer: waiting for a framework: {why}")) }
+        Framework { name, role, servers: servers.on_wait(|why| eprintln!("proffer: waiting for a framework: {why}")) }
     };
     Ok(named.into_iter().map(framework).collect())
 }
@@ -46,15 +47,21 @@ pub(super) async fn find(operator: &mut Operator) -> Result<Vec<Framework>> {
 impl Framework {
     /// The body of its answer. It waits for a restart or a failover.
     pub(super) async fn ask(&self, method: &Method, path: &str) -> Result<Bytes> {
+        self.ask_if_known(method, path, None).await?.context("it runs a release without backups; upgrade it")
+    }
+
+    /// The same with a query. None: its release lacks the route.
+    pub(super) async fn ask_if_known(&self, method: &Method, path: &str, query: Option<&str>) -> Result<Option<Bytes>> {
         let route = |server: &ApiAddress| {
             let mut url = server.url().clone();
             url.set_path(path);
+            url.set_query(query);
             url
         };
         let answer = self.servers.ask_idempotent(method, route, None).await?;
         match answer.status {
-            StatusCode::OK => Ok(answer.body),
-            StatusCode::NOT_FOUND => bail!("it runs a release without backups; upgrade it"),
+            StatusCode::OK => Ok(Some(answer.body)),
+            StatusCode::NOT_FOUND => Ok(None),
             status => bail!("{}", answer.json()["message"].as_str().unwrap_or(status.as_str())),
         }
     }

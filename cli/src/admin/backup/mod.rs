@@ -1,7 +1,7 @@
 //! `proffer backup`: backs up a running cluster, restores it, and lets it go on afterwards.
 
 mod create;
-mod destination;
+pub(crate) mod destination;
 mod file;
 mod frameworks;
 mod release;

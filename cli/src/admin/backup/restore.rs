@@ -19,6 +19,7 @@ use proffer_proto::{
 use proto_types::release::{Release, VERSION};
 use proto_types::server::FRAMEWORK_ROLES;
 use std::{
+    collections::BTreeSet,
     fs::File,
     io::{BufReader, Seek},
     path::PathBuf,
@@ -46,11 +47,13 @@ pub(crate) struct Options {
     framework: Vec<String>,
 }
 
-/// A backup without its history, which may be too large for memory.
+/// A backup without its history and accounting, which may be too large for memory.
 struct Backup {
     cluster: BackupCluster,
     registry: Vec<u8>,
     frameworks: Vec<FrameworkBackup>,
+    /// The names of the frameworks with records of jobs.
+    accounted: BTreeSet<String>,
 }
 
 /// The stores that no server can use at the moment, each with its description.
@@ -58,6 +61,8 @@ struct Backup {
 struct Stores {
     master: Option<(MasterRestore, String)>,
     frameworks: Vec<(FrameworkRestore, String)>,
+    /// With the name of its framework.
+    accounting: Option<(batch::backup::Restore, String)>,
 }
 
 /// A backup is read twice, so standard input goes to a temporary file first.
@@ -97,9 +102,11 @@ pub(super) async fn run(options: Options) -> Result<ExitCode> {
 fn read(file: &File) -> Result<Backup> {
     let mut reader = Reader::new(BufReader::new(file))?;
     let (mut cluster, mut registry, mut frameworks) = (None, Vec::new(), Vec::new());
+    let mut accounted = BTreeSet::new();
     while let Some(content) = reader.next()? {
         match content {
             Content::Framework(framework) => frameworks.push(framework),
+            Content::Accounting(part) => drop(accounted.insert(part.framework)),
             Content::Master(chunk) => {
                 cluster = cluster.or(chunk.cluster);
                 registry.extend(chunk.registry);
@@ -111,7 +118,7 @@ fn read(file: &File) -> Result<Backup> {
         let is_newer = Release::of(version) > Release::of(VERSION);
         ensure!(!is_newer, "it comes from version {version}, and this is {VERSION}; use the newer Proffer");
     }
-    Ok(Backup { cluster, registry, frameworks })
+    Ok(Backup { cluster, registry, frameworks, accounted })
 }
 
 /// The frameworks to restore, with their places. Says which parts are left out.
@@ -163,9 +170,19 @@ impl Stores {
             let begun = MasterRestore::begin(backup.cluster, &backup.registry, &directory, zk);
             self.master = Some((wait_for(&part, Box::pin(begun)).await?, part));
         }
+        let accounted = frameworks.iter().find_map(|(framework, _)| backup.accounted.get(&framework.name));
         for (framework, place) in frameworks {
             let part = format!("{} in {}", framework.name, show(&place));
             self.frameworks.push((wait_for(&part, Box::pin(FrameworkRestore::begin(framework, place))).await?, part));
+        }
+        match (accounted, places.accounting()) {
+            (Some(name), Some(directory)) => {
+                self.accounting = Some((batch::backup::Restore::begin(&directory, name).await?, name.clone()))
+            }
+            (Some(name), None) => {
+                eprintln!("proffer: the accounting of {name} is not restored, because --batch-dir is not given")
+            }
+            (None, _) => {}
         }
         Ok(())
     }
@@ -176,16 +193,25 @@ impl Stores {
         }
         if let Some((master, part)) = &mut self.master {
             master.replace_registry().await.context(part.clone())?;
-            let mut reader = Reader::new(BufReader::new(file))?;
-            while let Some(content) = reader.next()? {
-                if let Content::Master(chunk) = content {
-                    master.add_history(chunk).await.context(part.clone())?;
+        }
+        let mut reader = Reader::new(BufReader::new(file))?;
+        while let Some(content) = reader.next()? {
+            match (content, &mut self.master, &self.accounting) {
+                (Content::Master(chunk), Some((master, part)), _) => {
+                    master.add_history(chunk).await.context(part.clone())?
                 }
+                (Content::Accounting(part), _, Some((accounting, name))) if part.framework == *name => {
+                    accounting.add(&serde_json::from_slice(&part.page).context("cannot read the accounting")?).await?;
+                }
+                _ => {}
             }
         }
         let parts = self.master.iter().map(|(_, part)| part).chain(self.frameworks.iter().map(|(_, part)| part));
         for part in parts {
             output::text(&format!("restored {part}"))?;
+        }
+        if let Some((_, name)) = &self.accounting {
+            output::text(&format!("restored the accounting of {name}"))?;
         }
         for agent in self.master.iter().flat_map(|(master, _)| &master.deactivated) {
             output::text(&format!("agent {agent} was draining or in maintenance, and is now only deactivated"))?;

@@ -26,8 +26,8 @@ pub(super) struct StoreOptions {
     /// The --zk of marathon-lite.
     #[arg(long, value_name = "ADDRESS")]
     marathon_zk: Option<Address>,
-    /// The --dir of a batch framework without ZooKeeper.
-    #[arg(long, value_name = "DIR", conflicts_with = "batch_zk")]
+    /// The --dir of one instance of the batch framework. It gets the accounting and, without --batch-zk, the jobs.
+    #[arg(long, value_name = "DIR")]
     batch_dir: Option<PathBuf>,
     /// The --zk of the batch framework.
     #[arg(long, value_name = "ADDRESS")]
@@ -73,6 +73,11 @@ impl StoreOptions {
     pub(super) fn master(&self) -> Option<(PathBuf, Option<Address>)> {
         let directory = self.master_dir.clone().or_else(|| Some(self.dir.as_ref()?.join("master")))?;
         Some((directory, self.zk.clone()))
+    }
+
+    /// The directory that gets the accounting's records.
+    pub(super) fn accounting(&self) -> Option<PathBuf> {
+        self.batch_dir.clone().or_else(|| Some(self.dir.as_ref()?.join("batch")))
     }
 
     /// The place for the framework of this role.

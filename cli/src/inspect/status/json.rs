@@ -13,7 +13,7 @@ pub(super) fn status(status: &v1::ClusterStatus) -> Value {
         "servers": status.servers.iter().filter_map(server).collect::<Vec<_>>(),
         "agent_versions": status.agent_versions.iter().collect::<BTreeMap<_, _>>(),
         "usage": { "cpus_milli": status.used_cpus_milli, "memory_bytes": status.used_memory_bytes },
-        "problems": status.problems.iter().map(problem).collect::<Vec<_>>(),
+        "problems": status.problems_by_cause().iter().map(problem).collect::<Vec<_>>(),
     })
 }
 
@@ -50,5 +50,6 @@ fn problem(problem: &v1::Problem) -> Value {
         "reason": problem.reason,
         "remedy": problem.remedy,
         "message": message,
+        "consequences": problem.consequences.iter().map(self::problem).collect::<Vec<_>>(),
     })
 }

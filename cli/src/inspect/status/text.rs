@@ -17,12 +17,12 @@ pub(super) fn status(status: &v1::ClusterStatus, now_ms: u64) -> String {
     let facts = facts(status, now_ms).into_iter().filter(|(_, text)| !text.is_empty());
     let mut lines: Vec<String> = facts.map(|(label, text)| format!("{label:<11} {text}")).collect();
     lines.push(String::new());
-    lines.push(match (status.problems.len(), status.registry.is_empty()) {
+    lines.push(match (status.problems_by_cause().len(), status.registry.is_empty()) {
         (_, true) => "The leader runs an earlier release, and reports only security problems.".to_owned(),
         (0, false) => "No problems.".to_owned(),
         (problems, false) => format!("{}:", count(problems as u64, "problem")),
     });
-    lines.extend(status.problems.iter().flat_map(|one| problem(one, now_ms)));
+    lines.extend(status.problems_by_cause().iter().flat_map(|one| problem(one, now_ms)));
     lines.iter().map(|line| printable::line(line, LINE_MAX)).collect::<Vec<_>>().join("\n")
 }
 
@@ -106,5 +106,28 @@ fn problem(problem: &v1::Problem, now_ms: u64) -> Vec<String> {
     lines.extend((problem.since_ms > 0).then(|| format!("  since:  {}", since())));
     lines.push(format!("  reason: {}", problem.reason));
     lines.extend((!problem.remedy.is_empty()).then(|| format!("  remedy: {}", problem.remedy)));
+    for consequence in &problem.consequences {
+        lines.push(format!("  effect: {}", consequence.title));
+        lines.push(format!("    reason: {}", consequence.reason));
+        lines.extend((!consequence.remedy.is_empty()).then(|| format!("    remedy: {}", consequence.remedy)));
+    }
     lines
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_cause_counts_once_and_shows_the_remedies_of_its_consequences() {
+        let [title, reason, remedy] = ["/db waits", "Its volume is away.", "proffer volume list"].map(str::to_owned);
+        let waits = v1::Problem { title, reason, remedy, ..Default::default() };
+        let problems = vec![v1::Problem::default(), waits.clone()];
+        let mut cluster = v1::ClusterStatus { registry: "embedded".to_owned(), problems, ..Default::default() };
+        assert!(status(&cluster, 0).contains("2 problems:"), "the master does not group them");
+        cluster.causes = vec![v1::Problem { consequences: vec![waits], ..Default::default() }];
+        let text = status(&cluster, 0);
+        let details = "  effect: /db waits\n    reason: Its volume is away.\n    remedy: proffer volume list";
+        assert!(text.contains("1 problem:") && text.ends_with(details), "{text}");
+    }
 }

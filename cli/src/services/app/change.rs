@@ -2,8 +2,9 @@
 
 use super::{Described, Named, Scale, Several};
 use crate::services::{
+    apply::volumes::VolumePlan,
     client::{Marathon, Request},
-    fields::changes,
+    fields::{self, Field, changes},
     refusal::Refusal,
 };
 use anyhow::Result;
@@ -12,21 +13,29 @@ use serde_json::{Map, Value, json};
 use std::process::ExitCode;
 
 /// Has the server look at an app as a whole: in single requests it passes over fields that it does not know, as Marathon does.
-async fn check(marathon: &Marathon, app: Value) -> Result<(), Refusal> {
+async fn check(marathon: &Marathon, app: Value) -> Result<Value, Refusal> {
     let request = Request::new(Method::PUT, "apply").with("dryRun", true).json(json!({"apps": [app]}));
     match marathon.ask(request).await {
         Err(Refusal::Invalid(mut problems)) => {
             problems.iter_mut().for_each(|problem| problem.path = problem.path.replacen("/apps(0)", "", 1));
             Err(Refusal::Invalid(problems))
         }
-        answer => answer.map(drop),
+        answer => answer.map(|answer| answer.body),
     }
 }
 
 pub(super) async fn add(Described { change, id, fields }: Described) -> Result<ExitCode> {
     let mut app = changes(&Value::Null, &fields)?;
     app.insert("id".to_owned(), id.to_string().into());
-    check(&change.wait.marathon.client()?, app.clone().into()).await?;
+    let marathon = change.wait.marathon.client()?;
+    let planned = check(&marathon, app.clone().into()).await?;
+    // The id may have belonged to somebody else's app.
+    let volumes = VolumePlan::new(&planned["changes"]);
+    if !volumes.is_empty()
+        && let Some(note) = volumes.describe(&id.to_string(), crate::volume::apps::read(&marathon).await?.as_ref())
+    {
+        eprintln!("app {id}: {note}");
+    }
     let request = Request::new(Method::POST, "apps").json(app.into());
     change.submit(request, &[id.to_string()], &format!("app {id} runs")).await
 }
@@ -34,17 +43,34 @@ pub(super) async fn add(Described { change, id, fields }: Described) -> Result<E
 pub(super) async fn update(Described { change, id, fields }: Described) -> Result<ExitCode> {
     let marathon = change.wait.marathon.client()?;
     let mut app = marathon.get(format!("apps/{id}")).await?["app"].take();
-    let changed = changes(&app, &fields)?;
-    changed.iter().for_each(|(key, value)| app[key] = value.clone());
+    refuse_unknown_resets(&marathon, &app, &fields).await?;
+    let user = app["user"].as_str().map(str::to_owned);
+    let (changed, is_enough) = fields::update(&mut app, &fields)?;
     replace_cmd_or_args(&changed, &mut app);
-    check(&marathon, app.clone()).await?;
-    // In a change of single fields null means that one stays as it is; it gets its default if the whole app is sent without.
-    let request = if changed.values().any(Value::is_null) {
-        Request::new(Method::PUT, "apply").json(json!({"apps": [app]}))
-    } else {
+    let planned = check(&marathon, app.clone()).await?;
+    if let Some(user) = user.filter(|_| app["user"].is_null() && planned["changes"][0].is_null()) {
+        return Err(crate::usage(format!("user: {id} would keep running as {user}; name the user instead of null")));
+    }
+    let request = if is_enough {
         Request::new(Method::PATCH, format!("apps/{id}")).json(changed.into())
+    } else {
+        Request::new(Method::PUT, "apply").json(json!({"apps": [app]}))
     };
     change.submit(request, &[id.to_string()], &format!("app {id} is updated")).await
+}
+
+/// A reset is not sent, so the server cannot notice a mistake in its name.
+async fn refuse_unknown_resets(marathon: &Marathon, app: &Value, fields: &[Field]) -> Result<()> {
+    for probe in fields.iter().filter_map(|field| field.probe(app)) {
+        let (name, mut app) = (probe.name(), app.clone());
+        fields::update(&mut app, &[probe])?;
+        if let Err(Refusal::Invalid(problems)) = check(marathon, app).await
+            && problems.iter().flat_map(|problem| &problem.errors).any(|error| error.contains("no such field"))
+        {
+            return Err(crate::usage(format!("{name}: there is no such field")));
+        }
+    }
+    Ok(())
 }
 
 /// An app runs `cmd` or `args`: whichever is given alone takes the place of the other, as it does on the server.
@@ -63,7 +89,17 @@ fn replace_cmd_or_args(changed: &Map<String, Value>, app: &mut Value) {
 pub(super) async fn scale(Scale { change, id, instances }: Scale) -> Result<ExitCode> {
     let request = Request::new(Method::PATCH, format!("apps/{id}")).json(json!({"instances": instances}));
     let count = if instances == 1 { "1 instance".to_owned() } else { format!("{instances} instances") };
-    change.submit(request, &[id.to_string()], &format!("app {id} has {count}")).await
+    let has_failed = match change.wait.marathon.client()?.get(format!("explain/{id}")).await {
+        Err(away @ Refusal::Unreachable { .. }) => return Err(away.into()),
+        answer => answer.is_ok_and(|explanation| explanation["failedRelease"].is_string()),
+    };
+    if has_failed {
+        eprintln!(
+            "proffer: warning: the release of {id} has failed; `proffer app why {id}` names the version that runs"
+        );
+    }
+    let running = if has_failed { Vec::new() } else { vec![id.to_string()] };
+    change.submit(request, &running, &format!("app {id} has {count}")).await
 }
 
 pub(super) async fn restart(Named { change, id }: Named) -> Result<ExitCode> {
@@ -79,7 +115,8 @@ pub(super) async fn remove(Several { wait, ids }: Several) -> Result<ExitCode> {
     }
     for id in ids {
         let request = Request::new(Method::DELETE, format!("apps/{id}"));
-        let ended = wait.submit(request, &[], &format!("app {id} is removed")).await?;
+        let done = crate::volume::apps::removal_message(&marathon, "app", &id.to_string()).await?;
+        let ended = wait.submit(request, &[], &done).await?;
         if ended != ExitCode::SUCCESS {
             return Ok(ended);
         }

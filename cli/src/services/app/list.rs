@@ -52,6 +52,7 @@ impl App {
             wanted if self.over().is_some_and(|(over, has_failed)| over >= wanted && has_failed) => "FAILED",
             wanted if self.over().is_some_and(|(over, _)| over >= wanted) => "FINISHED",
             _ if explanations::is_loop(&self.0) => "RESTARTING",
+            _ if self.0["requestsFail"] == true => "FAILING",
             wanted if self.count("tasksRunning") < wanted => "WAITING",
             _ => "RUNNING",
         }

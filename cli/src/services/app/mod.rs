@@ -47,7 +47,7 @@ enum Action {
     Rm(Several),
     /// List an app's versions and their changes.
     Versions(versions::Options),
-    /// Roll back to an earlier version.
+    /// Undo the last release, and keep the number of instances.
     Rollback(versions::Rollback),
     /// Explain an app's state, and why instances don't start.
     Why(Show),

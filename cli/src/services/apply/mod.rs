@@ -3,11 +3,12 @@
 pub(super) mod documents;
 pub(super) mod parse;
 mod placements;
-mod plan;
+pub(super) mod plan;
+pub(super) mod volumes;
 
 use super::{client::Request, deployment::wait::ChangeOptions, refusal::Refusal};
 use crate::usage;
-use anyhow::Result;
+use anyhow::{Result, bail};
 use clap::Args;
 use documents::Documents;
 use plan::Change;
@@ -49,20 +50,37 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     };
     let dry_run = apply().with("dryRun", true).with("placements", options.dry_run);
     let planned = marathon.ask(dry_run).await.map_err(named)?.body;
-    let changes = plan::changes(&planned["changes"]);
+    let changes = plan::changes_with_volumes(&marathon, &planned["changes"]).await?;
     if options.dry_run {
         placements::print(&changes, &planned, options.json)?;
     }
-    if changes.is_empty() {
-        eprintln!("nothing to change: everything matches {}", documents.sources());
-        return Ok(ExitCode::SUCCESS);
+    let (sources, wait) = (documents.sources(), &options.change.wait);
+    let is_retry = changes.is_empty() && planned["steps"].as_array().is_some_and(|steps| !steps.is_empty());
+    let is_unchanged = changes.is_empty() && !is_retry;
+    if is_retry {
+        eprintln!("the definitions match {sources}, but their release has failed and needs another deployment");
+    } else if is_unchanged && (options.dry_run || wait.no_wait) {
+        eprintln!("nothing to change: the definitions match {sources}");
     }
     if options.dry_run {
         return Ok(ExitCode::SUCCESS);
     }
     changes.iter().for_each(|change| eprintln!("{change}"));
-    let running: Vec<String> = changes.iter().filter_map(Change::runs).map(str::to_owned).collect();
-    options.change.submit(apply(), &running, &format!("everything matches {}", documents.sources())).await
+    let running: Vec<String> = serde_json::from_value(planned["named"].clone())
+        .unwrap_or_else(|_| changes.iter().filter_map(Change::runs).map(str::to_owned).collect());
+    let code = match is_unchanged {
+        true => wait.until_running(&running).await?,
+        false => options.change.submit(apply(), &running, "").await?,
+    };
+    if code != ExitCode::SUCCESS || wait.no_wait {
+        return Ok(code);
+    }
+    let left = marathon.ask(apply().with("dryRun", true)).await?.body;
+    if let Some(change) = plan::changes(&left["changes"]).first() {
+        bail!("another change has replaced that of {sources}; if you apply it again, {change}");
+    }
+    eprintln!("{}everything matches {sources}", if is_unchanged { "nothing to change: " } else { "" });
+    Ok(code)
 }
 
 /// What is wrong with a file.

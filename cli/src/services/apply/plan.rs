@@ -1,15 +1,21 @@
 //! What applying documents would change.
 
+use super::volumes::VolumePlan;
 use crate::{
     output::Listed,
-    services::diff::{differences, without_counts},
+    services::{
+        client::Marathon,
+        diff::{differences, without_counts},
+        refusal::Refusal,
+    },
+    volume::apps,
 };
 use serde_json::{Value, json};
 use std::fmt;
 
 /// What would become of an app, a pod or a group.
 #[derive(Debug)]
-pub(super) struct Change {
+pub(crate) struct Change {
     /// `app`, `pod` or `group`.
     what: &'static str,
     id: String,
@@ -22,19 +28,31 @@ enum Kind {
     New,
     /// Its instances stay, or some of them.
     Scaled,
+    /// The definition stays, as in a rollback to the earlier image of a tag.
+    Restarted,
     /// Its instances are replaced.
     Changed,
     Removed,
 }
 
 /// The changes that the server plans.
-pub(super) fn changes(planned: &Value) -> Vec<Change> {
+pub(crate) fn changes(planned: &Value) -> Vec<Change> {
     planned.as_array().into_iter().flatten().filter_map(Change::of).collect()
+}
+
+/// The same with what becomes of their persistent volumes.
+pub(crate) async fn changes_with_volumes(marathon: &Marathon, planned: &Value) -> Result<Vec<Change>, Refusal> {
+    let (mut changes, volumes) = (changes(planned), VolumePlan::new(planned));
+    if !volumes.is_empty() {
+        let known = apps::read(marathon).await?;
+        changes.iter_mut().for_each(|change| change.details.extend(volumes.describe(&change.id, known.as_ref())));
+    }
+    Ok(changes)
 }
 
 impl Change {
     /// The app or pod that runs afterwards, if it is one.
-    pub(super) fn runs(&self) -> Option<&str> {
+    pub(crate) fn runs(&self) -> Option<&str> {
         (self.what != "group" && self.kind != Kind::Removed).then_some(self.id.as_str())
     }
 
@@ -44,30 +62,17 @@ impl Change {
         let kind = match (before.is_null(), after.is_null()) {
             (true, _) => Kind::New,
             (_, true) => Kind::Removed,
+            _ if what != "group" && differences(before, after).is_empty() => Kind::Restarted,
             _ if without_counts(before) == without_counts(after) => Kind::Scaled,
             _ => Kind::Changed,
         };
-        let mut details = match kind {
+        let details = match kind {
             Kind::New if what != "group" => vec![instances(after)],
-            Kind::New | Kind::Removed => Vec::new(),
+            Kind::New | Kind::Restarted | Kind::Removed => Vec::new(),
             Kind::Scaled | Kind::Changed => differences(before, after),
         };
-        let kept: Vec<&str> = persistent_volumes(after).map(|(name, _)| name).collect();
-        let deleted = persistent_volumes(before).filter(|(name, _)| !kept.contains(name));
-        details.extend(deleted.map(|(name, size)| {
-            format!("deletes all data in the persistent volume {name} ({size} MiB) of each instance")
-        }));
         Some(Self { what, id: id.to_owned(), kind, details })
     }
-}
-
-/// The names and sizes of an app's or a pod's persistent volumes.
-fn persistent_volumes(definition: &Value) -> impl Iterator<Item = (&str, u64)> {
-    let volumes = definition["container"]["volumes"].as_array().or(definition["volumes"].as_array());
-    volumes.into_iter().flatten().filter_map(|volume| {
-        let name = volume["containerPath"].as_str().or(volume["name"].as_str())?;
-        Some((name, volume["persistent"]["size"].as_u64()?))
-    })
 }
 
 fn instances(definition: &Value) -> String {
@@ -86,6 +91,7 @@ impl Kind {
         match self {
             Self::New => "new",
             Self::Scaled => "scaled",
+            Self::Restarted => "restarted",
             Self::Changed => "changed",
             Self::Removed => "removed",
         }
@@ -139,22 +145,9 @@ mod tests {
     }
 
     #[test]
-    fn data_that_would_be_deleted_is_named() {
-        let disk = json!({"size": 100});
-        let volumes =
-            json!([{"containerPath": "data", "persistent": disk}, {"containerPath": "/etc", "hostPath": "/e"}]);
-        let app = |instances: u32| json!({"instances": instances, "container": {"volumes": volumes}});
-        let planned = json!([
-            {"app": "/db", "before": app(2), "after": null},
-            {"pod": "/pair", "before": {"volumes": [{"name": "logs", "persistent": disk}]}, "after": null},
-            {"app": "/db", "before": app(2), "after": app(1)},
-        ]);
-        let lines: Vec<String> = changes(&planned).iter().map(ToString::to_string).collect();
-        let expected = [
-            "app /db is removed: deletes all data in the persistent volume data (100 MiB) of each instance",
-            "pod /pair is removed: deletes all data in the persistent volume logs (100 MiB) of each instance",
-            "app /db is scaled: instances 2 -> 1",
-        ];
-        assert_eq!(lines, expected);
+    fn a_new_version_of_the_same_definition_is_a_restart() {
+        let [before, after] = ["1", "2"].map(|version| json!({"id": "/web", "version": version}));
+        let planned = json!([{"app": "/web", "before": before, "after": after}]);
+        assert_eq!(changes(&planned)[0].to_string(), "app /web is restarted");
     }
 }

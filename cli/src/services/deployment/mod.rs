@@ -2,6 +2,7 @@
 
 mod crash_loops;
 mod progress;
+mod running;
 pub(crate) mod wait;
 
 use super::{
@@ -125,7 +126,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
             let marathon = marathon.client()?;
             // One that nobody knows is not waited for.
             marathon.get(format!("deployments/{id}")).await?;
-            wait::wait(&marathon, &id, limits, &mut interrupts, &[], &format!("deployment {id} is done")).await
+            wait::wait(&marathon, Some(&id), limits, &mut interrupts, &[], &format!("deployment {id} is done")).await
         }
         Action::Promote(Named { marathon, id }) => {
             marathon.client()?.ask(Request::new(Method::POST, format!("deployments/{id}/promote"))).await?;

@@ -3,6 +3,7 @@
 use super::{
     crash_loops::CrashLoops,
     progress::{Part, ProgressDisplay},
+    running,
 };
 use crate::{
     interrupts::Interrupts,
@@ -23,9 +24,6 @@ use tokio::time::{Instant, sleep, timeout};
 const INTERRUPTED: u8 = 130;
 /// How often to check how far a deployment is.
 const POLL: Duration = Duration::from_millis(300);
-/// After so long it is looked whether what was deployed still runs: without health checks an instance counts as soon as its
-/// process is there, and most that fail do so at once.
-const RECHECK_DELAY: Duration = Duration::from_millis(500);
 /// How long marathon-lite may be away while it is waited for: longer than it takes until another instance leads.
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -46,7 +44,7 @@ pub(crate) struct WaitOptions {
     pub(crate) marathon: MarathonOption,
     /// Print the deployment's id and return without waiting for it to finish.
     #[arg(long, conflicts_with = "timeout")]
-    no_wait: bool,
+    pub(crate) no_wait: bool,
     #[command(flatten)]
     limits: Limits,
 }
@@ -109,28 +107,55 @@ impl WaitOptions {
             crate::output::text(&deployment)?;
             return Ok(ExitCode::SUCCESS);
         }
-        wait(&marathon, &deployment, self.limits, &mut interrupts, running, done).await
+        wait(&marathon, Some(&deployment), self.limits, &mut interrupts, running, done).await
+    }
+
+    /// Waits until these apps and pods run, without changing them.
+    pub(crate) async fn until_running(&self, running: &[String]) -> Result<ExitCode> {
+        let (mut interrupts, marathon) = (Interrupts::listen()?, self.marathon.client()?);
+        if self.no_wait {
+            for deployment in running::deployments_of(&marathon, running).await? {
+                crate::output::text(&deployment)?;
+            }
+            return Ok(ExitCode::SUCCESS);
+        }
+        wait(&marathon, None, self.limits, &mut interrupts, running, "").await
     }
 }
 
-/// Waits until a deployment is done. Who leaves before does not end it.
+/// Waits for a deployment, and until the apps and pods in `running` run. Then it prints `done`, unless that is empty.
 pub(crate) async fn wait(
     marathon: &Marathon,
-    deployment: &str,
+    deployment: Option<&str>,
     limits: Limits,
     interrupts: &mut Interrupts,
     running: &[String],
     done: &str,
 ) -> Result<ExitCode> {
+    let (start, mut followed) = (Instant::now(), deployment.map(str::to_owned));
+    let waiting = async {
+        // This comes first, because it outlasts a change of the leader and obeys the timeout.
+        if let Some(id) = deployment {
+            follow_within(marathon, id, limits, start).await?;
+        }
+        // An earlier attempt of the same command may have left its deployment behind.
+        for id in running::deployments_of(marathon, running).await? {
+            followed = Some(id.clone());
+            follow_within(marathon, &id, limits, start).await?;
+        }
+        followed = None;
+        running::check(marathon, running).await
+    };
     tokio::select! {
-        followed = follow_within(marathon, deployment, limits) => followed?,
+        waited = Box::pin(waiting) => waited?,
         () = interrupts.next() => {
-            eprintln!("proffer: {}", continues(deployment));
+            eprintln!("proffer: {}", followed.as_deref().map_or_else(|| "interrupted".to_owned(), continues));
             return Ok(ExitCode::from(INTERRUPTED));
         }
     }
-    check_running(marathon, running).await?;
-    eprintln!("{done}");
+    if !done.is_empty() {
+        eprintln!("{done}");
+    }
     Ok(ExitCode::SUCCESS)
 }
 
@@ -140,21 +165,6 @@ fn continues(deployment: &str) -> String {
         "deployment {deployment} continues; `proffer deployment wait {deployment}` waits for it again, `proffer \
          deployment rollback {deployment}` reverts it"
     )
-}
-
-/// An error if any of these does not run as it is to.
-async fn check_running(marathon: &Marathon, apps: &[String]) -> Result<()> {
-    if !apps.is_empty() {
-        sleep(RECHECK_DELAY).await;
-    }
-    for app in apps {
-        let explanation = marathon.get(format!("explain/{app}")).await?;
-        if explanation["reasons"].as_array().is_some_and(|reasons| !reasons.is_empty()) {
-            let summary = explanation["summary"].as_str().unwrap_or_default();
-            bail!("{app} was deployed, but did not keep running: {summary}");
-        }
-    }
-    Ok(())
 }
 
 /// A deployment for people: how far each app is, or what became of all.
@@ -178,14 +188,14 @@ pub(crate) fn describe(deployment: &Value) -> Result<String> {
 
 /// Shows how far a deployment is until it is over; an error if it did not come to its end.
 pub(crate) async fn follow(marathon: &Marathon, deployment: &str) -> Result<()> {
-    follow_within(marathon, deployment, Limits::default()).await
+    follow_within(marathon, deployment, Limits::default(), Instant::now()).await
 }
 
-async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits) -> Result<()> {
+async fn follow_within(marathon: &Marathon, deployment: &str, limits: Limits, start: Instant) -> Result<()> {
     let (mut shown, mut id) = (ProgressDisplay::new(), deployment.to_owned());
     let following = Box::pin(poll(marathon, &mut id, &mut shown, limits));
     let Some(limit) = limits.timeout else { return following.await };
-    if let Ok(followed) = timeout(limit, following).await {
+    if let Ok(followed) = timeout(limit.saturating_sub(start.elapsed()), following).await {
         return followed;
     }
     shown.explain();
@@ -205,7 +215,11 @@ async fn poll(marathon: &Marathon, id: &mut String, shown: &mut ProgressDisplay,
             Err(error) if error.is_passing() && last_seen.elapsed() < TIMEOUT => {
                 match &error {
                     Refusal::Other { status: 429, message } => shown.say(message),
-                    _ => shown.say("lost the connection to marathon-lite; reconnecting"),
+                    _ => {
+                        // The server may return with an older state, so a missing deployment no longer means success.
+                        is_known = true;
+                        shown.say("lost the connection to marathon-lite; reconnecting");
+                    }
                 }
                 sleep(POLL).await;
                 continue;

@@ -8,6 +8,7 @@ use super::{
     deployment::wait::ChangeOptions,
     ids::Id,
     lists::{self, ListOptions},
+    refusal::Refusal,
 };
 use crate::{output::Output, usage};
 use anyhow::{Context, Result};
@@ -102,10 +103,13 @@ enum Action {
         #[arg(value_name = "VERSION")]
         to: Option<u32>,
     },
-    /// Remove a path with all its versions, unless an app or pod uses it.
+    /// Remove a path with all its versions, unless an app, a pod, a job or a schedule uses it.
     Rm {
         #[command(flatten)]
         marathon: MarathonOption,
+        /// Remove it although jobs or schedules use it. They may then wait until you cancel them.
+        #[arg(long)]
+        force: bool,
         /// The path.
         path: Id,
     },
@@ -151,7 +155,18 @@ pub(crate) async fn config(options: ConfigOptions) -> Result<ExitCode> {
 async fn set(kind: &str, change: &ChangeOptions, path: &Id, value: &[u8]) -> Result<ExitCode> {
     let body = json!({"base64": BASE64_STANDARD.encode(value)});
     let request = Request::new(Method::PUT, format!("{kind}s/{path}")).json(body);
-    change.submit(request, &[], &format!("{kind} {path} is set")).await
+    change.submit(request, &users(kind, change, path).await?, &format!("{kind} {path} is set")).await
+}
+
+/// The apps and pods that use any version of a path.
+async fn users(kind: &str, change: &ChangeOptions, path: &Id) -> Result<Vec<String>> {
+    let entry = match change.wait.marathon.client()?.get(format!("{kind}s/{path}")).await {
+        // The change itself gets the refusal, and its entry in the audit log.
+        Err(Refusal::NotFound(_) | Refusal::Other { status: 403, .. }) => return Ok(Vec::new()),
+        answer => answer?,
+    };
+    let users = entry["versions"].as_array().into_iter().flatten().filter_map(|version| version["usedBy"].as_array());
+    Ok(users.flatten().filter_map(|id| id.as_str().map(str::to_owned)).collect())
 }
 
 async fn run(kind: &str, action: Action) -> Result<ExitCode> {
@@ -170,10 +185,13 @@ async fn run(kind: &str, action: Action) -> Result<ExitCode> {
         }
         Action::Rollback { change, path, to } => {
             let request = with_version(Request::new(Method::POST, format!("{kind}s/{path}/rollback")), to);
-            change.submit(request, &[], &format!("{kind} {path} is rolled back")).await
+            change.submit(request, &users(kind, &change, &path).await?, &format!("{kind} {path} is rolled back")).await
         }
-        Action::Rm { marathon, path } => {
-            marathon.client()?.ask(Request::new(Method::DELETE, format!("{kind}s/{path}"))).await?;
+        Action::Rm { marathon, force, path } => {
+            marathon
+                .client()?
+                .ask(Request::new(Method::DELETE, format!("{kind}s/{path}")).with("force", force))
+                .await?;
             eprintln!("{kind} {path} is removed");
             Ok(ExitCode::SUCCESS)
         }

@@ -5,7 +5,7 @@ use anyhow::{Result, anyhow, bail};
 use proffer_framework::operator::Operator;
 use proffer_proto::v1::{
     ExecInput, ExecOutput, ExecStart, TaskRecord, TerminalSize, exec_input::Input, exec_output::Output,
-    exec_start::Action, terminal_service_client::TerminalServiceClient,
+    exec_service_client::ExecServiceClient, exec_start::Action, terminal_service_client::TerminalServiceClient,
 };
 use std::{io, sync::Arc};
 use tokio::sync::{Semaphore, mpsc};
@@ -18,12 +18,14 @@ const INPUTS_MAX: usize = 4;
 /// Characters of the longest message of a server that is shown.
 const MESSAGE_CHARACTERS_MAX: usize = 2000;
 
-const MASTER_TOO_OLD: &str = "the master is too old for exec and cp; upgrade it";
+const MASTER_TOO_OLD: &str = "the master is too old for this command; upgrade it";
 
 /// An open session. Dropping it ends the command.
 pub(crate) struct Session {
     outputs: Streaming<ExecOutput>,
     sender: Sender,
+    /// The estimated size of a volume's archive, once the agent has sent it.
+    pub(crate) expected_bytes: Option<u64>,
 }
 
 /// The way to the command. Writing blocks while the command takes no input, so it needs a thread of its own.
@@ -43,22 +45,34 @@ pub(crate) enum Event {
 
 impl Session {
     pub(crate) async fn open(operator: &mut Operator, task: &TaskRecord, action: Action) -> Result<Self> {
-        let is_command = matches!(action, Action::Command(_));
         let start =
             ExecStart { framework_id: task.framework_id.clone(), task_id: task.id.clone(), action: Some(action) };
+        Self::begin(operator, Input::Start(start)).await
+    }
+
+    /// Opens a session in a task or on a volume, according to its first message.
+    pub(crate) async fn begin(operator: &mut Operator, first: Input) -> Result<Self> {
+        let first = &first;
         let opened = operator.call(|channel| {
             let (inputs, receiver) = mpsc::channel(INPUTS_MAX);
-            let first = ExecInput { input: Some(Input::Start(start.clone())) };
-            let sent = tokio_stream::once(first).chain(ReceiverStream::new(receiver));
+            let sent =
+                tokio_stream::once(ExecInput { input: Some(first.clone()) }).chain(ReceiverStream::new(receiver));
             async move {
                 // Masters of 0.2 only know this name of `ExecService`.
-                let mut client = TerminalServiceClient::new(channel);
-                let response = if is_command { client.exec(sent).await } else { client.copy(sent).await };
+                let mut tasks = TerminalServiceClient::new(channel.clone());
+                let mut volumes = ExecServiceClient::new(channel);
+                let response = match first {
+                    Input::Volume(volume) if volume.import_options.is_some() => volumes.import_volume(sent).await,
+                    Input::Volume(_) => volumes.export_volume(sent).await,
+                    Input::Start(ExecStart { action: Some(Action::Command(_)), .. }) => tasks.exec(sent).await,
+                    _ => tasks.copy(sent).await,
+                };
                 Ok(response.map_err(explain_old_master)?.map(|outputs| (inputs, outputs)))
             }
         });
         let (inputs, outputs) = Box::pin(opened).await?;
-        Ok(Self { outputs, sender: Sender { inputs, room: Arc::new(Semaphore::new(INPUT_BYTES_AHEAD)) } })
+        let sender = Sender { inputs, room: Arc::new(Semaphore::new(INPUT_BYTES_AHEAD)) };
+        Ok(Self { outputs, sender, expected_bytes: None })
     }
 
     pub(crate) fn sender(&self) -> Sender {
@@ -69,13 +83,14 @@ impl Session {
     pub(crate) async fn next(&mut self) -> Result<Event> {
         loop {
             let Some(message) = self.outputs.message().await.map_err(|status| broken(&status))? else {
-                bail!("the connection to the task's agent was lost, which ends the command");
+                bail!("the connection to the agent was lost, which ends the command");
             };
             match message.output {
                 Some(Output::Stdout(bytes)) => return Ok(Event::Output(bytes)),
                 Some(Output::Stderr(bytes)) => return Ok(Event::Errors(bytes)),
                 Some(Output::ExitCode(code)) => return Ok(Event::Exit(u8::try_from(code).unwrap_or(u8::MAX))),
                 Some(Output::InputTaken(count)) => self.sender.room.add_permits(count as usize),
+                Some(Output::ExpectedBytes(bytes)) => self.expected_bytes = Some(bytes),
                 None => {}
             }
         }

@@ -128,7 +128,7 @@ async fn may_start_more(operator: &mut Operator, tasks: &Tasks) -> bool {
             Ok(marathon) => has_more_runs(&marathon, path).await.unwrap_or_else(|refusal| refusal.is_passing()),
             Err(_) => true,
         },
-        Owner::Job(number) => job::describe(&url, number).await.is_some_and(|(_, job)| job["ended_ms"].is_null()),
+        Owner::Job(number) => job::may_continue(&url, number).await,
         Owner::Framework => false,
     }
 }

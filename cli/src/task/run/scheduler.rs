@@ -206,7 +206,7 @@ impl RunScheduler {
             match followed {
                 Ok(Ok(complete)) => self.incomplete |= !complete,
                 Ok(Err(error)) => self.on_output_error(context, error),
-                Err(_) => {}
+                Err(_) => self.incomplete = true,
             }
         }
         if self.waiting.is_empty() && self.running().next().is_none() && self.followers.is_empty() {

@@ -105,6 +105,7 @@ pub struct View {
     pub(crate) outages: OrdMap<String, crate::node_states::Outage>,
     /// The records that the accounting database has not confirmed.
     pub(crate) backlog: crate::accounting::Backlog,
+    pub(crate) step_files: OrdMap<crate::accounting::RecordKey, crate::slurm::StepFile>,
     /// The jobs with tasks whose state has been unknown for too long.
     pub(crate) unknown_tasks: OrdMap<JobId, crate::status::problems::UnknownTasks>,
 }
@@ -213,6 +214,7 @@ impl OfferPacing {
             | Input::AgentPartitions(_)
             | Input::Agents(_)
             | Input::RestoreCheck(_)
+            | Input::StepFile(..)
             | Input::Accounted(_) => false,
         }
     }
@@ -244,6 +246,7 @@ impl Machine for Batch {
             Input::Scheduler(event) => self.on_scheduler_event(event),
             Input::RestoreCheck(check) => self.on_restore_check(check),
             Input::Accounted(keys) => self.on_accounted(&keys),
+            Input::StepFile(key, steps) => self.on_step_file(key, steps),
             Input::AgentPartitions(partitions) => self.set_agent_partitions(partitions),
             Input::Secrets { job, values } => self.on_secrets(job, values),
             Input::Agents(agents) => self.demands.set_agents(agents),
@@ -366,6 +369,7 @@ impl Batch {
         self.notify_time_limits();
         self.find_unknown_tasks();
         self.kill_again();
+        self.store_starts();
         self.note_first_waiting();
         self.age_jobs();
         self.preempt_on_tick();

@@ -25,6 +25,8 @@ pub enum Input {
     RestoreCheck(RestoreCheck),
     /// The accounting database has these records.
     Accounted(Vec<crate::accounting::RecordKey>),
+    /// The steps in one of [`crate::View::step_files`]. Empty: it has none, or cannot be read.
+    StepFile(crate::accounting::RecordKey, Vec<crate::slurm::StepRecord>),
     /// The partitions that the cluster's agents define, by the master's list.
     AgentPartitions(AgentPartitions),
     /// The master's list of agents. Offers don't show those that other frameworks fill.

@@ -1,10 +1,11 @@
 //! Writes the core's records to the accounting database, and reads them there.
 
-mod copy;
+pub mod backup;
+mod exchange;
 mod read;
 mod write;
 
-pub(crate) use copy::RECORDS_PATH;
+pub(crate) use exchange::{RECORDS_PATH, RecordBatch};
 pub(crate) use read::{Unread, parse};
 
 use crate::Options;
@@ -20,6 +21,9 @@ use tokio::sync::{Mutex, watch};
 /// The time between two rounds of writing or copying. Records share a transaction, because each waits for the disk.
 const PAUSE: Duration = Duration::from_secs(1);
 
+/// The SQLite file in an instance's directory.
+const FILE: &str = "history/accounting.sqlite";
+
 /// It outlasts terms.
 pub(crate) struct Accounting {
     pub(crate) store: JobStore,
@@ -34,8 +38,7 @@ pub(crate) struct Accounting {
 
 impl Accounting {
     pub(crate) fn new(options: &Options) -> Result<Self, history::Error> {
-        let (file, framework) =
-            (options.instance.dir.join("history/accounting.sqlite"), &options.instance.framework_name);
+        let (file, framework) = (options.instance.dir.join(FILE), &options.instance.framework_name);
         let store = JobStore::new(&file, options.instance.membership.history.as_deref(), framework)?;
         Ok(Self {
             store,

@@ -55,7 +55,8 @@ impl Accounting {
         (caller, selection): (&Caller, &Selection),
         all_attempts: bool,
     ) -> Result<Vec<JobRecord>, Unread> {
-        let wanted = selection.jobs.iter().filter(|target| all_attempts || view.resolve(target.number).is_none());
+        let is_current = |number| view.resolve(number).is_some_and(|(job, _)| !view.restore.has_restored(job.id));
+        let wanted = selection.jobs.iter().filter(|target| all_attempts || !is_current(target.number));
         let numbers: Vec<JobNumber> = wanted
             .map(|target| {
                 let (first, last) = target.elements.as_ref().map_or((0, u32::MAX), |array| array.bounds());
@@ -68,9 +69,9 @@ impl Accounting {
         if numbers.len() > NUMBERS_MAX {
             return Err(Unread::TooMany(format!("more than {NUMBERS_MAX} past jobs are named; select them by time")));
         }
-        let owners = match caller {
-            Caller::Checked(identity) if !caller.sees_all() => vec![batch_core::owner(identity).to_owned()],
-            _ => selection.users.iter().cloned().collect(),
+        let owners = match caller.only_user(view) {
+            Some(user) => vec![user.to_owned()],
+            None => selection.users.iter().cloned().collect(),
         };
         let (from, to) = selection.period.first_and_last(now().wall.0);
         if all_attempts {
@@ -82,7 +83,10 @@ impl Accounting {
             let why = format!("more than {RECORDS_MAX} records are selected; select fewer by id, user or time");
             return Err(Unread::TooMany(why));
         }
-        records.retain(|record| all_attempts || !view.has_job(batch_core::JobId(record.job), record.submitted_ms));
+        records.retain(|record| {
+            let job = batch_core::JobId(record.job);
+            all_attempts || view.restore.has_restored(job) || !view.has_job(job, record.submitted_ms)
+        });
         Ok(records)
     }
 
@@ -99,9 +103,10 @@ impl Accounting {
             all.push(self.unless_down(self.store.usage(period.clone())).await?.into_iter().map(sum).collect());
         }
         // What still runs after the searches was not in their results.
-        let running = term.view().running_usage(periods, now()).map_err(|error| Unread::TooMany(error.to_string()))?;
+        let view = term.view();
+        let running = view.running_usage(periods, now()).map_err(|error| Unread::TooMany(error.to_string()))?;
         let merge = |(ended, running): (Vec<UsageSum>, Vec<UsageSum>)| {
-            let seen = ended.iter().chain(&running).filter(|sum| caller.sees_user(&sum.user));
+            let seen = ended.iter().chain(&running).filter(|sum| caller.sees_user(&view, &sum.user));
             UsageSum::by(seen, |sum| (&sum.user, &sum.account, &sum.partition)).into_values().collect()
         };
         Ok(all.into_iter().zip(running).map(merge).collect())
@@ -113,7 +118,12 @@ impl Accounting {
             let waiting = term.view().unconfirmed_count();
             Unread::Database(format!("the accounting database still lacks {waiting} records; try again in a moment"))
         };
-        timeout(WRITE_TIMEOUT, self.unless_down(self.write(term))).await.map_err(late)?
+        let written = async {
+            let (mut views, asked_ms) = (term.views(), now().wall.0);
+            drop(views.wait_for(|view| !view.step_files().any(|file| (1..=asked_ms).contains(&file.key.end_ms))).await);
+            self.unless_down(self.write(term)).await
+        };
+        timeout(WRITE_TIMEOUT, written).await.map_err(late)?
     }
 
     async fn unless_down<T>(&self, work: impl Future<Output = Result<T, history::Error>>) -> Result<T, Unread> {
@@ -127,7 +137,8 @@ impl Accounting {
 pub(crate) fn parse(records: Vec<JobRecord>) -> Result<Vec<Record>, Unread> {
     let parse = |record: JobRecord| {
         let unreadable = |error| Unread::Database(format!("cannot read a record of job {}: {error}", record.job));
-        serde_json::from_str(&record.body).map_err(unreadable)
+        let body: Record = serde_json::from_str(&record.body).map_err(unreadable)?;
+        Ok(Record { attempt: u32::try_from(record.attempt).unwrap_or(u32::MAX), ..body })
     };
     records.into_iter().map(parse).collect()
 }

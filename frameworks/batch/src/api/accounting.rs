@@ -1,14 +1,15 @@
-//! The routes that read the accounting database.
+//! The routes of the accounting database.
 
 use super::{Api, Failure, caller::Identified, jobs::read, listing, openapi::route};
 use crate::{
-    accounting::{self, Accounting, RECORDS_PATH, Unread},
+    accounting::{self, Accounting, RECORDS_PATH, RecordBatch, Unread, backup},
     term::Term,
 };
+use access::{Kind, Permission};
 use axum::{
     Extension, Json, Router,
     body::Bytes,
-    extract::Query,
+    extract::{Query, Request},
     http::StatusCode,
     response::{IntoResponse, Response},
     routing::{get, post},
@@ -17,7 +18,7 @@ use batch_core::{
     accounting::{AccountingListing, UsageSum},
     listing::Selection,
 };
-use history::JobBatch;
+use history::{Batch, Peer};
 use proffer_server::{
     gate::{self, Need, Route},
     openapi::{Description, list_of},
@@ -30,13 +31,18 @@ use utoipa::IntoParams;
 
 const HOUR_MS: u64 = 3_600_000;
 
+/// A batch may end with a record that has the most steps.
+const BATCH_BYTES_MAX: usize = 128 << 20;
+
 /// A listing holds all its records in memory, so only a few are made at a time.
 static LISTINGS: Semaphore = Semaphore::const_new(2);
 
-pub(super) const ROUTES: [Route; 3] = [
+pub(super) const ROUTES: [Route; 5] = [
     Route::new("POST", "/v1/accounting/listing", Need::Caller),
     Route::new("GET", "/v1/accounting/usage", Need::Caller),
     Route::new("GET", RECORDS_PATH, Need::View),
+    Route::new("POST", RECORDS_PATH, Need::Machine),
+    Route::new("GET", backup::PATH, Need::View),
 ];
 
 #[derive(Deserialize, IntoParams)]
@@ -59,17 +65,32 @@ struct UsagePeriod {
 #[derive(Deserialize, IntoParams)]
 #[into_params(parameter_in = Query)]
 struct Position {
-    /// The id of the leader's database. With another id, the answer only has the right one.
+    /// The id of the leader's database. With another id, the answer starts at the first record.
     store: String,
     /// The position of the previous answer, or 0.
     after: u64,
+}
+
+#[derive(Default, Deserialize, IntoParams)]
+#[into_params(parameter_in = Query)]
+#[serde(default)]
+struct LastRecord {
+    /// The job of the last record in the previous answer.
+    job: u64,
+    /// Its element.
+    element: i64,
+    /// Its attempt.
+    attempt: u64,
+    /// Its end.
+    end_ms: u64,
 }
 
 pub(super) fn router() -> Router<Api> {
     Router::new()
         .route("/v1/accounting/listing", post(jobs))
         .route("/v1/accounting/usage", get(usage))
-        .route(RECORDS_PATH, get(records))
+        .route(RECORDS_PATH, get(records).post(receive))
+        .route(backup::PATH, get(page))
 }
 
 pub(super) fn describe(api: &mut Description) {
@@ -83,6 +104,12 @@ pub(super) fn describe(api: &mut Description) {
         .answer_with(200, "One sum for each user, account and partition.", sums);
     route(api, "GET /v1/accounting/records", "Reads the leader's records. Only standbys call it.")
         .query::<Position>()
+        .answer_with(200, "The next records, in an internal format.", json!({ "type": "object" }));
+    route(api, "POST /v1/accounting/records", "Adds records that the leader lacks. Only standbys may call it.")
+        .body_with(json!({ "type": "object" }))
+        .answer_with(200, "The id of the leader's database, in an internal format.", json!({ "type": "object" }));
+    route(api, "GET /v1/accounting/backup", "Reads the records for `proffer backup create`.")
+        .query::<LastRecord>()
         .answer_with(200, "The next records, in an internal format.", json!({ "type": "object" }));
 }
 
@@ -136,6 +163,34 @@ async fn usage(
 async fn records(
     Extension(term): Extension<Arc<Term>>,
     Query(Position { store, after }): Query<Position>,
-) -> Result<Json<JobBatch>, Failure> {
-    Ok(Json(Box::pin(required(&term)?.store.read(&store, after)).await.map_err(Unread::from)?))
+) -> Result<Json<RecordBatch>, Failure> {
+    let batch = Box::pin(required(&term)?.store.read("", &store, after)).await;
+    let Batch { store, entries, position } = batch.map_err(Unread::from)?;
+    Ok(Json(RecordBatch { store, records: entries, position }))
+}
+
+async fn receive(
+    Extension(term): Extension<Arc<Term>>,
+    Extension(caller): Extension<gate::Caller>,
+    request: Request,
+) -> Result<Json<RecordBatch>, Failure> {
+    let is_instance =
+        || caller.identity().kind == Kind::Service && caller.may(&Permission::Framework(term.role.as_str().to_owned()));
+    if !caller.is_unchecked() && !is_instance() {
+        return Err(Failure::new(StatusCode::FORBIDDEN, "only instances of the batch framework can add records"));
+    }
+    let body = axum::body::to_bytes(request.into_body(), BATCH_BYTES_MAX).await;
+    let body = body.map_err(|error| Failure::new(StatusCode::BAD_REQUEST, error.to_string()))?;
+    let RecordBatch { store, records, .. } = read(&body, "batch of records")?;
+    let store = Box::pin(required(&term)?.store.receive(&store, records)).await.map_err(Unread::from)?;
+    Ok(Json(RecordBatch { store, ..RecordBatch::default() }))
+}
+
+async fn page(
+    Extension(term): Extension<Arc<Term>>,
+    Query(LastRecord { job, element, attempt, end_ms }): Query<LastRecord>,
+) -> Result<Json<backup::Page>, Failure> {
+    let Some(accounting) = &term.accounting else { return Ok(Json(backup::Page { records: Vec::new() })) };
+    let records = Box::pin(accounting.store.page((job, element, attempt, end_ms))).await.map_err(Unread::from)?;
+    Ok(Json(backup::Page { records }))
 }

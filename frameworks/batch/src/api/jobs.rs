@@ -284,7 +284,10 @@ pub(crate) async fn submit(
             audit::concerns(&audited, id);
             let job = term.view().jobs.get(&id).cloned();
             let answer = match job {
-                Some(job) => submit_reply(&term, &job).await,
+                Some(job) => {
+                    term.secrets.holds.add(&term, &job).await;
+                    submit_reply(&term, &job).await
+                }
                 None => Submitted { id, warning: None, hosts: Vec::new() },
             };
             Ok((StatusCode::CREATED, Json(answer)))

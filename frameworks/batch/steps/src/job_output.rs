@@ -5,7 +5,7 @@ use crate::{
     forked::{
         handover::{self, Handover},
         is_plain_file,
-        running::Running,
+        running::{JOB_SIGNALS, Running},
         spawn::Program,
     },
     process::{child, inherited, oom},
@@ -16,10 +16,7 @@ use batch_core::{
     Redirection,
     slurm::{SCRIPT, SCRIPT_JOB, Variables},
 };
-use nix::{
-    sys::signal::Signal,
-    unistd::{Pid, dup2_stderr, dup2_stdout},
-};
+use nix::unistd::{Pid, dup2_stderr, dup2_stdout};
 use proffer_os::{relay::Relay, signals::UsualSignals};
 use std::{
     fs::File,
@@ -36,9 +33,6 @@ use tokio::{
     signal::unix::{SignalKind, signal},
     time::timeout,
 };
-
-/// Signals to the job's process group that are meant for the command.
-const HANDLED: [Signal; 5] = [Signal::SIGTERM, Signal::SIGHUP, Signal::SIGINT, Signal::SIGUSR1, Signal::SIGUSR2];
 
 /// How much later than the command this process may notice a signal that was sent to both.
 const SIGNAL_SPREAD: Duration = Duration::from_millis(50);
@@ -72,7 +66,7 @@ pub async fn run_with_output(command: &[String]) -> Result<i32, Error> {
 
 async fn run(command: &[String], running: Option<(Pid, Relay)>) -> io::Result<(ExitStatus, io::Result<()>)> {
     let mut ending = signal(SignalKind::terminate())?;
-    for handled in HANDLED {
+    for handled in JOB_SIGNALS {
         drop(signal(SignalKind::from_raw(handled as i32))?);
     }
     let is_terminated = handover::unblock_signals();
@@ -117,7 +111,7 @@ pub(crate) fn run_forked(line: &Redirection, own: &Variables, score: Option<File
     let errors = line.error.as_ref().map_or_else(|| duplicate(&output).ok(), open)?;
     let program = Program { path: &path, arguments: &arguments, variables: &variables, session: None };
     let files = (duplicate(&output).ok()?, duplicate(&errors).ok()?);
-    let mut running = Running::start(&program, files, &HANDLED, score).ok()?;
+    let mut running = Running::start(&program, files, score).ok()?;
     if let Some(code) = running.wait(None) {
         return Some(code);
     }

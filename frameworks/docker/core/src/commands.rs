@@ -89,6 +89,7 @@ impl Pool {
                 return self.create_volume(owner, &name, is_shared, body).map(Answer::Volume).map(Some);
             }
             Command::RemoveVolume(name) => self.remove_volume(name),
+            Command::SetTag { name, before, after } => self.set_tag(name, before.as_deref(), after)?,
         }
         Ok(Some(Answer::Done))
     }

@@ -1,9 +1,9 @@
 //! What the front reacts to.
 
-use crate::{Amounts, Conditions, Key, NodeReport, PortRequest};
+use crate::{Amounts, Conditions, Key, NodeReport, PortRequest, Tag};
 use proto_types::{AgentId, Labels, SchedulerEvent};
 use serde_json::Value;
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::Arc};
 
 /// Names a request until it is answered.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -91,6 +91,12 @@ pub enum Command {
     },
     /// Forgets the volume with this name. Comes after the engine's removal, which refuses a volume in use.
     RemoveVolume(String),
+    /// Stores what a tag means. It is a conflict if the record is no longer `before`: ask the engines again.
+    SetTag {
+        name: String,
+        before: Option<Arc<Tag>>,
+        after: Tag,
+    },
 }
 
 /// What decides where a new container goes.

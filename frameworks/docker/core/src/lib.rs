@@ -26,6 +26,7 @@ mod protocol;
 mod records;
 mod secret;
 mod store;
+mod tags;
 mod view;
 
 pub use action::{Action, Answer, Event, Placed, Refusal};
@@ -37,4 +38,5 @@ pub use pool::Pool;
 pub use protocol::{Engine, Image, NodeReport, ReportedContainer};
 pub use records::{Claim, ClaimState, Container, ContainerState, Key, Network, Port, PortRequest, Protocol, Volume};
 pub use store::Unreadable;
+pub use tags::{Tag, TagChange, TaggedImage};
 pub use view::{Node, NodeState, View};

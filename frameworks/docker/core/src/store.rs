@@ -37,6 +37,7 @@ pub(crate) enum Object {
     Container(Key),
     Network(String),
     Volume(String),
+    Tag(String),
     Node(AgentId),
 }
 
@@ -91,6 +92,7 @@ impl Pool {
             ("containers", _) => containers.push(from_slice(bytes)?),
             ("networks", _) => drop(self.put_network(from_slice::<Network>(bytes)?)),
             ("volumes", _) => drop(self.put_volume(from_slice::<Volume>(bytes)?)),
+            ("tags", name) => drop(self.view.tags.insert(name.to_owned(), Arc::new(from_slice(bytes)?))),
             ("nodes", agent) => {
                 let StoredNode { hostname, joined_ms } = from_slice(bytes)?;
                 let agent = AgentId::new(agent)?;
@@ -121,6 +123,7 @@ impl Pool {
                 Object::Container(key) => (format!("containers/{key}"), view.containers.get(&key).map(to_json)),
                 Object::Network(id) => (format!("networks/{id}"), view.networks.get(&id).map(to_json)),
                 Object::Volume(name) => (format!("volumes/{name}"), view.volumes.get(&name).map(to_json)),
+                Object::Tag(name) => (format!("tags/{name}"), view.tags.get(&name).map(to_json)),
                 Object::Node(agent) => {
                     let stored = view.nodes.get(&agent).map(Arc::as_ref);
                     let stored =

@@ -1,6 +1,6 @@
 //! What readers see, and how references are resolved. A lookup with an owner only finds what that user owns.
 
-use crate::{Conditions, Container, Engine, Image, Key, Network, Refusal, Volume};
+use crate::{Conditions, Container, Engine, Image, Key, Network, Refusal, Tag, Volume};
 use imbl::{OrdMap, OrdSet};
 use proto_types::{AgentId, AgentInfo, FrameworkId, time::Wall};
 use std::sync::Arc;
@@ -18,6 +18,8 @@ pub struct View {
     pub networks: OrdMap<String, Arc<Network>>,
     /// All owners' volumes, by name.
     pub volumes: OrdMap<String, Arc<Volume>>,
+    /// The tags of images, by the names that engines store.
+    pub tags: OrdMap<String, Arc<Tag>>,
     /// The containers whose published ports are in use. It only changes when they do.
     pub published: OrdMap<Key, Arc<Container>>,
     /// The number of requests that wait for room.

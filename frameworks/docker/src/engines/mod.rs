@@ -11,6 +11,7 @@ pub(crate) use links::Setup;
 
 use crate::{
     api::Failure,
+    relay::{Expected, relay},
     tunnel::{Stream, Target},
 };
 use axum::{
@@ -24,7 +25,7 @@ use proffer_server::gate::Hold;
 use proto_types::AgentId;
 use serde_json::Value;
 use std::{error::Error as _, io, sync::Arc, time::Duration};
-use tokio::{io::AsyncReadExt, time::timeout};
+use tokio::{io::AsyncReadExt, sync::oneshot, time::timeout};
 
 /// How long one agent may hold up an answer that is merged from all.
 pub(crate) const MERGE_TIMEOUT: Duration = Duration::from_secs(20);
@@ -116,7 +117,18 @@ impl Engines {
     }
 
     /// Like [`Self::send`], and joins both connections if the engine upgrades. The request must keep its extensions.
-    pub(crate) async fn pass(&self, agent: &AgentId, mut request: Request<Body>) -> Result<Response<Body>, Error> {
+    pub(crate) async fn pass(&self, agent: &AgentId, request: Request<Body>) -> Result<Response<Body>, Error> {
+        self.pass_watched(agent, request, oneshot::channel().0).await
+    }
+
+    /// Like [`Self::pass`]. `complete` gets a message once the whole output of an upgraded connection has been passed on.
+    /// It is dropped if that connection breaks.
+    pub(crate) async fn pass_watched(
+        &self,
+        agent: &AgentId,
+        mut request: Request<Body>,
+        complete: oneshot::Sender<()>,
+    ) -> Result<Response<Body>, Error> {
         let client = request.extensions_mut().remove::<OnUpgrade>();
         let hold = request.extensions_mut().remove::<Hold>().unwrap_or_default();
         let mut response = self.send(agent, request).await?;
@@ -124,7 +136,7 @@ impl Engines {
             let engine = hyper::upgrade::on(&mut response);
             tokio::spawn(async move {
                 tokio::select! {
-                    _ = join(client, engine) => {}
+                    _ = join(client, engine, complete) => {}
                     () = hold.lost() => {}
                 }
             });
@@ -162,11 +174,10 @@ fn remove_framing(headers: &mut HeaderMap) {
     headers.remove(header::TRANSFER_ENCODING);
 }
 
-async fn join(client: OnUpgrade, engine: OnUpgrade) -> Option<()> {
+async fn join(client: OnUpgrade, engine: OnUpgrade, complete: oneshot::Sender<()>) -> Option<()> {
     let (client, engine) = tokio::try_join!(client, engine).ok()?;
     let parts = engine.downcast::<TokioIo<Stream>>().ok()?;
     let mut stream = parts.io.into_inner();
     stream.unread(&parts.read_buf);
-    stream.relay(TokioIo::new(client)).await;
-    Some(())
+    relay(TokioIo::new(client), stream, Expected::Frames, || _ = complete.send(())).await.ok()
 }

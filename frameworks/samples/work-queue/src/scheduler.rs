@@ -1,11 +1,11 @@
-//! The scheduler. Three rules make it safe to kill: store a launch before it is sent, store a task's end before it is
-//! acknowledged, and reconcile the stored launches after a restart.
+//! The scheduler. Three rules make it safe to kill: store a launch and its agent before it is sent, store a task's end
+//! before it is acknowledged, and reconcile the stored launches after a restart.
 
 use crate::queue::{DONE, FAILED, Queue, RUNNING, WAITING};
 use anyhow::Result;
 use proffer_framework::{
-    Context, Demand, FrameworkId, Offer, Packing, Query, Reason, Rejection, RejectionKind, Resources, Scheduler,
-    TaskId, TaskInfo, TaskState, TaskStatus, task,
+    AgentId, Context, Demand, FrameworkId, Offer, Packing, Query, Reason, Rejection, RejectionKind, Resources,
+    Scheduler, TaskId, TaskInfo, TaskState, TaskStatus, task,
 };
 use std::{ffi::OsStr, fs, time::Duration};
 
@@ -14,6 +14,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 fn job_size() -> Resources {
     "cpus:1;mem:128".parse().expect("the text is valid")
+}
+
+/// A task's id is `JOB.RANDOM@AGENT`, so one rename stores a launch with its agent.
+fn agent_of(task: &TaskId) -> Option<AgentId> {
+    AgentId::new(task.as_str().rsplit_once('.')?.1.split_once('@')?.1).ok()
 }
 
 pub(crate) struct WorkQueue {
@@ -29,11 +34,11 @@ impl WorkQueue {
     }
 
     /// Stores the launch of a job and returns its task. A job that is not a valid script fails instead.
-    fn start(&self, job: &OsStr, resources: &Resources) -> Option<TaskInfo> {
+    fn start(&self, job: &OsStr, agent: &AgentId, resources: &Resources) -> Option<TaskInfo> {
         let path = self.queue.path(WAITING, job);
         let describe = || -> Result<TaskInfo> {
             // Every attempt needs a new task id.
-            let id = format!("{}.{:08x}", job.display(), rand::random::<u32>());
+            let id = format!("{}.{:08x}@{agent}", job.display(), rand::random::<u32>());
             Ok(task(id).shell(fs::read_to_string(&path)?).resources(resources).build()?)
         };
         match describe() {
@@ -78,9 +83,10 @@ impl Scheduler for WorkQueue {
         if std::mem::replace(&mut self.has_started, true) {
             return;
         }
-        // The previous scheduler may have died between storing a launch and sending it. The answer is then UNKNOWN.
+        // The previous scheduler may have died between storing a launch and sending it. The answer is then GONE.
+        // Without the task's agent, the master could not answer while any other agent is missing.
         let running = self.queue.list(RUNNING).into_iter().filter_map(|id| TaskId::new(id.to_str()?).ok());
-        context.reconcile(running.map(|task| Query { task, agent: None }));
+        context.reconcile(running.map(|task| Query { agent: agent_of(&task), task }));
         context.after(Duration::ZERO, 0);
     }
 
@@ -103,7 +109,7 @@ impl Scheduler for WorkQueue {
             while let Some(resources) = &free
                 && let Some(job) = backlog.next()
             {
-                if let Some(task) = self.start(&job, resources) {
+                if let Some(task) = self.start(&job, &offer.agent, resources) {
                     tasks.push(task);
                     free = packing.take(&needed);
                 }
@@ -125,7 +131,7 @@ impl Scheduler for WorkQueue {
             // The master has taken its room back for another role.
             TaskState::Killed if status.reason == Some(Reason::ContainerPreempted) => WAITING,
             state if state.is_terminal() => FAILED,
-            // This includes UNREACHABLE, because such a task may still run.
+            TaskState::Unreachable => return println!("{} may still run: {}", status.task, status.message),
             _ => return,
         };
         self.end(&status.task, state, &status.message);

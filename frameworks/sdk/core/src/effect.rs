@@ -36,6 +36,8 @@ pub enum Effect {
     },
     /// Delete the stored identity, because the id is no longer valid.
     Forget,
+    /// Show this to the scheduler's operator.
+    Warn(String),
     /// The session has ended. No effects follow.
     Stop(Outcome),
 }

@@ -21,6 +21,7 @@ mod effect;
 mod events;
 mod input;
 mod link;
+mod long_waits;
 mod packing;
 pub mod placement;
 mod reconcile;
@@ -64,6 +65,7 @@ pub struct Session {
     calls: Calls,
     acknowledgements: Acknowledgements,
     queries: PendingQueries,
+    long_wait: Option<long_waits::LongWait>,
     demands: demands::Demands,
     /// Acceptances in a row of which this session refused every task.
     refusals: u32,
@@ -107,6 +109,7 @@ impl Session {
             offers: BTreeMap::new(),
             acknowledgements: Acknowledgements::default(),
             queries: PendingQueries::default(),
+            long_wait: None,
             demands: demands::Demands::default(),
             refusals: 0,
             stopping: None,

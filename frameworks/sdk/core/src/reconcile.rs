@@ -165,6 +165,7 @@ impl Session {
             match answer {
                 // Without the agent, the master could only answer after all other agents have returned too.
                 Answer::Recovering { task, retry_after } if agent.is_some() => {
+                    self.warn_of_long_wait(&task, agent.as_ref());
                     self.queries.ask(task, agent, self.now + retry_after, wanted);
                 }
                 answer => self.on_answer(answer, wanted, Some(version)),
@@ -179,6 +180,7 @@ impl Session {
             Answer::Status(status) => status,
             Answer::Recovering { task, retry_after } => {
                 let agent = self.tasks.agent_of(&task);
+                self.warn_of_long_wait(&task, agent.as_ref());
                 return self.queries.ask(task, agent, self.now + retry_after, wanted);
             }
         };

@@ -45,6 +45,8 @@ pub(crate) enum Admission {
     Deliver,
     /// The scheduler has handled it, and the acknowledgement was lost: acknowledge up to here.
     Acknowledge(u64),
+    /// Another report has told the scheduler of the task's end. Acknowledge this one once that is handled.
+    AfterEnd,
     /// It was delivered and is not acknowledged yet.
     Drop,
 }
@@ -204,8 +206,7 @@ impl Tasks {
             // yet, and the agent forgets the task once the update is acknowledged.
             let repeats_end = matches!(task.phase, Phase::Reported { state, .. } if state == status.state);
             if task.is_over() && !(is_explicit && repeats_end) {
-                task.handled[index] = status.sequence;
-                return Admission::Acknowledge(status.sequence);
+                return Admission::AfterEnd;
             }
         }
         self.note(status);

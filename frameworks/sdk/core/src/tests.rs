@@ -35,6 +35,7 @@ struct World {
     delivered: VecDeque<SchedulerEvent>,
     kept: Option<FrameworkId>,
     forgotten: bool,
+    warnings: Vec<String>,
     end: Option<Outcome>,
 }
 
@@ -82,6 +83,7 @@ impl World {
             delivered: VecDeque::new(),
             kept: None,
             forgotten: false,
+            warnings: Vec::new(),
             end: None,
         };
         world.handle(Input::Start);
@@ -114,6 +116,7 @@ impl World {
                 Effect::Deliver(notice) => self.delivered.push_back(notice),
                 Effect::Answer { .. } => {}
                 Effect::Keep { framework, .. } => self.kept = Some(framework),
+                Effect::Warn(warning) => self.warnings.push(warning),
                 Effect::Forget => self.forgotten = true,
                 Effect::Stop(outcome) => self.end = Some(outcome),
             }

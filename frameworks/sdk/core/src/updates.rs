@@ -10,6 +10,8 @@ pub(crate) struct Acknowledgements {
     /// Of what was delivered and may not have been handled yet.
     delivered: Vec<(TaskId, u64)>,
     ready: BTreeMap<(TaskId, bool), u64>,
+    /// Whether the scheduler is still handling an update or an answer.
+    is_handling: bool,
 }
 
 impl Acknowledgements {
@@ -52,6 +54,10 @@ impl Session {
             match self.tasks.admit(&status, self.config.explicit_acknowledgements) {
                 Admission::Drop => {}
                 Admission::Acknowledge(sequence) => self.acknowledgements.add(status.task, sequence),
+                Admission::AfterEnd if self.acknowledgements.is_handling || !news.is_empty() => {
+                    self.acknowledgements.delivered.push((status.task, status.sequence));
+                }
+                Admission::AfterEnd => self.on_explicit_acknowledgement(status.task, status.sequence),
                 Admission::Deliver => {
                     if has_pending_kill {
                         self.kill_if_wanted(&status);
@@ -65,6 +71,7 @@ impl Session {
 
     pub(crate) fn deliver_updates(&mut self, news: Vec<TaskStatus>) {
         for status in news {
+            self.acknowledgements.is_handling = true;
             if !self.config.explicit_acknowledgements && status.sequence > 0 {
                 self.acknowledgements.delivered.push((status.task.clone(), status.sequence));
             }
@@ -74,6 +81,7 @@ impl Session {
 
     /// Everything delivered was handled by the scheduler.
     pub(crate) fn on_handled(&mut self) {
+        self.acknowledgements.is_handling = false;
         for (task, sequence) in std::mem::take(&mut self.acknowledgements.delivered) {
             self.tasks.handled(&task, sequence);
             self.acknowledgements.add(task, sequence);

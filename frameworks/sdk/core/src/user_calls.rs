@@ -32,6 +32,7 @@ impl Session {
                 self.stopping = Some(Stopping { teardown: true, deadline: self.now + TEARDOWN_TIMEOUT });
                 self.enqueue(Outgoing::Teardown);
             }
+            UserCall::Stop if self.stopping.as_ref().is_some_and(|stopping| !stopping.teardown) => {}
             UserCall::Stop => {
                 // Whoever stops while a teardown is under way does not wait for it any longer.
                 let timeout = if self.stopping.is_some() { Duration::ZERO } else { STOP_TIMEOUT };

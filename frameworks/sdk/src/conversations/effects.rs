@@ -16,6 +16,7 @@ pub(super) fn line(effect: Effect) -> Line {
         Effect::Answer { result: Ok(_), .. } => "answer".to_owned(),
         Effect::Answer { result: Err(_), .. } => "no answer".to_owned(),
         Effect::Keep { framework, cluster } => format!("store {framework} {cluster}"),
+        Effect::Warn(_) => "warn".to_owned(),
         Effect::Forget => "forget".to_owned(),
         Effect::Stop(Outcome::Asked | Outcome::TornDown) => "stop normally".to_owned(),
         Effect::Stop(Outcome::Superseded { .. }) => "stop superseded".to_owned(),

@@ -3,7 +3,7 @@
 use super::{Operator, OperatorError, v1};
 
 /// The largest page there is: fewer round trips for long lists.
-const PAGE_SIZE: u32 = 1000;
+pub(super) const PAGE_SIZE: u32 = 1000;
 
 /// Selects the tasks to list.
 #[derive(Debug, Clone, Default)]

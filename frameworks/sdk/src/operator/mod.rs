@@ -3,6 +3,7 @@
 mod agents;
 mod files;
 mod lists;
+mod volumes;
 
 pub use files::{FileWanted, Files};
 pub use lists::TaskFilter;

@@ -99,6 +99,7 @@ impl<S: Scheduler> Driver<S> {
                 Effect::Deliver(event) => self.handlers.deliver(&mut self.scheduler, event),
                 Effect::Answer { ticket, result } => self.handlers.answer(ticket, result),
                 Effect::Keep { framework, cluster } => self.identity = Some((framework, cluster)),
+                Effect::Warn(warning) => crate::scheduler::warn(&warning),
                 Effect::Forget => self.identity = None,
                 Effect::Stop(outcome) => {
                     self.outcome = Some(self.handlers.end(outcome));

@@ -44,6 +44,12 @@ pub struct BackendSessions {
     /// Since the worker started.
     pub total: u64,
     pub open: u64,
+    /// HTTP responses since the worker started, including those that HAProxy made itself.
+    pub responses: u64,
+    /// Those with a status from 500 to 599.
+    pub errors: u64,
+    /// HAProxy's moving average of the time until the response headers.
+    pub response_ms: u64,
 }
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
@@ -168,6 +174,9 @@ const STATUS: usize = 17;
 /// Those of `eresp`, and of `hrsp_1xx` to `hrsp_other`, which are empty for TCP.
 const FAILED_RESPONSES: usize = 14;
 const RESPONSES: Range<usize> = 39..45;
+/// Those of `hrsp_5xx`, and of `qtime`, `ctime` and `rtime`.
+const SERVER_ERRORS: usize = 43;
+const TIMES: Range<usize> = 58..61;
 
 /// What `show stat` says.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -195,7 +204,7 @@ pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
     }
     let mut stats = Stats::default();
     for line in lines {
-        let fields: Vec<&str> = line.split(',').take(RESPONSES.end).collect();
+        let fields: Vec<&str> = line.split(',').take(TIMES.end).collect();
         let [proxy, name, ..] = fields[..] else {
             continue;
         };
@@ -205,8 +214,16 @@ pub fn parse_stats(text: &str) -> Result<Stats, Unreadable> {
             "FRONTEND" => drop(stats.frontends.insert(proxy.to_owned())),
             "BACKEND" => {
                 stats.backends.insert(proxy.to_owned());
-                let total = fields.get(TOTAL).and_then(|field| field.parse().ok()).unwrap_or(0);
-                stats.backend_sessions.insert(proxy.to_owned(), BackendSessions { total, open: number(CURRENT) });
+                let counter =
+                    |column: usize| fields.get(column).and_then(|field| field.parse::<u64>().ok()).unwrap_or(0);
+                let sessions = BackendSessions {
+                    total: counter(TOTAL),
+                    open: number(CURRENT),
+                    responses: RESPONSES.map(counter).fold(0, u64::saturating_add),
+                    errors: counter(SERVER_ERRORS),
+                    response_ms: TIMES.map(number).sum(),
+                };
+                stats.backend_sessions.insert(proxy.to_owned(), sessions);
                 stats.failures.insert(proxy.to_owned(), FAILURES.into_iter().map(number).sum());
             }
             server => {

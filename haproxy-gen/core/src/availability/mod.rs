@@ -9,7 +9,10 @@ use crate::{
     model::{Built, Model, Server, ServerState, Service},
     source::{AppId, Apps},
 };
-use proto_types::time::Monotonic;
+use proto_types::{
+    subject::{Subject, SubjectKind},
+    time::Monotonic,
+};
 use std::{
     borrow::Cow,
     collections::{BTreeMap, BTreeSet},
@@ -41,6 +44,8 @@ pub struct Outage {
     pub working: usize,
     /// Why one of the others does not.
     pub why: String,
+    /// The agents of the others.
+    pub agents: BTreeSet<Subject>,
 }
 
 /// Remembers since when servers and requests fail.
@@ -73,7 +78,7 @@ impl Availability {
         let mut outages = Vec::new();
         for service in built.model.services.values() {
             let (wanted, mut working, mut lasting) = (ready(service).count(), 0, None);
-            let mut why = None;
+            let (mut why, mut agents) = (None, BTreeSet::new());
             for server in ready(service) {
                 let key = ServerKey { backend: service.name.clone(), server: server.name.clone() };
                 let silent =
@@ -86,6 +91,7 @@ impl Availability {
                 self.servers_since.insert(key, since);
                 lasting = lasting.or_else(|| (now.since(since) >= GRACE_PERIOD).then(|| fault.clone()));
                 why = why.or(Some(fault));
+                agents.extend(agent_of(apps, service, server));
             }
             if working == 0 {
                 let left_out = unplaced.get(&(&service.app, Some(service.index)));
@@ -97,7 +103,7 @@ impl Availability {
                 self.services_since.insert(service.name.clone(), since);
                 lasting = lasting.or((now.since(since) >= grace_period).then_some(why));
             }
-            let outage = |why| Outage { app: service.app.clone(), port: service.port, wanted, working, why };
+            let outage = |why| Outage { app: service.app.clone(), port: service.port, wanted, working, why, agents };
             outages.extend(lasting.map(outage));
         }
         outages
@@ -173,6 +179,11 @@ fn avoided<'a>(service: &'a Service, unreachable: &Unreachable) -> BTreeSet<&'a 
 
 fn ready(service: &Service) -> impl Iterator<Item = &Server> {
     service.servers.values().filter(|server| server.state == ServerState::Ready)
+}
+
+fn agent_of(apps: &Apps, service: &Service, server: &Server) -> Option<Subject> {
+    let task = apps.get(&service.app)?.tasks.get(&server.task)?;
+    Some(Subject::new(SubjectKind::Agent, task.agent.as_ref()?).named(&task.host))
 }
 
 fn address(server: &Server) -> SocketAddr {

@@ -20,13 +20,18 @@ use proto_types::{
     time::Wall,
     wording::{count, shell_word, span},
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// How long the source may be unreachable before that is a problem. A restart or an election takes less.
 pub const SOURCE_GRACE_PERIOD: Duration = Duration::from_secs(15);
 
 /// How long a certificate file may be broken before that is a problem. It may just be being written.
 const FILE_GRACE_PERIOD: Duration = Duration::from_secs(3);
+
+const SUBJECTS_MAX: usize = 20;
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reporter {
@@ -124,7 +129,7 @@ impl Problems {
             .into_iter()
             .map(|draft| (self.since[&draft.cause], draft))
             .filter(|(since, draft)| age(*since) >= draft.cause.grace_period())
-            .map(|(since, draft)| self.reporter.problem(draft, since))
+            .map(|(since, draft)| self.reporter.problem(draft, since, findings.outages))
             .collect();
         problems.sort_by_key(|problem| problem.severity);
         problems
@@ -134,7 +139,7 @@ impl Problems {
     #[must_use]
     pub fn stuck(&self, since: Wall, limit: Duration) -> Problem {
         let draft = self.reporter.configuration(&format!("an update has not finished within {}", span(limit)));
-        self.reporter.problem(PendingProblem { severity: Severity::Warning, ..draft }, since)
+        self.reporter.problem(PendingProblem { severity: Severity::Warning, ..draft }, since, &[])
     }
 }
 
@@ -158,13 +163,26 @@ impl Reporter {
         drafts
     }
 
-    fn problem(&self, draft: PendingProblem, since: Wall) -> Problem {
+    fn problem(&self, draft: PendingProblem, since: Wall, outages: &[Outage]) -> Problem {
         let PendingProblem { cause, severity, title, reason, remedy } = draft;
         let server = Subject::new(SubjectKind::Server, &self.address).named(&self.name());
-        let is_expiry = matches!(cause, Cause::CertificateExpiry(_));
-        let kind = if is_expiry { ProblemKind::CertificateExpiring } else { ProblemKind::Traffic };
+        let kind = match cause {
+            Cause::CertificateExpiry(_) => ProblemKind::CertificateExpiring,
+            Cause::Servers(_) | Cause::Source => ProblemKind::TrafficSymptom,
+            _ => ProblemKind::Traffic,
+        };
         let subjects = match cause {
-            Cause::App(app) | Cause::Servers(app) => vec![Subject::new(SubjectKind::App, app), server],
+            Cause::Servers(app) => {
+                let agents: BTreeSet<&Subject> =
+                    outages.iter().filter(|one| one.app == app).flat_map(|one| &one.agents).collect();
+                [&Subject::new(SubjectKind::App, app), &server]
+                    .into_iter()
+                    .chain(agents)
+                    .take(SUBJECTS_MAX)
+                    .cloned()
+                    .collect()
+            }
+            Cause::App(app) => vec![Subject::new(SubjectKind::App, app), server],
             _ => vec![server],
         };
         Problem { kind, severity, since, subjects, title, reason, remedy }
@@ -347,8 +365,14 @@ mod tests {
 
     #[test]
     fn an_app_without_a_working_server_is_critical() {
-        let outage =
-            |app, working| Outage { app: AppId::new(app).unwrap(), port: 1, wanted: 2, working, why: "x".into() };
+        let outage = |app, working| Outage {
+            app: AppId::new(app).unwrap(),
+            port: 1,
+            wanted: 2,
+            working,
+            why: "x".into(),
+            agents: [].into(),
+        };
         let outages = &[outage("/api", 1), outage("/web", 1), outage("/web", 0)];
         assert_eq!(
             lasting(Findings { outages, ..Findings::default() }, 60_000),

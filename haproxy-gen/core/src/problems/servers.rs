@@ -25,7 +25,7 @@ impl Reporter {
     }
 
     fn outage(&self, outage: &Outage) -> PendingProblem {
-        let Outage { app, port, wanted, working, why } = outage;
+        let Outage { app, port, wanted, working, why, .. } = outage;
         let (severity, title, effect) = match working {
             0 => (Severity::Critical, format!("{app} has no working server in HAProxy"), "fail".to_owned()),
             _ => (

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use sqlx::Any;
 use tokio::sync::OnceCell;
 
-use super::table::SCHEMA;
+use super::table::{SCHEMA, unsigned};
 use crate::{
     Error,
     postgres::{self, Connection, Postgres},
@@ -46,7 +46,14 @@ impl Database {
 
     pub(super) async fn begin(&self, access: Access) -> Result<Transaction<'_>, Error> {
         match self {
-            Self::Postgres(postgres) => Ok(Transaction::Postgres(postgres, postgres.begin().await?)),
+            Self::Postgres(postgres) => {
+                let connection = postgres.begin().await?;
+                if matches!(access, Access::Write) {
+                    // As in SQLite, there is one writer at a time. Two could each add a record of the same attempt.
+                    connection.rows("SELECT 1 FROM pg_advisory_xact_lock(31651020327642483)", &[]).await?;
+                }
+                Ok(Transaction::Postgres(postgres, connection))
+            }
             Self::Sqlite { path, name, pools } => {
                 let pools = pools.get_or_try_init(|| Box::pin(Pools::open(path, name, SCHEMA))).await?;
                 let begun = match access {
@@ -84,6 +91,11 @@ impl Transaction<'_> {
                 rows.into_iter().map(|row| read(&row).map_err(|error| Error::database(postgres::NAME, error))).collect()
             }
         }
+    }
+
+    /// The column `number` of a statement's only row, if it has one.
+    pub(super) async fn number(&mut self, statement: String, parameters: Parameters) -> Result<Option<u64>, Error> {
+        Ok(self.rows(statement, parameters, |row| unsigned(row, "number")).await?.pop())
     }
 
     pub(super) async fn execute(&mut self, statement: String, parameters: Parameters) -> Result<(), Error> {

@@ -39,7 +39,7 @@ pub struct JobNumber {
 impl JobStore {
     /// The matching records, in no particular order.
     pub async fn query(&self, filter: &JobFilter) -> Result<Vec<JobRecord>, Error> {
-        let mut transaction = self.database.begin(Access::Read).await?;
+        let mut transaction = self.begin(Access::Read).await?;
         let dialect = transaction.dialect();
         let mut searches: Vec<Option<&JobNumber>> = filter.numbers.iter().map(Some).collect();
         if searches.is_empty() {

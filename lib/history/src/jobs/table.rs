@@ -53,8 +53,16 @@ pub(super) const SCHEMA: Schema = Schema {
 
 pub(super) const COLUMNS: &str = "job, element, number, attempt, owner, account, partition_name, submitted_ms, start_ms, end_ms, cpus, mem, gpus, body";
 
-/// One attempt of a job, or elements that never started. `job`, `element`, `attempt` and `end_ms` are its key. Times
-/// are milliseconds since 1970.
+/// The condition that the rows `known` and `candidate` have the same [`JobRecord::attempt_id`]. It is no index, because
+/// 0.3 must be able to use the same tables during an upgrade.
+pub(super) const SAME_ATTEMPT: &str = "known.framework = candidate.framework AND known.job = candidate.job
+    AND known.element = candidate.element AND known.attempt = candidate.attempt
+    AND known.submitted_ms = candidate.submitted_ms AND (known.start_ms = 0) = (candidate.start_ms = 0)";
+
+/// A record's place in the table's index: its job, element, attempt and end.
+pub type JobKey = (u64, i64, u64, u64);
+
+/// One attempt of a job, or elements that never started. Times are milliseconds since 1970.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JobRecord {
     pub job: u64,
@@ -79,11 +87,25 @@ pub struct JobRecord {
 }
 
 impl JobRecord {
-    pub(super) const fn key(&self) -> (u64, i64, u64, u64) {
+    /// The store keeps one record with each id. The submission tells jobs apart whose number was used again. An
+    /// element that is cancelled before a retry has the number of its last attempt, but no start.
+    pub(super) const fn attempt_id(&self) -> (u64, i64, u64, u64, bool) {
+        (self.job, self.element, self.attempt, self.submitted_ms, self.start_ms == 0)
+    }
+
+    /// How long it was suspended. Few records have this field, so the others are not parsed.
+    pub(super) fn suspended_ms(&self) -> u64 {
+        let body = Some(&self.body).filter(|body| body.contains("suspended_ms"));
+        let body = body.and_then(|body| serde_json::from_str::<serde_json::Value>(body).ok());
+        body.and_then(|body| body.pointer("/row/run/suspended_ms")?.as_u64()).unwrap_or(0)
+    }
+
+    #[must_use]
+    pub const fn key(&self) -> JobKey {
         (self.job, self.element, self.attempt, self.end_ms)
     }
 
-    pub(super) fn read_key(row: &dyn Row) -> Result<(u64, i64, u64, u64), RowError> {
+    pub(super) fn read_key(row: &dyn Row) -> Result<JobKey, RowError> {
         Ok((unsigned(row, "job")?, row.number("element")?, unsigned(row, "attempt")?, unsigned(row, "end_ms")?))
     }
 

@@ -6,7 +6,7 @@ use sqlx::{Any, AnyPool, AssertSqlSafe, Row, Transaction};
 
 use crate::{
     Batch, Error,
-    exchange::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX},
+    exchange::{BATCH_BYTES_MAX, BATCH_ENTRIES_MAX, Replica},
     sql::{
         dialect::{self, REMOVAL_STEP},
         record::{Record, signed},
@@ -36,7 +36,7 @@ pub(crate) enum Cursor<'a> {
 }
 
 impl<'a> Cursor<'a> {
-    fn key(self) -> (&'static str, &'a str) {
+    pub(crate) fn key(self) -> (&'static str, &'a str) {
         match self {
             Self::Pushed(store) => ("pushed", store),
             Self::Pulled(store) => ("pulled", store),
@@ -193,6 +193,28 @@ impl<R: Record> File<R> {
             Ok(row.map(|row| row.try_get::<i64, _>(0)).transpose()?.map_or(0, i64::unsigned_abs))
         })
         .await
+    }
+}
+
+impl<R: Record> Replica<R> for File<R> {
+    fn bytes(entry: &R) -> usize {
+        entry.bytes()
+    }
+
+    async fn head(&self) -> Result<u64, Error> {
+        Self::head(self).await
+    }
+
+    async fn batch(&self, for_store: &str, after: u64) -> Result<Batch<R>, Error> {
+        self.read(for_store, after).await
+    }
+
+    async fn cursor(&self, cursor: Cursor<'_>) -> Result<u64, Error> {
+        Self::cursor(self, cursor).await
+    }
+
+    async fn set_cursor(&self, cursor: Cursor<'_>, position: u64) -> Result<(), Error> {
+        Self::set_cursor(self, cursor, position).await
     }
 }
 

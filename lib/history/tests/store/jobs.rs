@@ -65,6 +65,66 @@ async fn check_store(file: &Path, postgres: Option<&str>) {
     // Job 2 counts with the 2 hours in the period, and job 1 once although it was sent three times.
     let [ann] = &store.usage(99 * HOUR..101 * HOUR).await.unwrap()[..] else { panic!("only ann's jobs ran") };
     assert_eq!((ann.jobs, ann.cpu_ms, ann.mem_seconds, ann.gpu_ms), (1, 3 * 2 * HOUR, 3 * 1024 * 3600, 0));
+    check_attempts(&JobStore::new(file, postgres, "attempts").unwrap()).await;
+    check_originals(&JobStore::new(file, postgres, "originals").unwrap()).await;
+}
+
+/// What a restored framework makes of an attempt that was submitted in hour 1.
+fn restored(job: u64, start: u64, end: u64) -> JobRecord {
+    JobRecord { submitted_ms: HOUR, body: r#"{"is_restored":true}"#.to_owned(), ..record(job, start, end) }
+}
+
+async fn check_originals(store: &JobStore) {
+    let (guesses, originals) = ([restored(1, 2, 2), restored(2, 1, 8)], [record(1, 1, 2), record(2, 1, 3)]);
+    for records in [&guesses, &originals, &guesses] {
+        store.insert(records).await.unwrap();
+    }
+    assert_eq!(store.page(Default::default()).await.unwrap(), originals);
+    let ann = store.usage(0..9 * HOUR).await.unwrap().remove(0);
+    assert_eq!((ann.jobs, ann.cpu_ms), (2, 3 * 2 * HOUR));
+}
+
+async fn check_attempts(store: &JobStore) {
+    let large = JobRecord { body: "x".repeat(600_000), ..record(1, 1, 2) };
+    let cancelled = JobRecord { start_ms: 0, ..record(1, 1, 3) };
+    let suspended = JobRecord { body: r#"{"row":{"run":{"suspended_ms":3600000}}}"#.to_owned(), ..record(2, 1, 3) };
+    let kept = [large, cancelled, record(1, 7, 8), suspended];
+    store.insert(&[&kept[..], &[record(1, 1, 4)]].concat()).await.unwrap();
+    store.insert(&[record(1, 1, 5)]).await.unwrap();
+    assert_eq!(store.page(Default::default()).await.unwrap(), kept[..1]);
+    assert_eq!(store.page(kept[0].key()).await.unwrap(), kept[1..]);
+    assert_eq!(store.page(kept[3].key()).await.unwrap(), []);
+    let ann = store.usage(0..9 * HOUR).await.unwrap().remove(0);
+    assert_eq!((ann.jobs, ann.cpu_ms), (3, 3 * 2 * HOUR));
+}
+
+/// What 0.3 has stored of 6,000 jobs that ran for 3 s, were suspended for 1 s, and ended again at a restore.
+const STORED_TWICE: &str = r#"
+    WITH RECURSIVE jobs (job) AS (SELECT 1 UNION ALL SELECT job + 1 FROM jobs WHERE job < 6000),
+        ends (end_ms) AS (VALUES (9000), (5000))
+    INSERT INTO job_records (framework, job, element, number, attempt, owner, account, partition_name, submitted_ms,
+        start_ms, end_ms, cpus, mem, gpus, span, body)
+    SELECT 'old', job, 0, job, 1, 'ann', '', '', 1000, 1000, end_ms, 1, 0, 0, 0, '{"row":{"run":{"suspended_ms":1000}}}'
+    FROM jobs, ends;
+    INSERT INTO job_usage VALUES ('old', 0, 'ann', '', '', 12000, 72000000, 0, 0)"#;
+
+#[harness::test]
+async fn duplicates_and_suspensions_of_0_3_are_corrected_once() {
+    let (server, directory) = (Server::create().await, harness::directory("files").unwrap());
+    let (file, url) = (directory.path().join("jobs"), server.url());
+    for postgres in [None, Some(url.as_str())] {
+        JobStore::new(&file, postgres, "creator").unwrap().insert(&[]).await.unwrap();
+        match postgres {
+            Some(_) => server.execute(STORED_TWICE).await,
+            None => execute(&file, STORED_TWICE).await,
+        }
+        for _ in 0..2 {
+            let store = JobStore::new(&file, postgres, "old").unwrap();
+            assert_eq!(numbers(&store, &during(0..=1)).await, Vec::from_iter(1..=6000));
+            let ann = store.usage(0..HOUR).await.unwrap().remove(0);
+            assert_eq!((ann.jobs, ann.cpu_ms), (6000, 6000 * 3000));
+        }
+    }
 }
 
 #[harness::test]
@@ -80,7 +140,7 @@ async fn postgres_stores_and_sums_each_job_once_and_takes_over_a_file() {
     let (earlier, store) =
         (&JobStore::new(&file, None, "batch").unwrap(), JobStore::new(&file, Some(&url), "batch").unwrap());
     earlier.insert(&[record(3, 103, 104), record(7, 103, 104)]).await.unwrap();
-    store.pull(&mut String::new(), |id, after| async move { earlier.read(&id, after).await }).await.unwrap();
+    store.pull(earlier).await.unwrap();
     assert_eq!(numbers(&store, &during(103..=104)).await, [2, 3, 7]);
 }
 
@@ -103,18 +163,31 @@ async fn files_complete_each_other_when_the_leader_changes() {
     let directory = harness::directory("files").unwrap();
     let [first, second] =
         &["first", "second"].map(|name| JobStore::new(&directory.path().join(name), None, "batch").unwrap());
-    let pull = async |to: &JobStore, from: &JobStore, peer: &mut String| {
-        to.pull(peer, |id, after| async move { from.read(&id, after).await }).await.unwrap();
-    };
-    let mut peer = String::new();
     first.insert(&(1..=1200).map(|job| record(job, 1, 2)).collect::<Vec<_>>()).await.unwrap();
-    pull(second, first, &mut peer).await;
+    second.pull(first).await.unwrap();
     first.insert(&[record(1201, 1, 2)]).await.unwrap();
     second.insert(&[record(1202, 1, 2)]).await.unwrap();
-    pull(second, first, &mut peer).await;
-    pull(first, second, &mut peer).await;
+    // The second leads now, and only the standby calls the other.
+    first.pull(second).await.unwrap();
+    first.push(second).await.unwrap();
     for store in [first, second] {
         assert_eq!(numbers(store, &during(0..=9)).await, Vec::from_iter(1..=1202));
         assert_eq!(store.usage(0..9 * HOUR).await.unwrap()[0].jobs, 1202);
+    }
+}
+
+#[harness::test]
+async fn an_original_record_that_returns_after_a_restore_reaches_every_file() {
+    let directory = harness::directory("files").unwrap();
+    let [leader, standby, late] =
+        &["leader", "standby", "late"].map(|name| JobStore::new(&directory.path().join(name), None, "batch").unwrap());
+    late.insert(&[record(1, 1, 2)]).await.unwrap();
+    leader.insert(&[restored(1, 2, 2)]).await.unwrap();
+    for store in [standby, late, standby] {
+        store.push(leader).await.unwrap();
+        store.pull(leader).await.unwrap();
+    }
+    for store in [leader, standby, late] {
+        assert_eq!(store.query(&during(0..=9)).await.unwrap(), [record(1, 1, 2)]);
     }
 }

@@ -53,9 +53,12 @@ impl Member {
 
     async fn keep_announcing(self, mut announcements: watch::Receiver<Announcement>) {
         let mut refusals = Backoff::new(RETRY_PAUSE_MIN * 2, RETRY_PAUSE_MAX);
+        let mut behind_ms = 0;
         loop {
-            let announcement = announcements.borrow_and_update().clone();
-            if let Err(status) = Box::pin(self.send_announcement(&announcement)).await {
+            let announcement = Announcement { behind_ms: Some(behind_ms), ..announcements.borrow_and_update().clone() };
+            let sent = Box::pin(self.send_announcement(&announcement)).await;
+            behind_ms = sent.as_ref().map_or(behind_ms, |master_ms| master_ms.saturating_sub(datetime::now()));
+            if let Err(status) = sent {
                 tracing::debug!(why = status.message(), "the leading master did not accept the announcement");
                 let is_away = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Unknown);
                 if is_away {
@@ -80,7 +83,8 @@ impl Member {
     }
 
     /// A new leader soon counts a silent server as down, so no attempt waits for one that went to a dead leader.
-    async fn send_announcement(&self, announcement: &Announcement) -> Result<(), Status> {
+    /// Returns the master's clock.
+    async fn send_announcement(&self, announcement: &Announcement) -> Result<u64, Status> {
         let mut attempts = FuturesUnordered::new();
         loop {
             attempts.push(self.attempt_announcement(announcement));
@@ -91,12 +95,12 @@ impl Member {
         }
     }
 
-    async fn attempt_announcement(&self, announcement: &Announcement) -> Result<(), Status> {
+    async fn attempt_announcement(&self, announcement: &Announcement) -> Result<u64, Status> {
         let answer = self.ask(|channel| {
             let announcement = self.stamp(announcement.clone());
             async move { StatusServiceClient::new(channel).announce(announcement).await }
         });
         let late = |_| Status::deadline_exceeded("the master does not answer");
-        timeout(TIMEOUT, Box::pin(answer)).await.map_err(late)?.map(drop)
+        timeout(TIMEOUT, Box::pin(answer)).await.map_err(late)?.map(|response| response.now_ms)
     }
 }

@@ -1,7 +1,7 @@
 //! The contents of a section.
 
 use super::{
-    chart::{self, Chart, SharePoint},
+    chart::{self, Chart, SharePoint, TimeSeries},
     table::{Paging, Table},
     text::{Text, as_sentence},
     timeline::{self, EventView, ProblemView},
@@ -91,6 +91,11 @@ impl Body {
     pub fn share_charts<'a>(roles: impl IntoIterator<Item = (&'a str, Vec<SharePoint>)>) -> Self {
         let now_ms = proffer_client::datetime::now();
         Self::of_charts(roles.into_iter().filter_map(|(role, points)| chart::of_role(role, &points, now_ms)).collect())
+    }
+
+    /// One chart per series that has points. All cover the same time.
+    pub fn series_charts(all: &[TimeSeries]) -> Self {
+        Self::of_charts(chart::of_series(all, proffer_client::datetime::now()))
     }
 
     fn of_charts(charts: Vec<Chart>) -> Self {

@@ -43,6 +43,16 @@ pub struct SharePoint {
     pub guaranteed: u64,
 }
 
+/// One measure over time.
+#[derive(Debug, Clone)]
+pub struct TimeSeries {
+    pub name: &'static str,
+    /// Milliseconds since 1970 and values, the oldest first.
+    pub points: Vec<(u64, u64)>,
+    /// Writes a value with its unit.
+    pub show: fn(u64) -> String,
+}
+
 /// A line with which a chart compares its values.
 #[derive(Debug, Clone, Serialize)]
 struct Reference {
@@ -125,6 +135,28 @@ pub(crate) fn of_role(role: &str, points: &[SharePoint], now_ms: u64) -> Option<
         from: clock::minute(from_ms),
         until: clock::minute(now_ms),
     })
+}
+
+pub(crate) fn of_series(all: &[TimeSeries], now_ms: u64) -> Vec<Chart> {
+    let first_ms = all.iter().filter_map(|series| Some(series.points.first()?.0)).min().unwrap_or(now_ms);
+    let span_ms = now_ms.saturating_sub(first_ms).clamp(SPAN_MS_MIN, HOUR_MS);
+    let from_ms = now_ms.saturating_sub(span_ms);
+    let chart = |TimeSeries { name, points, show }: &TimeSeries| {
+        let line: Vec<(u64, u64)> =
+            points.iter().filter_map(|&(time_ms, value)| Some((time_ms.checked_sub(from_ms)?, value))).collect();
+        let top = line.iter().map(|(_, value)| *value).max()?;
+        Some(Chart {
+            name: Text::name(*name),
+            latest: show(line.last()?.1),
+            requested: String::new(),
+            peak: show(top),
+            used_path: path(&line, span_ms, top),
+            references: Vec::new(),
+            from: clock::minute(from_ms),
+            until: clock::minute(now_ms),
+        })
+    };
+    all.iter().filter_map(chart).collect()
 }
 
 fn percent(thousandths: u64) -> String {

@@ -9,6 +9,8 @@ use serde::Serialize;
 /// The most links behind a problem to objects that its text does not name.
 const OTHERS_MAX: usize = 8;
 
+const CONSEQUENCES_MAX: usize = 20;
+
 /// A problem as a page shows it.
 #[derive(Debug, Clone, Serialize)]
 pub(crate) struct ProblemView {
@@ -18,6 +20,8 @@ pub(crate) struct ProblemView {
     reason: Vec<Cell>,
     remedy: Text,
     others: Vec<Cell>,
+    consequences: Vec<ProblemView>,
+    more_consequences: usize,
 }
 
 /// An event as a page shows it.
@@ -39,6 +43,8 @@ pub(crate) fn problem_view(problem: &v1::Problem, places: &Places) -> ProblemVie
         reason,
         remedy: Text::sentence(&problem.remedy),
         others: others.into_iter().take(OTHERS_MAX).map(|other| places.link(other.clone())).collect(),
+        consequences: problem.consequences.iter().take(CONSEQUENCES_MAX).map(|one| problem_view(one, places)).collect(),
+        more_consequences: problem.consequences.len().saturating_sub(CONSEQUENCES_MAX),
     }
 }
 

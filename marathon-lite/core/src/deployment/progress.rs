@@ -28,6 +28,9 @@ pub struct OpenAction {
     /// How many new instances were in service when old ones last ended to make room; none: never. Others end for that only
     /// when more are in service: somebody else may have taken the room.
     pub room_made: Option<u32>,
+    /// How many old instances were left when others gave their room or their volumes to new ones. The last good version
+    /// does not take those back.
+    pub old_max: Option<u32>,
 }
 
 /// An app or pod that made no progress for longer than its `progressDeadlineSeconds`: its deployment has failed.
@@ -50,6 +53,7 @@ impl Progress {
                 progressed_at: now,
                 canary: Canary::default(),
                 room_made: None,
+                old_max: None,
             };
             (action.id.clone(), open)
         };
@@ -111,6 +115,13 @@ impl Deployment {
         }
         self.progress.open.insert(id.clone(), next);
         true
+    }
+
+    /// Sets [`OpenAction::old_max`].
+    pub(crate) fn limit_old(&mut self, id: &PathId, left: u32) {
+        if let Some(open) = self.progress.open.get_mut(id) {
+            open.old_max = Some(left);
+        }
     }
 
     /// Whether all actions of the current step are finished.

@@ -62,6 +62,7 @@ impl Deployment {
                 "canaryStep": open.canary.step,
                 "canaryGoodSince": open.canary.good_since.map(Timestamp::millis),
                 "roomMade": open.room_made,
+                "oldMax": open.old_max,
             })
         };
         let open = self.progress.all_open().map(open).collect::<Value>();
@@ -172,7 +173,8 @@ impl Deployment {
             let least_remaining = stored.may("leastRemaining", number)?;
             let progressed_at = stored.need("progressedAt", moment)?;
             let room_made = stored.may("roomMade", number)?;
-            Ok((id, OpenAction { kind, least_remaining, progressed_at, canary, room_made }))
+            let old_max = stored.may("oldMax", number)?.or(room_made.map(|_| 0));
+            Ok((id, OpenAction { kind, least_remaining, progressed_at, canary, room_made, old_max }))
         })?;
         self.progress = Progress::of(open);
         Ok(())

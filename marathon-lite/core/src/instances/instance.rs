@@ -43,7 +43,7 @@ pub struct Instance {
     pub on_draining_agent: bool,
     /// The reservation that it lives on, if it has data.
     pub reservation: Option<ReservationId>,
-    /// Where it finds its volumes, in the order of the app's.
+    /// Where it finds the volumes of its reservation, by their numbers. Empty: it does not mount that one.
     pub volumes: Vec<String>,
     /// The tasks of a pod's instance, one for each container; empty for an app's, whose only task has the instance's id.
     pub containers: Vec<ContainerTask>,

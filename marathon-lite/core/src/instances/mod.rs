@@ -31,7 +31,7 @@ pub use render::statistics::statistics;
 pub use render::task_info::{TaskInfo, Volumes};
 pub use rules::Rules;
 pub use run_once::RunProgress;
-pub(crate) use stored::{read_instance, write_instance};
+pub(crate) use stored::{instance_fields, read_instance};
 pub use table::counts::Counts;
 pub(crate) use table::deadlines::Deadlines;
 pub use table::{ByApp, Instances};

@@ -58,6 +58,9 @@ impl Simulation<'_> {
         for (spec, count) in wanted {
             let queue = queues.entry(self.settings.role_of(spec)).or_insert_with(|| self.empty_queue());
             queue.want(spec, *count, self.now);
+            for attached in self.reservations.next_attached(spec, spec.instances() as usize, self.now) {
+                self.reservations.put(attached);
+            }
         }
         let mut outcomes = Outcomes::new();
         // One role after the other, because their offers would contain the same resources.

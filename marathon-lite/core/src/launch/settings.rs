@@ -25,6 +25,10 @@ pub struct Settings {
     /// Whether agents with graphics processors are kept for apps that use them (`--gpu_scheduling_behavior restricted`);
     /// apps say otherwise with the label [`Settings::GPU_LABEL`].
     pub restrict_gpus: bool,
+    /// Tells its volumes from those of other frameworks in the same role.
+    pub framework_name: String,
+    /// How long a volume is kept that no app has.
+    pub volume_retention: Duration,
 }
 
 impl Default for Settings {
@@ -39,11 +43,16 @@ impl Default for Settings {
             preference_timeout: Duration::from_secs(10),
             draining: Duration::ZERO,
             restrict_gpus: false,
+            framework_name: Self::FRAMEWORK_NAME.to_owned(),
+            volume_retention: Duration::from_secs(7 * 24 * 3600),
         }
     }
 }
 
 impl Settings {
+    /// The default name of the framework.
+    pub const FRAMEWORK_NAME: &str = "marathon";
+
     /// The label with which an app says whether it may use agents with graphics processors without using those:
     /// `restricted` or `unrestricted`.
     pub const GPU_LABEL: &str = "GPU_SCHEDULING_BEHAVIOR";

@@ -79,10 +79,8 @@ pub(super) fn pod(pod: &PodDefinition, previous: Option<&str>, capabilities: &Ca
 /// Checks that an update keeps the pod's persistent volumes.
 pub(crate) fn check_change(before: &PodDefinition, after: &PodDefinition, report: &Report) {
     if before.is_resident() && before.persistent_volumes() != after.persistent_volumes() {
-        let why = format!(
-            "persistent volumes cannot be updated; to change them, remove {} with its data and create it again",
-            after.id
-        );
+        let why =
+            format!("persistent volumes cannot be updated; to change them, remove {} and create it again", after.id);
         report.refuse("/volumes", why);
     }
 }

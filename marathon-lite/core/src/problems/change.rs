@@ -1,4 +1,4 @@
-//! Finds the change that may have caused a problem, and the version to return to.
+//! Finds the change that may have caused a problem.
 
 use crate::{
     app::{PathId, Timestamp},
@@ -19,13 +19,6 @@ impl View {
     #[must_use]
     pub fn has_failed(&self, version: Timestamp) -> bool {
         self.ended.values().any(|ended| ended.version == version && ended.failure.is_some())
-    }
-
-    /// The newest earlier version that did not fail and differs in more than the number of instances.
-    #[must_use]
-    pub fn rollback_target(&self, spec: &RunSpec) -> Option<RunSpec> {
-        let mut earlier = self.versions_of(spec.id()).filter(|one| one.version() < spec.version());
-        earlier.find(|one| !one.runs_the_same_as(spec) && !self.has_failed(one.version()))
     }
 
     /// The fields that the current configuration changed. Empty for a new app and after a plain restart.

@@ -35,7 +35,8 @@ impl View {
         let streak = restarts.streak.as_ref().filter(|streak| streak.repeats)?;
         let ended = self.ended_runs(spec).map_or(0, |(succeeded, failed)| succeeded.saturating_add(failed));
         let (instances, waits) = (self.instances_of(spec.id()), self.queue.contains_key(spec.id()));
-        let goes_on = spec.instances() > ended && streak.goes_on(instances, waits, spec.backoff().max, now);
+        let own = instances.filter(|one| one.config_version == spec.config_version());
+        let goes_on = spec.instances() > ended && streak.goes_on(own, waits, spec.backoff().max, now);
         goes_on.then_some((restarts, streak))
     }
 

@@ -1,13 +1,17 @@
 //! Computes the problems of apps, pods and deployments from the view.
 //!
-//! An app has at most one problem of its own, the weightiest: a crash loop, then instances without a place, then
-//! unhealthy instances. If a deployment waits for the app, the last two are told as the deployment's problem.
+//! An app has at most one problem with its instances, the weightiest: a crash loop, a failed run, dropped launches,
+//! instances without a place, unhealthy instances. If a deployment waits for the app, the last two are told as the
+//! deployment's problem.
 
 mod change;
 mod crash_loop;
+mod failed;
+mod load;
 mod restore;
 mod stuck;
 mod unrouted;
+mod volumes;
 mod waiting;
 
 pub use restore::Restore;
@@ -32,9 +36,11 @@ impl View {
     /// All problems: critical ones first, then the newest first. This reads every instance once.
     #[must_use]
     pub fn problems(&self, now: Timestamp) -> Vec<Problem> {
-        let of_specs = self.specs().filter_map(|spec| self.problem_of(&spec, now));
+        let of_specs =
+            self.specs().flat_map(|spec| self.problem_of(&spec, now).into_iter().chain(self.load_problems(&spec, now)));
         let stuck = self.deployments.values().filter_map(|deployment| self.stuck(deployment, now));
         let mut all: Vec<Problem> = of_specs.chain(stuck).chain(self.restore.problem(wall(now))).collect();
+        all.extend(self.unused_volumes());
         all.sort_by_key(|problem| (problem.severity, Reverse(problem.since)));
         all
     }
@@ -42,10 +48,16 @@ impl View {
     /// The problem of one app or pod, apart from that of its deployment.
     #[must_use]
     pub fn problem_of(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
+        if let Some(problem) = self.awaited_volume(spec) {
+            return Some(problem);
+        }
         let is_deploying = self.deployment_of(spec.id()).is_some_and(|one| one.progress.open(spec.id()).is_some());
-        self.crash_loop(spec, now).or_else(|| match is_deploying {
+        let failing = self.crash_loop(spec, now).or_else(|| self.failed_run(spec)).or_else(|| self.dropped(spec, now));
+        failing.or_else(|| match is_deploying {
             true => None,
-            false => self.unplaced(spec, now).or_else(|| self.unhealthy(spec, now)),
+            false => {
+                self.unplaced(spec, now).or_else(|| self.unhealthy(spec, now)).or_else(|| self.release_problem(spec))
+            }
         })
     }
 

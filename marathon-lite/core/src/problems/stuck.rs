@@ -21,7 +21,7 @@ const STUCK_AFTER: Duration = Duration::from_secs(120);
 const UNPLACED_AFTER: Duration = Duration::from_secs(10);
 
 /// The most apps among the subjects of a problem.
-const NAMED_MAX: usize = 19;
+const NAMED_MAX: usize = 18;
 
 impl View {
     /// The problem of a deployment that makes no progress.
@@ -48,7 +48,7 @@ impl View {
             kind: ProblemKind::DeploymentStuck,
             severity: Severity::Warning,
             since: wall(open.progressed_at),
-            subjects: [own].into_iter().chain(apps).collect(),
+            subjects: [own].into_iter().chain(apps).chain(self.lost_agent(id)).collect(),
             title: format!("Deployment {} of {id} is stuck", deployment.id.short()),
             reason,
             remedy: format!("proffer deployment {verb} {}", deployment.id),

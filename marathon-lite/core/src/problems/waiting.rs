@@ -1,22 +1,26 @@
-//! Apps and pods whose instances find no place or stay unhealthy.
+//! Apps and pods whose instances find no place, are dropped or stay unhealthy.
 
 use super::{excerpt, sentence, wall, why};
 use crate::{
     app::{PathId, Timestamp},
-    instances::{CheckHealth, Instance, Restarts},
+    instances::{CheckHealth, Instance, Restarts, TaskFailure},
     launch::{self, QueueItem},
     run_spec::RunSpec,
     scheduler::View,
 };
 use proto_types::{
+    TaskState,
     problem::{Problem, ProblemKind, Severity},
-    subject::SubjectKind,
+    subject::{Subject, SubjectKind},
     wording::count,
 };
 use std::time::Duration;
 
 /// Instances that find no place for this long are a problem.
 const UNPLACED_AFTER: Duration = Duration::from_secs(10);
+
+/// Launches that are dropped for this long are a problem.
+const DROPPED_AFTER: Duration = Duration::from_secs(10);
 
 /// Instances that are unhealthy for this long are a problem.
 const UNHEALTHY_AFTER: Duration = Duration::from_secs(30);
@@ -42,7 +46,42 @@ impl View {
     pub(super) fn unplaced(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
         let (item, since) = self.without_place(spec.id(), now)?;
         let title = format!("{} cannot start {}", spec.id(), count(item.count.into(), "instance"));
-        Some(self.lacking(spec, since, title, &sentence(&wait_reason(item, now))))
+        let mut problem = self.lacking(spec, since, title, &sentence(&wait_reason(item, now)));
+        problem.subjects.extend(self.lost_agent(spec.id()));
+        Some(problem)
+    }
+
+    /// Agents refuse the launches, for example during the export of a volume. That is no crash loop, because nothing ran.
+    pub(super) fn dropped(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
+        let id = spec.id();
+        let last = self.last_end(id).filter(|last| last.state == TaskState::Dropped)?;
+        let since = self.dropped_since.get(id).copied().unwrap_or(last.timestamp).max(spec.version());
+        let until = match self.queue.get(id) {
+            Some(item) if item.delayed_until.is_some() => now,
+            // The next attempt is under way, and may succeed.
+            Some(_) if self.without_place(id, now).is_none() => last.timestamp,
+            None if self.instances_of(id).any(|one| one.is_wanted() && one.started_at.is_none()) => last.timestamp,
+            _ => return None,
+        };
+        (until.since(since) >= DROPPED_AFTER).then(|| {
+            let cause = format!("The last launch on {} was dropped: “{}”.", last.host, excerpt(&last.message));
+            self.lacking(spec, since, format!("Launches of {id} are dropped"), &cause)
+        })
+    }
+
+    /// The latest unexpected end of an instance.
+    fn last_end(&self, id: &PathId) -> Option<&TaskFailure> {
+        let ends = self.restarts.get(id).map(|restarts| &restarts.last).into_iter().chain(self.failures.get(id));
+        ends.max_by_key(|last| last.timestamp)
+    }
+
+    /// The agent whose loss may be the app's latest failure, unless the app has changed since.
+    pub(super) fn lost_agent(&self, id: &PathId) -> Option<Subject> {
+        // Health checks often notice a dead machine before the master does.
+        let is_loss = |last: &&TaskFailure| matches!(last.state, TaskState::Unreachable | TaskState::Killed);
+        let last = self.last_end(id).filter(is_loss)?;
+        let agent = last.agent.as_ref()?;
+        (last.timestamp >= RunSpec::find(&self.root, id)?.version()).then(|| Subject::agent(agent, &last.host))
     }
 
     pub(super) fn unhealthy(&self, spec: &RunSpec, now: Timestamp) -> Option<Problem> {
@@ -57,6 +96,8 @@ impl View {
             self.lacking(spec, since, title, &format!("On {}, {failures} failed in a row{cause}.", first.host));
         let tasks = failing.iter().flat_map(|(one, _)| one.tasks()).take(NAMED_MAX);
         problem.subjects.extend(tasks.map(|task| self.subject(SubjectKind::Task, task)));
+        let is_one_agent = failing.iter().all(|(one, _)| one.agent == first.agent);
+        problem.subjects.extend(is_one_agent.then(|| Subject::agent(&first.agent, &first.host)));
         Some(problem)
     }
 

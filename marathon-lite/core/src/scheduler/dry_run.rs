@@ -114,6 +114,10 @@ impl DryRun<'_> {
                 missing_of_each.push((id, missing));
             }
         }
+        for id in changed(plan) {
+            let moved = simulation.reservations.renamed_back(&id, &plan.original, &plan.target);
+            moved.into_iter().for_each(|one| simulation.reservations.put(one));
+        }
         let staying = simulation.instances.clone();
         let mut outcomes = launch(&mut simulation, &wanted);
         let placement = |(id, missing)| {

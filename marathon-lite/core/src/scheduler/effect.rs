@@ -24,6 +24,8 @@ pub enum Body {
     Reserve(AgentId, Box<ReservationInfo>),
     /// Give a reservation back, with its data; it is answered with [`super::Input::Reservation`].
     Unreserve(AgentId, ReservationId),
+    /// Ask the master which volumes exist. It must be answered with [`super::Input::Volumes`].
+    ListVolumes,
     /// Refuse offers for so long.
     Decline(Vec<OfferId>, Duration),
     /// Kill a task, so.
@@ -75,6 +77,8 @@ pub enum Answer {
     Planned(Box<Deployment>),
     /// These are being killed.
     Killed(Vec<Arc<Instance>>),
+    /// These volumes were created or changed.
+    Volumes(Vec<proto_types::VolumeId>),
     Done,
 }
 
@@ -106,18 +110,20 @@ impl Action for Body {
             Self::Accept(_)
             | Self::Reserve(..)
             | Self::Unreserve(..)
+            | Self::ListVolumes
             | Self::Kill(..)
             | Self::Acknowledge(_)
             // Asked before its launch left, an instance would be said not to exist.
             | Self::Reconcile(_)
             // A lower count must not overtake the launch that uses the kept room.
             | Self::SetDemands(_)
+            // A revive must also clear the filter of the launch before it.
+            | Self::Revive
+            | Self::Suppress
             | Self::Reply(..)
             | Self::Publish(_)
             | Self::Record(_) => true,
             Self::Decline(..)
-            | Self::Suppress
-            | Self::Revive
             | Self::SetRoles(_)
             | Self::ListFreeResources { .. }
             | Self::ListCpuUsage(_)

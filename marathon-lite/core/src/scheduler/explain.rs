@@ -45,7 +45,10 @@ impl View {
         let failure = last.map(|last| failed(last, now));
         // What is delayed waits because of its last failure.
         let cause = failure.clone().filter(|_| waiting.is_some_and(|item| !item.delay(now).is_zero()));
-        let mut reasons: Vec<String> = cause.into_iter().collect();
+        let volume = self
+            .awaited_volume(&spec)
+            .map(|problem| format!("{}. {}", problem.title, problem.reason.trim_end_matches('.')));
+        let mut reasons: Vec<String> = volume.into_iter().chain(cause).collect();
         reasons
             .extend(self.awaited.get(id).map(|other| format!("waiting until the run-once app {other} has succeeded")));
         reasons.extend(self.awaited_promotion(id));
@@ -70,6 +73,7 @@ impl View {
         });
         let is_loop = self.is_restarting(&spec, now);
         reasons.extend(restarted.clone().filter(|_| is_loop));
+        reasons.extend(self.explain_failed_release(&spec));
         let is_well = reasons.is_empty() && (serving >= wanted || is_over);
         if !is_well {
             reasons.extend(failure.filter(|failure| !reasons.iter().any(|reason| reason.contains(failure))));
@@ -90,6 +94,10 @@ impl View {
             None if is_loop && serving >= wanted => "its instances keep exiting".to_owned(),
             None if wanted == 1 && serving == 0 => "its instance is not in service".to_owned(),
             None => format!("{serving} of {} {} in service", count(wanted.into(), "instance"), is_or_are(serving)),
+        };
+        let headline = match self.failing_requests(&spec, now) {
+            Some(_) => format!("{headline}, but most requests fail"),
+            None => headline,
         };
         let summary = match (reasons.first(), restarted) {
             (Some(reason), _) => format!("{headline}: {reason}"),

@@ -4,7 +4,7 @@ use crate::{
     app::{PathId, Timestamp},
     deployment::DeploymentId,
     health::{ProbeResult, ReadinessResponse},
-    reservations::ReservationOutcome,
+    reservations::{ReservationOutcome, VolumeList},
 };
 use access::Identity;
 use durable_core::dry_run::Scenario;
@@ -38,6 +38,8 @@ pub enum Input {
         reservation: ReservationId,
         outcome: ReservationOutcome,
     },
+    /// The answer to [`super::Body::ListVolumes`]. None: the master gave none.
+    Volumes(Option<VolumeList>),
     /// A health check of an instance was answered.
     Health {
         instance: TaskId,
@@ -59,6 +61,8 @@ pub enum Input {
     },
     /// The master has answered [`super::Body::ListCpuUsage`]: the busy processors of each task, in thousandths.
     CpuUsage(std::collections::BTreeMap<TaskId, u64>),
+    /// The load balancers that the master lists, and whether each of them can report its traffic.
+    Balancers(std::collections::BTreeMap<String, bool>),
     /// Time passes; several times a second.
     Tick,
 }
@@ -104,8 +108,12 @@ pub enum Command {
     ReportTraffic { balancer: String, apps: std::collections::BTreeMap<PathId, super::Traffic> },
     /// Spread the apps and pods at or below a path evenly. Without a limit: stop doing that.
     Rebalance { path: PathId, max_per_hour: Option<std::num::NonZeroU32> },
+    /// Change a persistent volume.
+    Volume(super::VolumeCommand),
     /// Launch an app again at once, whatever failed before.
     ResetDelay(PathId),
+    /// A framework names all versions of secrets and configuration files that its jobs need.
+    HoldSecrets { framework: String, holds: crate::secrets::Holds },
     /// Change a secret or configuration file, and deploy its users.
     Secret {
         name: crate::secrets::Name,
@@ -158,6 +166,12 @@ pub enum Edit {
     UpdatePod { id: PathId, body: Value },
     /// `DELETE /v2/pods/{id}`.
     DeletePod(PathId),
+    /// `POST /v2/rollback/{id}`, for an app, a pod or a group.
+    RollBack {
+        id: PathId,
+        /// None: undo the last release of the app or pod.
+        version: Option<Timestamp>,
+    },
     /// `PUT /v2/apply`: the `apps`, `groups` and `pods` of the body become what it says, all at once.
     Apply(Value),
 }

@@ -9,6 +9,7 @@ use super::{
     ids::Ids,
     instances::agent_drain::Drains,
     master::{demands::Demands, free_resources::FreeResourcesQuery},
+    releases::fallback::Fallbacks,
 };
 use crate::{
     app::{PathId, Timestamp},
@@ -43,7 +44,9 @@ pub struct Marathon {
     pub(super) instances: Instances,
     pub(super) queue: LaunchQueue,
     pub(super) reservations: Reservations,
+    pub(super) volumes: super::volumes::VolumeWork,
     pub(super) drains: Drains,
+    pub(super) fallbacks: Fallbacks,
     pub(super) demands: Demands,
     pub(super) scaling: super::scaling::Scaling,
     pub(super) free_query: FreeResourcesQuery,
@@ -65,8 +68,6 @@ pub struct Marathon {
     pub(super) watched: Monotonic,
     /// When the master was last asked about everything.
     pub(super) reconciled: Monotonic,
-    /// When the master was asked about vacant reservations last.
-    pub(super) reservations_checked: Monotonic,
 }
 
 impl Machine for Marathon {
@@ -94,11 +95,13 @@ impl Machine for Marathon {
             Input::CommandOf { caller, request, command } => self.command(Some(&caller), request, command),
             Input::Scheduler(event) => self.on_scheduler_event(event),
             Input::ConfirmRestore => self.confirm_restore(),
-            Input::Reservation { agent, reservation, outcome } => self.on_reservation(agent, reservation, outcome),
+            Input::Reservation { agent, reservation, outcome } => self.on_reservation(agent, reservation, &outcome),
+            Input::Volumes(list) => self.on_volumes(list.as_ref()),
             Input::Health { instance, check, result } => self.on_health(&instance, check, &result),
             Input::Readiness { instance, response } => self.on_readiness(&instance, response),
             Input::FreeResources { asked, scenario } => self.on_free_resources(asked, *scenario),
             Input::CpuUsage(milli) => self.on_cpu_usage(milli),
+            Input::Balancers(listed) => self.on_balancers(listed),
             Input::Tick => self.on_tick(),
         }
         self.work(is_tick);
@@ -107,6 +110,7 @@ impl Machine for Marathon {
             self.send_demands();
         }
         self.ask_for_free_resources();
+        self.ask_for_volumes();
         self.keep_delays();
         self.view.instances = self.instances.by_app().clone();
         self.view.reservations = self.reservations.clone();
@@ -156,7 +160,9 @@ impl Marathon {
             instances,
             queue,
             reservations,
+            volumes: super::volumes::VolumeWork::default(),
             drains: Drains::default(),
+            fallbacks: Fallbacks::default(),
             demands: Demands::default(),
             scaling: super::scaling::Scaling::default(),
             free_query: FreeResourcesQuery::default(),
@@ -170,7 +176,6 @@ impl Marathon {
             subscribed: false,
             watched: now.monotonic,
             reconciled: now.monotonic,
-            reservations_checked: now.monotonic,
         };
         marathon.resume_work();
         marathon
@@ -184,6 +189,7 @@ impl Marathon {
                     self.dirty_large.insert(app);
                 } else {
                     self.converge(&app);
+                    self.follow_volumes(&app);
                 }
             }
             let Some(deployment) = self.dirty_deployments.pop_first() else { break };
@@ -209,17 +215,15 @@ impl Marathon {
         if self.subscribed && self.now.monotonic >= self.reconciled + self.config.reconcile_every {
             self.reconcile();
         }
-        if self.subscribed
-            && self.now.monotonic >= self.reservations_checked + super::instances::reservations::ASKED_EVERY
-        {
-            self.check_reservations();
-        }
+        self.watch_volumes();
     }
 
     /// A new leader takes up everything where it is.
     fn resume_work(&mut self) {
         self.record_again();
+        self.recover_releases();
         self.begin_restore_grace();
+        self.resume_volumes();
         self.dirty_deployments.extend(self.view.deployments.keys().cloned());
         self.dirty.extend(self.view.root.apps().map(|app| app.id.clone()));
         self.dirty.extend(self.view.root.pods().map(|pod| pod.id.clone()));

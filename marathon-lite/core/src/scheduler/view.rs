@@ -27,7 +27,7 @@ pub struct View {
     pub settings: Arc<Settings>,
     /// The instances of each app and pod that has any.
     pub instances: OrdMap<PathId, OrdMap<TaskId, Arc<Instance>>>,
-    /// The reservations, for dry runs. Empty in a part of the view.
+    /// The reservations with their volumes, also of apps and pods that are gone.
     pub reservations: Reservations,
     /// The deployments that are under way, by their id.
     pub deployments: OrdMap<DeploymentId, Arc<Deployment>>,
@@ -47,10 +47,20 @@ pub struct View {
     pub awaited: OrdMap<PathId, PathId>,
     /// How the server chooses the number of an app's instances, in sentences.
     pub scaling: OrdMap<PathId, Vec<String>>,
+    /// Since when the launches of an app or pod have been dropped, without a start in between.
+    pub dropped_since: OrdMap<PathId, Timestamp>,
+    /// The apps whose load needs more than their maximum of instances: since when, and the most that it needed.
+    pub at_maximum: OrdMap<PathId, (Timestamp, u32)>,
+    /// The requests of each app that a load balancer has reported.
+    pub traffic: OrdMap<PathId, Arc<crate::traffic::AppTraffic>>,
     /// The requests to rebalance that have moves left, by their paths.
     pub rebalancing: OrdMap<PathId, super::Rebalancing>,
     /// Why the latest move of an app or pod failed. Its next deployment clears this.
     pub failed_moves: OrdMap<PathId, String>,
+    /// The good releases of each app and pod.
+    pub releases: OrdMap<PathId, super::Releases>,
+    /// The images that the versions of each app and pod run.
+    pub images: OrdMap<PathId, Arc<super::instances::images::PinnedImages>>,
     /// The versions of each app that are kept, the newest last.
     pub app_versions: OrdMap<PathId, OrdMap<Timestamp, Arc<AppDefinition>>>,
     /// Of each pod.
@@ -75,7 +85,7 @@ impl View {
             framework: self.framework.clone(),
             settings: Arc::clone(&self.settings),
             instances: scope.select(&self.instances),
-            reservations: Reservations::default(),
+            reservations: self.reservations.within(scope),
             deployments: deployments.collect(),
             locks: scope.select(&self.locks),
             ended: ended.map(|(id, ended)| (id.clone(), part_of_ended(ended, scope))).collect(),
@@ -85,8 +95,13 @@ impl View {
             runs: scope.select(&self.runs),
             awaited: scope.select(&self.awaited),
             scaling: scope.select(&self.scaling),
+            dropped_since: scope.select(&self.dropped_since),
+            at_maximum: scope.select(&self.at_maximum),
+            traffic: scope.select(&self.traffic),
             rebalancing: scope.select(&self.rebalancing),
             failed_moves: scope.select(&self.failed_moves),
+            releases: scope.select(&self.releases),
+            images: scope.select(&self.images),
             app_versions: scope.select(&self.app_versions),
             pod_versions: scope.select(&self.pod_versions),
             root_versions: self.root_versions.clone(),
@@ -116,7 +131,7 @@ impl View {
         let now = RunSpec::find(&self.root, id).filter(|spec| spec.config_version() == config);
         // What is being stopped has no versions any more.
         let before = || RunSpec::find(&self.deployment_of(id)?.original, id);
-        now.or_else(|| self.kept_spec(instance)).or_else(before)
+        now.or_else(|| self.kept_spec(instance)).or_else(|| self.release(id, config)).or_else(before)
     }
 
     /// The app or pod as it was when an instance was launched from it, if that version is kept. One that was only scaled since may

@@ -9,11 +9,16 @@ use std::{collections::BTreeMap, fmt, sync::Arc};
 #[derive(Clone, PartialEq, Eq)]
 pub struct Content(pub Arc<[u8]>);
 
+/// The sources that the jobs of a framework need, such as `secret:/shop/password@3`, each with one of those jobs.
+pub type Holds = BTreeMap<String, u64>;
+
 /// Cheap to clone.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Catalog {
     pub(crate) entries: OrdMap<Name, Arc<Entry>>,
     pub(crate) contents: OrdMap<(Name, u32), Content>,
+    /// By the name of the framework.
+    pub(crate) holds: OrdMap<String, Holds>,
 }
 
 /// One secret or configuration file. A removed one stays without versions, so that no number is used twice.
@@ -49,6 +54,22 @@ impl fmt::Debug for Content {
 }
 
 impl Catalog {
+    /// The versions that jobs need, each with a framework and one of its jobs.
+    pub fn holds_on(&self, name: &Name) -> impl Iterator<Item = (u32, &str, u64)> {
+        let versions = self.entries.get(name).into_iter().flat_map(|entry| entry.versions.keys());
+        versions.flat_map(move |&version| {
+            let source = name.at(version);
+            self.holds
+                .iter()
+                .filter_map(move |(framework, holds)| Some((version, framework.as_str(), *holds.get(&source)?)))
+        })
+    }
+
+    /// Whether a deployment has made a value the current one.
+    pub(crate) fn is_rollout(&self, deployment: &DeploymentId) -> bool {
+        self.entries.values().filter_map(|entry| entry.rollout.as_ref()).any(|one| one.deployment == *deployment)
+    }
+
     /// Those of one kind, by path.
     pub fn list(&self, kind: Kind) -> impl Iterator<Item = (&Name, &Entry)> {
         let all = self.entries.iter().map(|(name, entry)| (name, &**entry));

@@ -8,7 +8,7 @@ mod name;
 mod pin;
 
 pub(crate) use catalog::Rollout;
-pub use catalog::{Catalog, Content, Entry, Version};
+pub use catalog::{Catalog, Content, Entry, Holds, Version};
 pub(crate) use name::Source;
 pub use name::{InvalidName, Kind, Name};
 pub use pin::{Use, uses};

@@ -1,11 +1,12 @@
 //! A master with agents that do at once what they are told, and evidence of everything that ever ran.
 
 use durable_core::dry_run::{DemandProgress, FreeResources, Scenario};
-use marathon_lite_core::reservations::ReservationOutcome;
+use marathon_lite_core::reservations::{ListedVolume, Presence, ReservationOutcome, VolumeList};
 use proto_types::{
     AgentId, AgentInfo, FrameworkId, KillPolicy, Now, Offer, OfferId, Rejection, RejectionKind, ReservationId,
-    ReservationInfo, Resource, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
+    ReservationInfo, ResolvedImage, Resource, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
     agent::Drain,
+    container::Container,
     demand::Demand,
     drain::{AgentNotice, AgentNotices},
     reconcile::Query,
@@ -38,6 +39,7 @@ pub(crate) struct Task {
     is_drained: bool,
     /// Updates that were made.
     pub(crate) sequence: u64,
+    pub(crate) image: Option<ResolvedImage>,
     pub(crate) keep_place: Option<Duration>,
     /// Whether a demand named it when its kill arrived.
     pub(crate) was_replaced: bool,
@@ -93,6 +95,12 @@ pub(crate) struct Cluster {
     pub(crate) ends: Vec<(String, TaskState)>,
     /// The CPU use of each task, in thousandths. None: it is not measured.
     pub(crate) cpu_milli: Option<u64>,
+    /// Which build the tags mean on each agent. Other agents report no images.
+    pub(crate) builds: BTreeMap<String, u32>,
+    /// Whether agents may still report volumes after a restore.
+    pub(crate) awaits_agents: bool,
+    /// The volumes that no reservation has.
+    unreserved: Vec<ListedVolume>,
     offers_made: u64,
     reported: Vec<MasterEvent>,
 }
@@ -230,12 +238,15 @@ impl Cluster {
                 role: role.clone(),
                 is_drained: task.kill_policy.drain.is_some_and(|drain| !drain.is_zero()),
                 sequence: 0,
+                image: self.image(task, &agent),
                 keep_place: task.options.keep_place,
                 was_replaced: false,
             };
             self.tasks.insert(task.id.clone(), task_of);
             let end = self.ends.iter().find(|(part, _)| command.contains(part)).map(|(_, state)| *state);
-            self.update(&task.id, TaskState::Running, wall);
+            if end != Some(TaskState::Dropped) {
+                self.update(&task.id, TaskState::Running, wall);
+            }
             if let Some(end) = end {
                 self.update(&task.id, end, wall);
             }
@@ -260,6 +271,7 @@ impl Cluster {
         let whole = agent.reservations.values().all(|reservation| left.contains(&reservation.makes()));
         let mut used = self.tasks.values().filter(|task| task.agent == *id && !task.state.is_terminal());
         if agent.reachable && whole && used.all(|task| left.subtract(&task.resources).is_ok()) {
+            self.unreserved.retain(|volume| !info.volumes.contains_key(&volume.name));
             // What is offered then was never refused.
             self.filters.retain(|(agent, _), _| agent != id);
             self.outstanding.retain(|_, (agent, _)| agent != id);
@@ -299,6 +311,23 @@ impl Cluster {
         let all = self.agents.iter();
         all.flat_map(|(agent, of)| of.reservations.keys().map(move |reservation| (agent.as_str(), reservation)))
             .collect()
+    }
+
+    pub(crate) fn volumes(&self) -> VolumeList {
+        let mut volumes = self.unreserved.clone();
+        for (id, agent) in &self.agents {
+            let presence = if agent.reachable { Presence::Reserved } else { Presence::Unreachable };
+            for (name, size) in agent.reservations.values().flat_map(|info| info.volumes.clone()) {
+                volumes.push(ListedVolume { name, agent: id.clone(), host: id.to_string(), size, app: None, presence });
+            }
+        }
+        VolumeList { volumes, awaits_agents: self.awaits_agents }
+    }
+
+    /// An agent reports data that the registry lacks.
+    pub(crate) fn report_unreserved(&mut self, name: &str, volumes: Vec<ListedVolume>) {
+        let here = |one| ListedVolume { agent: name.parse().expect("an id"), presence: Presence::Unreserved, ..one };
+        self.unreserved.extend(volumes.into_iter().map(here));
     }
 
     /// An operator gives an agent up.
@@ -360,6 +389,7 @@ impl Cluster {
         task.sequence += 1;
         let mut status = TaskStatus::new(id.clone(), state, Source::Executor, wall);
         status.sequence = task.sequence;
+        status.set_image(task.image.as_ref().filter(|_| state == TaskState::Running));
         status.agent = Some(task.agent.clone());
         self.unacknowledged.insert((id.clone(), task.sequence), status.clone());
         self.reported.push(MasterEvent::Update(status));
@@ -377,6 +407,12 @@ impl Cluster {
         for task in tasks {
             self.update(&task, state, wall);
         }
+    }
+
+    fn image(&self, task: &TaskInfo, agent: &AgentId) -> Option<ResolvedImage> {
+        let Container::Docker(docker) = task.container.as_ref()?;
+        let id = format!("{}{}", docker.image, self.builds.get(agent.as_str())?);
+        Some(task.options.pinned_image.as_deref().cloned().unwrap_or(ResolvedImage { id, digest: None }))
     }
 
     /// The tasks that are not over.

@@ -152,3 +152,18 @@ fn a_waiting_app_does_not_hide_the_progress_deadline_of_another() {
     assert!(failure(&world, &id).starts_with("/z made no progress"), "{}", failure(&world, &id));
     assert_eq!(launched(&world), ["migrate1", "y"]);
 }
+
+#[test]
+fn a_failed_migration_is_one_problem_until_it_runs_again() {
+    let problems = |world: &World| world.view().problems(Timestamp::from_millis(world.now.wall.0));
+    let mut world = released();
+    world.deploy(release(2));
+    end(&mut world, TaskState::Failed);
+    world.crash();
+    world.pass(5);
+    let [problem] = problems(&world).try_into().unwrap();
+    assert_eq!((problem.kind.name(), &*problem.remedy), ("run_failed", "proffer app restart /shop/migrate"));
+    world.deploy(Edit::RestartApp(path("/shop/migrate")));
+    end(&mut world, TaskState::Finished);
+    assert_eq!(problems(&world), []);
+}

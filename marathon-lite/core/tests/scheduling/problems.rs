@@ -70,6 +70,34 @@ fn a_crash_loop_stays_through_long_delays_and_ends_when_an_instance_stays_up() {
 }
 
 #[test]
+fn dropped_launches_are_a_problem_until_one_starts_or_none_is_wanted() {
+    for instances in [1, 0] {
+        let mut world = world();
+        let is_shown = |world: &World| problems(world).iter().any(|one| one.title == "Launches of /web are dropped");
+        world.cluster.ends = vec![("one".to_owned(), TaskState::Dropped)];
+        world.create(app("one", 1));
+        world.pass(5);
+        assert_eq!(problems(&world), []);
+        world.pass(10);
+        assert_eq!(only(&world).severity, Severity::Critical);
+        for second in 0..200 {
+            world.pass(1);
+            assert!(is_shown(&world), "after {second} s");
+        }
+        world.crash();
+        world.pass(60);
+        assert!(is_shown(&world), "the next leader finds it too");
+        if instances == 0 {
+            let edit = Edit::Apply(json!({"apps": [app("one", 0)]}));
+            world.command(Command::Edit { edit, force: true, dry_run: false }).unwrap();
+        }
+        world.cluster.ends.clear();
+        world.pass(100);
+        assert_eq!((world.running().len(), problems(&world)), (instances, Vec::new()));
+    }
+}
+
+#[test]
 fn instances_that_fail_together_once_are_no_loop() {
     let mut world = world();
     world.create(app("one", 4));
@@ -218,4 +246,31 @@ fn only_apps_with_a_stable_address_miss_a_proxy() {
     world.create(json!({"id": "/db", "cmd": "x", "cpus": 1, "mem": 10, "labels": {"VIP_0": "/db:5432"}}));
     world.pass(40);
     assert_eq!(problem(&world).unwrap().title, "No proxy serves the stable address of /db");
+}
+
+#[test]
+fn an_app_that_lost_its_place_names_the_agent() {
+    let mut world = world();
+    world.create(app("one", 1));
+    world.pass(5);
+    world.cluster.reach("a1", false, world.now.wall);
+    world.pass(400);
+    let problem = only(&world);
+    assert!(problem.subjects.iter().any(|one| one.kind == SubjectKind::Agent && one.id == "a1"), "{problem:?}");
+}
+
+#[test]
+fn a_stopped_release_is_a_problem_although_the_old_instances_serve() {
+    let mut world = world();
+    world.create(app("one", 1));
+    world.pass(700);
+    let id = world.update("/web", json!({"cpus": 100}));
+    world.pass(5);
+    world.command(Command::EndDeployment { id, revert: false }).unwrap();
+    world.pass(30);
+    let problem = only(&world);
+    assert_eq!((problem.kind, &*problem.remedy), (ProblemKind::ReleaseFailed, "proffer app rollback /web"));
+    world.update("/web", json!({"cpus": 2}));
+    world.pass(30);
+    assert_eq!(problems(&world), []);
 }

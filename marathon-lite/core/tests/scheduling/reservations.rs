@@ -6,9 +6,8 @@ use marathon_lite_core::{
     launch::Settings,
     scheduler::{Command, Config, Edit},
 };
-use proto_types::{ReservationInfo, Role, TaskState};
+use proto_types::TaskState;
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
 
 pub(crate) fn world(agents: &[(&str, &str)]) -> World {
     let capabilities = Capabilities { persistent_volumes: true, role: "web".into(), ..Capabilities::default() };
@@ -16,7 +15,7 @@ pub(crate) fn world(agents: &[(&str, &str)]) -> World {
     World::with(Config { capabilities, launch, ..Config::default() }, agents)
 }
 
-fn database(instances: u32) -> Value {
+pub(crate) fn database(instances: u32) -> Value {
     json!({
         "id": "/db", "cmd": "serve", "cpus": 1, "mem": 100, "instances": instances,
         "constraints": [["hostname", "UNIQUE"]],
@@ -103,6 +102,7 @@ fn a_reservation_of_an_earlier_release_gets_ports() {
         if key.starts_with("homes/") {
             let mut reservation: Value = serde_json::from_slice(value).unwrap();
             reservation.as_object_mut().unwrap().remove("hostPorts").expect("it has ports now");
+            reservation.as_object_mut().unwrap().remove("reservation");
             *value = reservation.to_string().into_bytes();
         }
     }
@@ -131,24 +131,6 @@ fn a_new_version_gets_its_data_and_what_it_needs_now() {
 }
 
 #[test]
-fn data_stays_when_fewer_are_wanted_and_goes_with_the_app() {
-    let mut world = world(&AGENTS);
-    world.create(database(3));
-    world.pass(5);
-    let before = resident_hosts(&world);
-    world.update("/db", json!({"instances": 0}));
-    world.pass(5);
-    assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (0, 3));
-    world.update("/db", json!({"instances": 3}));
-    world.pass(5);
-    assert_eq!(resident_hosts(&world), before);
-    world.deploy(Edit::DeleteApp(path("/db")));
-    world.pass(5);
-    assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (0, 0));
-    assert!(!world.store.keys().any(|key| key.starts_with("homes/")));
-}
-
-#[test]
 fn whoever_wipes_an_instance_gets_another_without_data() {
     let mut world = world(&AGENTS);
     world.create(database(1));
@@ -162,43 +144,24 @@ fn whoever_wipes_an_instance_gets_another_without_data() {
 }
 
 #[test]
-fn data_that_is_gone_with_its_agent_is_not_waited_for() {
-    let mut world = world(&AGENTS);
-    world.create(database(1));
-    world.pass(5);
-    let lost = resident_hosts(&world)[0].0.clone();
-    world.cluster.remove_agent(&lost, world.now.wall);
-    world.pass(60);
-    assert_eq!(resident_hosts(&world).len(), 1);
-    assert_ne!(resident_hosts(&world)[0].0, lost);
-}
-
-#[test]
-fn a_reservation_out_of_reach_is_in_nobodys_way() {
-    let mut world = world(&AGENTS);
-    world.create(database(3));
-    world.pass(5);
-    let all = resident_hosts(&world);
-    world.update("/db", json!({"instances": 1}));
-    world.pass(5);
-    let kept = resident_hosts(&world)[0].0.clone();
-    let vacant: Vec<&str> = AGENTS.iter().map(|(name, _)| *name).filter(|name| *name != kept).collect();
-    for lost in vacant {
+fn a_spare_reservation_out_of_reach_is_in_nobodys_way() {
+    for lost in 0..2 {
+        let mut world = world(&AGENTS);
+        world.create(database(3));
+        world.pass(5);
+        world.update("/db", json!({"instances": 1}));
+        world.pass(5);
+        let kept = resident_hosts(&world)[0].0.clone();
+        let lost = AGENTS.iter().map(|(name, _)| *name).filter(|name| *name != kept).nth(lost).unwrap();
         world.cluster.reach(lost, false, world.now.wall);
         world.update("/db", json!({"instances": 2}));
         world.pass(5);
         assert_eq!(resident_hosts(&world).len(), 2, "{lost} is lost");
-        world.cluster.reach(lost, true, world.now.wall);
-        world.update("/db", json!({"instances": 1}));
-        world.pass(5);
     }
-    world.update("/db", json!({"instances": 3}));
-    world.pass(5);
-    assert_eq!(resident_hosts(&world), all);
 }
 
 #[test]
-fn an_app_that_is_made_anew_begins_without_data() {
+fn an_app_that_is_created_again_gets_its_data() {
     let mut world = world(&AGENTS[..1]);
     world.create(database(1));
     world.pass(5);
@@ -206,7 +169,7 @@ fn an_app_that_is_made_anew_begins_without_data() {
     world.ask(Command::Edit { edit: Edit::DeleteApp(path("/db")), force: true, dry_run: false });
     world.ask(Command::Edit { edit: Edit::CreateApp(database(1)), force: true, dry_run: false });
     world.pass(90);
-    assert_ne!(resident_hosts(&world)[0].1, before[0].1);
+    assert_eq!(resident_hosts(&world)[0].1, before[0].1);
     assert_eq!(world.cluster.reservations().len(), 1);
 }
 
@@ -228,23 +191,6 @@ fn data_out_of_reach_is_waited_for_unless_it_is_given_up() {
     world.cluster.reach(&lost, true, world.now.wall);
     world.pass(90);
     assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (1, 1));
-}
-
-#[test]
-fn a_reservation_that_nobody_wants_any_more_is_given_back_whenever_it_is_made() {
-    let mut world = world(&AGENTS);
-    world.create(database(1));
-    world.pass(5);
-    let reservation = ReservationInfo {
-        id: "db.late".parse().unwrap(),
-        role: Role::new("web").unwrap(),
-        resources: "cpus:1".parse().unwrap(),
-        volumes: BTreeMap::new(),
-    };
-    world.cluster.claim(&"a1".parse().unwrap(), &reservation);
-    assert_eq!(world.cluster.reservations().len(), 2);
-    world.pass(1);
-    assert_eq!(world.cluster.reservations().len(), 1);
 }
 
 #[test]
@@ -282,8 +228,6 @@ fn a_reservation_that_cannot_grow_is_in_nobodys_way() {
         world.create(database(2));
         world.pass(5);
         let agents: Vec<String> = resident_hosts(&world).into_iter().map(|(agent, _)| agent).collect();
-        world.update("/db", json!({"instances": 1}));
-        world.pass(5);
         world.update("/db", json!({"instances": 0}));
         world.pass(5);
         world.cluster.reach(&agents[lost], false, world.now.wall);
@@ -321,7 +265,7 @@ fn an_option_of_docker_may_say_where_a_volume_is() {
 }
 
 #[test]
-fn a_leader_that_dies_anywhere_makes_no_reservation_twice_and_leaves_none_behind() {
+fn a_leader_that_dies_anywhere_makes_no_reservation_twice_and_loses_none() {
     let mut crashes = 0;
     for after in 0..40 {
         let mut world = world(&AGENTS);
@@ -337,7 +281,8 @@ fn a_leader_that_dies_anywhere_makes_no_reservation_twice_and_leaves_none_behind
         world.crash_after = None;
         let _: Result<_, _> = world.command(delete());
         world.pass(30);
-        assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (0, 0), "after {after}");
+        assert_eq!((resident_hosts(&world).len(), world.cluster.reservations().len()), (0, 2), "after {after}");
+        assert!(world.view().volumes_of(&path("/db")).iter().all(|row| row.state == "kept"), "after {after}");
         crashes += world.crashes;
     }
     assert!(crashes > 20, "{crashes} crashes are few");

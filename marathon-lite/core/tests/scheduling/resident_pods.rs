@@ -66,7 +66,7 @@ fn a_pod_keeps_its_agent_data_and_ports() {
 }
 
 #[test]
-fn wiping_an_instance_or_removing_the_pod_removes_the_data() {
+fn wiping_an_instance_removes_the_data_and_removing_the_pod_keeps_it() {
     let mut world = running();
     let before = world.cluster.reservations()[0].1.clone();
     kill(&mut world, true);
@@ -74,7 +74,7 @@ fn wiping_an_instance_or_removing_the_pod_removes_the_data() {
     assert_ne!(*world.cluster.reservations()[0].1, before);
     world.deploy(Edit::DeletePod(path("/db")));
     world.pass(5);
-    assert_eq!(world.cluster.reservations(), []);
+    assert_eq!((world.cluster.reservations().len(), world.view().volumes_of(&path("/db"))[0].state), (1, "kept"));
 }
 
 #[test]

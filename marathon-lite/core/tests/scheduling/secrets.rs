@@ -6,6 +6,7 @@ use marathon_lite_core::{
     scheduler::{Answer, Command, Config, Edit, Refused, SecretChange},
     secrets::{Content, Kind, Name},
 };
+use proto_types::TaskState;
 use serde_json::{Value, json};
 
 const AGENTS: [(&str, &str); 1] = [("a", "cpus:4;mem:4096;disk:1000;ports:[31000-31100]")];
@@ -200,4 +201,85 @@ fn a_value_that_a_variable_cannot_hold_is_refused_before_anything_stops() {
     let why = refusal(set(&mut world, "t\0w\0o\0"));
     assert!(why.contains("/shop/web uses the secret /shop/pw as a variable"), "{why}");
     assert_eq!((current(&world), values(&world)), (1, vec!["one".to_owned()]));
+}
+
+#[test]
+fn the_rollback_of_an_app_keeps_later_values() {
+    let mut world = shop(Config { versions_kept: 3, ..Config::default() });
+    world.update("/shop/web", json!({"cmd": "new"}));
+    world.pass(3);
+    for value in ["2", "3", "4", "5"] {
+        set(&mut world, value).unwrap();
+    }
+    world.deploy(Edit::RollBack { id: path("/shop/web"), version: None });
+    world.pass(3);
+    assert_eq!([world.running(), values(&world)], [["serve"], ["5"]]);
+}
+
+#[test]
+fn a_failed_migration_reverts_the_value_for_all_services() {
+    let mut world = shop(Config::default());
+    let [mut migrate, mut api] = ["/shop/migrate", "/shop/api"].map(|id| app(id, "secret:/shop/pw"));
+    (migrate["cmd"], migrate["runOnce"]) = ("migrate".into(), true.into());
+    api["dependencies"] = json!(["/shop/migrate"]);
+    world.cluster.ends = vec![("migrate".to_owned(), TaskState::Finished)];
+    world.deploy(Edit::Apply(json!({"apps": [migrate, api]})));
+    world.pass(5);
+    world.cluster.ends = vec![("migrate".to_owned(), TaskState::Failed)];
+    set(&mut world, "wrong").unwrap();
+    world.pass(5);
+    world.crash();
+    assert_eq!((current(&world), values(&world)), (1, vec!["one".to_owned(); 2]));
+}
+
+#[test]
+fn the_value_that_worked_returns_after_forced_and_repeated_rollouts() {
+    for next in ["wrong", "wrong too"] {
+        let mut world = shop(Config::default());
+        world.cluster.held = Some("a");
+        let Ok(Answer::Deployed { deployment, .. }) = set(&mut world, "wrong") else { panic!() };
+        let rollback = world.edit(Edit::RollBack { id: path("/shop/web"), version: None });
+        assert!(refusal(rollback).contains("`proffer secret rollback /shop/pw`"));
+        world.command(Command::EndDeployment { id: deployment, revert: false }).unwrap();
+        let Ok(Answer::Deployed { deployment, .. }) = set(&mut world, next) else { panic!() };
+        world.command(Command::EndDeployment { id: deployment, revert: true }).unwrap();
+        assert_eq!((current(&world), values(&world), world.deployments()), (1, vec!["one".to_owned()], 0));
+    }
+}
+
+#[test]
+fn versions_stay_while_the_jobs_of_any_framework_need_them() {
+    let hold = |world: &mut World, framework: &str, job: Option<u64>| {
+        let holds = job.map(|job| ("secret:/shop/pw@1".to_owned(), job)).into_iter().collect();
+        world.command(Command::HoldSecrets { framework: framework.to_owned(), holds }).unwrap();
+    };
+    for force in [false, true] {
+        let mut world = World::with(Config { versions_kept: 3, ..Config::default() }, &AGENTS);
+        set(&mut world, "one").unwrap();
+        hold(&mut world, "batch", Some(7));
+        hold(&mut world, "other", Some(8));
+        hold(&mut world, "batch", None);
+        world.crash();
+        for value in ["2", "3", "4", "5"] {
+            set(&mut world, value).unwrap();
+        }
+        assert!(
+            refusal(change(&mut world, SecretChange::Remove)).contains("job 8 of the framework other needs version 1")
+        );
+        hold(&mut world, "other", force.then_some(8));
+        world.command(Command::Secret { name: name(), change: SecretChange::Remove, force }).unwrap();
+    }
+}
+
+#[test]
+fn the_rollback_of_a_later_deployment_keeps_a_value_that_was_rolled_out() {
+    let mut world = shop(Config::default());
+    set(&mut world, "two").unwrap();
+    world.update("/shop/web", app("/shop/web", "secret:/shop/pw@1"));
+    world.pass(3);
+    world.cluster.held = Some("a");
+    let answer = world.edit(Edit::Apply(json!({"apps": [app("/shop/web", "secret:/shop/pw")]})));
+    let Ok(Answer::Deployed { deployment, .. }) = answer else { panic!("{answer:?}") };
+    world.command(Command::EndDeployment { id: deployment, revert: true }).unwrap();
+    assert_eq!((current(&world), values(&world)), (2, vec!["one".to_owned()]));
 }

@@ -217,10 +217,13 @@ impl World {
                 self.cluster.accept(&acceptance, self.now);
             }
             Body::Reserve(agent, reservation) => {
-                let stored = self.store.contains_key(&format!("homes/{}", reservation.id));
+                let stored = ["homes", "kept-volumes"]
+                    .iter()
+                    .any(|kind| self.store.contains_key(&format!("{kind}/{}", reservation.id)));
                 assert!(stored, "{} is not stored", reservation.id);
                 self.cluster.claim(&agent, &reservation);
             }
+            Body::ListVolumes => self.input(Input::Volumes(Some(self.cluster.volumes()))),
             Body::Unreserve(agent, reservation) => self.cluster.unreserve(&agent, &reservation),
             Body::Decline(offers, refuse) => self.cluster.decline(&offers, refuse, monotonic),
             Body::Kill(task, policy) => {

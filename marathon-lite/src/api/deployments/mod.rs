@@ -79,6 +79,6 @@ async fn end(term: &Term, call: &Call, id: DeploymentId) -> Answered {
     match call.ask(term, Command::EndDeployment { id, revert: !call.force() }, None).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Done => Ok(StatusCode::ACCEPTED.into_response()),
-        Answer::Planned(_) | Answer::Killed(_) => Err(unexpected()),
+        Answer::Planned(_) | Answer::Killed(_) | Answer::Volumes(_) => Err(unexpected()),
     }
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     api::{
-        Api, Term,
+        Term,
         request::{
             call::{Answered, Call, bytes_response, ok},
             errors::Failure,
@@ -20,14 +20,14 @@ const OFF: &str = "http event callback system is not running on this Marathon in
                    with \"--event_subscriber http_callback\".";
 
 /// Answers a request for `/v2/eventSubscriptions`.
-pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
+pub(crate) async fn answer(term: &Term, call: &Call) -> Answered {
     if call.segments.len() > 2 {
         return Err(Failure::no_such_address());
     }
     if !matches!(call.method.as_str(), "GET" | "POST" | "DELETE") {
         return Err(Failure::method("GET, HEAD, POST, DELETE"));
     }
-    if !api.shown.callbacks {
+    if term.settings.event_subscriber == crate::EventSubscriber::None {
         return Err(Failure::new(StatusCode::BAD_REQUEST, OFF));
     }
     let added = match call.method.as_str() {

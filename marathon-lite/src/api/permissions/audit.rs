@@ -3,7 +3,7 @@
 use marathon_lite_core::{
     app::PathId,
     instances::app_of,
-    scheduler::{Command, Named},
+    scheduler::{Command, Named, VolumeCommand},
 };
 use proffer_server::gate::Caller;
 use std::collections::BTreeSet;
@@ -35,9 +35,15 @@ pub(crate) fn describe(caller: &Caller, command: &Command) {
             }
         }
         Command::Promote(id) => caller.set_audit_object(id),
+        Command::HoldSecrets { framework, .. } => caller.set_audit_object(framework),
         Command::Secret { name, .. } => caller.set_audit_object(&name.path),
         Command::ReportTraffic { balancer, .. } => caller.set_audit_object(balancer),
         Command::Rebalance { path, .. } => caller.set_audit_object(path),
+        Command::Volume(VolumeCommand::Create { app, .. }) => caller.set_audit_object(app),
+        Command::Volume(VolumeCommand::Attach { name, app, .. }) => caller.set_audit_object(format!("{name} to {app}")),
+        Command::Volume(VolumeCommand::Detach(name) | VolumeCommand::Keep(name) | VolumeCommand::Remove(name)) => {
+            caller.set_audit_object(name);
+        }
         Command::ResetDelay(id) => caller.set_audit_object(id),
     }
 }

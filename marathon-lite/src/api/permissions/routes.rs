@@ -86,6 +86,8 @@ const ROUTES: &[Route] = &[
     Route::new("POST", "/v2/secrets/**/rollback", Caller).changes("roll back secret"),
     Route::new("DELETE", "/v2/secrets/**", Caller).changes("delete secret"),
     Route::new("GET", "/v2/secret-values/**", Caller),
+    Route::new("PUT", "/v2/secret-holds", Caller),
+    Route::new("POST", "/v2/rollback/**", Caller).changes("roll back release"),
     Route::new("POST", "/v2/acme", Caller),
     Route::new("POST", "/v2/load", Caller),
     Route::new("GET", "/v2/rebalance", Caller),
@@ -94,6 +96,12 @@ const ROUTES: &[Route] = &[
     Route::new("GET", "/v2/tasks", Caller),
     Route::new("POST", "/v2/tasks/delete", Caller).changes("kill tasks"),
     Route::new("POST", "/v2/tasks/{task}/drained", Caller).changes("report task drained"),
+    Route::new("GET", "/v2/volumes", Caller),
+    Route::new("POST", "/v2/volumes", Caller).changes("create volume"),
+    Route::new("POST", "/v2/volumes/{volume}/attach", Caller).changes("attach volume"),
+    Route::new("POST", "/v2/volumes/{volume}/detach", Caller).changes("detach volume"),
+    Route::new("POST", "/v2/volumes/{volume}/keep", Caller).changes("keep volume"),
+    Route::new("DELETE", "/v2/volumes/{volume}", Caller).changes("remove volume"),
     proffer_server::openapi::ROUTE,
 ];
 

@@ -44,6 +44,7 @@ pub(crate) fn info(api: &Api, term: &Term, call: &Call) -> Answered {
         out.insert("frameworkId".into(), framework.as_str().into());
     }
     let mut config = shown.marathon_config.clone();
+    term.settings.show(&mut config);
     config["mesos_role"] = term.config.launch.role.as_str().into();
     config["webui_url"] = format!("{}://{}", scheme(&call.caller), api.leadership.address()).into();
     out.insert("marathon_config".into(), config);

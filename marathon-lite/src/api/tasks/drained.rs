@@ -37,6 +37,6 @@ pub(crate) async fn answer(term: &Term, call: &Call, task: &str) -> Answered {
     }
     match call.ask(term, Command::TakenOut { task: task_id(task)?, balancer, balancers }, None).await? {
         Answer::Done => Ok(StatusCode::NO_CONTENT.into_response()),
-        Answer::Deployed { .. } | Answer::Planned(_) | Answer::Killed(_) => Err(unexpected()),
+        Answer::Deployed { .. } | Answer::Planned(_) | Answer::Killed(_) | Answer::Volumes(_) => Err(unexpected()),
     }
 }

@@ -127,7 +127,7 @@ async fn kill(term: &Term, call: &Call, how: How, ids: Vec<TaskId>) -> Result<Ou
         Answer::Deployed { deployment, version, .. } => {
             deployment_result(StatusCode::OK, &deployment, version).map(Outcome::Answered)
         }
-        Answer::Planned(_) | Answer::Done => Err(unexpected()),
+        Answer::Planned(_) | Answer::Done | Answer::Volumes(_) => Err(unexpected()),
     }
 }
 

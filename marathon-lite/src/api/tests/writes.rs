@@ -248,8 +248,7 @@ async fn callbacks_come_and_go() {
     assert_eq!(world.get("/v2/eventSubscriptions").await.json(), json!({"callbackUrls": []}));
     assert_eq!(world.post("/v2/eventSubscriptions?callbackUrl=ftp://x", "").await.status, 400);
     assert_eq!(world.post("/v2/eventSubscriptions", "").await.status, 400);
-    let mut off = World::new();
-    Arc::make_mut(&mut off.api.shown).callbacks = false;
+    let off = World::with_flags(super::view(), None, &["--event-subscriber=none"]);
     let got = off.get("/v2/eventSubscriptions").await;
     assert_eq!(got.status, 400);
     assert!(got.json()["message"].as_str().unwrap().starts_with("http event callback system is not running"));

@@ -4,14 +4,14 @@ use super::{is_plain_disk, unused, volumes::Borrowed};
 use crate::{
     allocator::Refusals,
     demands::{earmarks::EarmarkId, guarantees::GuaranteePart},
-    effect::{AgentState, AgentView, LogIndex},
+    effect::{AgentState, AgentView, LogIndex, VolumeDetails},
     input::LinkId,
     state::{collections::Map, timers::TimerKey},
     tasks::orphans::Orphan,
 };
 use proto_types::{
     AgentInfo, ExecutorId, FrameworkId, KillPolicy, OfferId, Principal, ReservationId, ReservationInfo, Resources,
-    Role, TaskId, TaskKey, VolumeId,
+    Role, TaskId, TaskKey, VolumeId, VolumeInfo,
     agent::{AdminState, Unavailability},
     capabilities::Capabilities,
     link::AgentExecutor,
@@ -32,6 +32,8 @@ pub(crate) struct Agent {
     pub(crate) reservations: BTreeMap<ReservationId, Reserved>,
     /// Volumes that are no more, and whose data it may still have.
     pub(crate) discarded: BTreeSet<VolumeId>,
+    /// Volumes with data but without a reservation: those that it reported, or those that it had when it became gone.
+    pub(crate) unreserved: BTreeMap<VolumeId, Arc<VolumeInfo>>,
     /// Who registered the description.
     pub(crate) principal: Principal,
     pub(crate) state: AgentState,
@@ -122,6 +124,7 @@ impl Agent {
             info,
             reservations: BTreeMap::new(),
             discarded: BTreeSet::new(),
+            unreserved: BTreeMap::new(),
             principal,
             state,
             since,
@@ -170,6 +173,7 @@ impl Agent {
             self.discarded.extend(lost.cloned());
         }
         if let Some(reserved) = reserved {
+            self.unreserved.retain(|volume, _| !reserved.info.volumes.contains_key(volume));
             self.reservations.insert(id.clone(), reserved);
         }
     }
@@ -247,6 +251,11 @@ impl Agent {
             state: self.state,
             since: self.since,
             reservations: self.reservations.values().map(|reserved| Arc::clone(&reserved.info)).collect(),
+            volume_details: VolumeDetails {
+                unreserved: self.unreserved.values().cloned().collect(),
+                removing: self.discarded.iter().cloned().collect(),
+                borrowed: self.borrowed.ids().cloned().collect(),
+            },
             duty: self.duty,
             disk_full: self.disk_full,
             silent_since: self.liveness.silent_since,

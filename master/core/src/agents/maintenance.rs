@@ -11,7 +11,7 @@ use proto_types::{
 };
 
 /// The attribute with the end of a pilot's allocation, in seconds since 1970.
-const PILOT_ENDS: &str = "pilot_ends";
+pub(super) const PILOT_ENDS: &str = "pilot_ends";
 
 impl Master {
     /// Plans the agent's maintenance, in the stead of what was planned before.

@@ -9,6 +9,8 @@ pub(crate) mod maintenance;
 pub(crate) mod notices;
 pub(crate) mod register;
 pub(crate) mod reservations;
+mod unreserved_volumes;
+mod volume_transfers;
 pub(crate) mod volumes;
 
 pub(crate) use agent::{Agent, Filter, Reserved};
@@ -142,8 +144,7 @@ impl Agents {
     pub(crate) fn set_gone(&mut self, id: &AgentId, since: Wall, by: &Principal) {
         let Some(agent) = self.change(id) else { return };
         (agent.state, agent.since, agent.marked_by) = (AgentState::Gone, since, by.clone());
-        agent.reservations.clear();
-        agent.discarded.clear();
+        agent.lose_volumes();
         self.unregistered.remove(id);
         self.gone.insert((since, id.clone()));
         self.set_admin_state(id, AdminState::Active, by);

@@ -81,6 +81,10 @@ impl Master {
         self.mark_guarantees_outdated();
         self.resend_kills(&id, link);
         self.drain_again(&id);
+        self.take_volumes(&id, registration.volumes);
+        if registration.id.is_none() {
+            self.find_lost_volumes(&id, &principal);
+        }
         self.wipe_volumes(&id);
         self.schedule_end_of_pilot(&id, &principal);
         self.agents.account(&id);
@@ -444,6 +448,7 @@ mod tests {
             task_format: 0,
             capabilities: Default::default(),
             places: Vec::new(),
+            volumes: Vec::new(),
         };
         let (message, mut effects) = (FromAgent::Register(Box::new(registration)), Vec::new());
         master.handle(now, Input::Agent { link: LinkId(1), principal: Principal::anonymous(), message }, &mut effects);

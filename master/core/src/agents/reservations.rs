@@ -5,7 +5,7 @@
 
 use crate::{
     LogIndex, Master,
-    agents::{Agent, Reserved, unused},
+    agents::{Agent, Reserved, maintenance::PILOT_ENDS, unused},
     effect::AgentState,
 };
 use proto_types::{
@@ -47,6 +47,7 @@ impl Master {
         }
         check_count(agent_id, agent, &info)?;
         check_volumes(agent, &info)?;
+        self.check_unreserved_volumes(framework, agent, &info)?;
         let before = old.map(|old| agent.total.common(&old.makes()).as_registered()).unwrap_or_default();
         check_room(agent_id, agent, &info, &before)?;
         let total = agent.total_with(&info.id, Some(&info));
@@ -54,13 +55,49 @@ impl Master {
         let same_role = old.is_some_and(|old| old.role == info.role);
         let more = if same_role { info.needs().minus(&before) } else { info.needs() };
         offers.extend(self.check_bounds(framework, &info.role, &more.quantities(), &offers)?);
+        Ok(Some(self.store_reservation(principal, agent_id, info, offers)))
+    }
+
+    fn store_reservation(
+        &mut self,
+        principal: &Principal,
+        agent_id: &AgentId,
+        info: ReservationInfo,
+        offers: BTreeSet<OfferId>,
+    ) -> LogIndex {
         let reservation = Arc::new(info);
         let fact = Fact::AgentReserved { agent: agent_id.clone(), reservation: Arc::clone(&reservation) };
         let written = self.out.append(principal, fact);
         let id = reservation.id.clone();
         let reserved = Reserved { info: reservation, by: principal.clone() };
         self.change_reservation(agent_id, &id, Some(reserved), offers, written);
-        Ok(Some(written))
+        written
+    }
+
+    /// Destroys the data of one volume. The rest of its reservation stays.
+    pub(crate) fn remove_volume(
+        &mut self,
+        principal: &Principal,
+        agent_id: &AgentId,
+        volume: &VolumeId,
+    ) -> Result<Option<LogIndex>, Refusal> {
+        if self.agents.get(agent_id).is_some_and(|agent| agent.state == AgentState::Gone) {
+            return Ok(self.forget_lost_volume(principal, agent_id, volume));
+        }
+        let agent = self.reservable(agent_id)?;
+        if agent.uses_volume(volume) {
+            return Err(Refusal::Conflict(format!("a task on agent {agent_id} uses volume {volume}; stop it first")));
+        }
+        let Some(reserved) = agent.reservations.values().find(|one| one.info.volumes.contains_key(volume)) else {
+            return Ok(self.discard_unreserved_volume(principal, agent_id, volume));
+        };
+        let mut rest = ReservationInfo::clone(&reserved.info);
+        rest.volumes.remove(volume);
+        if rest.volumes.is_empty() && rest.resources.is_empty() {
+            return self.unreserve(None, principal, agent_id, &rest.id);
+        }
+        let offers = self.conflicting_offers(agent_id, agent, &agent.total_with(&rest.id, Some(&rest)), None)?;
+        Ok(Some(self.store_reservation(principal, agent_id, rest, offers)))
     }
 
     /// Has reserved resources be for everybody again, if nothing uses them.
@@ -71,6 +108,7 @@ impl Master {
         agent_id: &AgentId,
         id: &ReservationId,
     ) -> Result<Option<LogIndex>, Refusal> {
+        self.forget_lost_reservation(framework, principal, agent_id, id);
         let agent = self.reservable(agent_id)?;
         let Some(old) = agent.reservations.get(id) else { return Ok(agent.written) };
         self.check_own(framework, &old.info.role, "reservation_id")?;
@@ -102,9 +140,12 @@ impl Master {
     }
 
     /// Frameworks reserve for their own roles alone.
+    pub(super) fn may_reserve_for(&self, framework: Option<&FrameworkId>, role: &Role) -> bool {
+        framework.and_then(|id| self.frameworks.get(id)).is_none_or(|framework| framework.info.roles.contains(role))
+    }
+
     fn check_own(&self, framework: Option<&FrameworkId>, role: &Role, field: &str) -> Result<(), Refusal> {
-        let Some(framework) = framework.and_then(|id| self.frameworks.get(id)) else { return Ok(()) };
-        if framework.info.roles.contains(role) {
+        if self.may_reserve_for(framework, role) {
             return Ok(());
         }
         let message = format!("role {role} is not among the framework's roles");
@@ -208,6 +249,8 @@ impl Master {
 
     pub(crate) fn on_volumes_wiped(&mut self, id: &AgentId, volumes: Vec<VolumeId>) {
         let Some(agent) = self.agents.change(id) else { return };
+        // The removal may be older than a restore.
+        agent.unreserved.retain(|volume, _| !volumes.contains(volume));
         let wiped: Vec<VolumeId> = volumes.into_iter().filter(|volume| agent.discarded.remove(volume)).collect();
         if wiped.is_empty() {
             return;
@@ -231,7 +274,7 @@ fn check_count(id: &AgentId, agent: &Agent, info: &ReservationInfo) -> Result<()
     Err(Refusal::Conflict(message))
 }
 
-/// Checks that the ids of new volumes are free on the agent.
+/// Checks that the ids of new volumes are free on the agent, and that it can keep their data.
 fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
     let others = agent.reservations.values().filter(|reserved| reserved.info.id != info.id);
     let taken: BTreeSet<&VolumeId> = others.flat_map(|reserved| reserved.info.volumes.keys()).collect();
@@ -240,6 +283,11 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
             let field = format!("reservation.volumes[{index}].id");
             let message = format!("another reservation of the agent has a volume {volume}; use another id");
             return Err(Refusal::Invalid { field, message });
+        }
+        let is_new = agent.reservations.get(&info.id).is_none_or(|old| !old.info.volumes.contains_key(volume));
+        if is_new && agent.info.attributes.named(PILOT_ENDS).next().is_some() {
+            let message = "is a pilot, whose files are removed when its job ends; create the volume on another agent";
+            return Err(Refusal::Invalid { field: "agent_id".to_owned(), message: message.to_owned() });
         }
         if agent.discarded.contains(volume) {
             let message =
@@ -252,8 +300,8 @@ fn check_volumes(agent: &Agent, info: &ReservationInfo) -> Result<(), Refusal> {
 
 /// Checks that the agent has what is needed for everybody, together with what the reservation had before.
 fn check_room(id: &AgentId, agent: &Agent, info: &ReservationInfo, before: &Resources) -> Result<(), Refusal> {
-    // What is used beyond what there is, is used of that too.
-    let excess = agent.used.minus(&agent.total).as_registered();
+    // What is used beyond what there is, is used of that too, unless this reservation brings it back.
+    let excess = agent.used.minus(&agent.total).minus(&info.makes().minus(&agent.total)).as_registered();
     let mut available = agent.total.unreserved().minus(&excess);
     available.add(before);
     let needed = info.needs();

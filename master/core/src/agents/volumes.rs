@@ -27,6 +27,10 @@ impl Borrowed {
         }
     }
 
+    pub(crate) fn ids(&self) -> impl Iterator<Item = &VolumeId> {
+        self.0.keys()
+    }
+
     /// The borrowed volumes among `resources`.
     pub(crate) fn among(&self, resources: &Resources) -> Resources {
         if self.0.is_empty() {

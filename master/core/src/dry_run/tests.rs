@@ -43,6 +43,7 @@ impl World {
             state: AgentState::Connected,
             since: Wall(0),
             reservations: Vec::new(),
+            volume_details: Default::default(),
             duty: AdminState::Active,
             disk_full: false,
             silent_since: None,

@@ -1,6 +1,9 @@
 //! The core's effects: log entries, messages, replies and change events.
 
 pub(crate) mod output;
+mod volumes;
+
+pub use volumes::{VolumeDetails, VolumeState, VolumeView};
 
 use crate::input::{CallId, ConnectionId, LinkId, OperatorReply};
 use imbl::OrdSet;
@@ -125,6 +128,7 @@ pub struct AgentView {
     pub since: Wall,
     /// What is reserved on it at run time.
     pub reservations: Vec<Arc<ReservationInfo>>,
+    pub volume_details: VolumeDetails,
     /// What operators want of it.
     pub duty: AdminState,
     pub disk_full: bool,

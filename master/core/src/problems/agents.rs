@@ -1,6 +1,6 @@
-//! Agents that are away, have a full disk, or drain for too long.
+//! Agents that are away, have a full disk or unreserved volumes, or drain for too long.
 
-use super::{SINGLE_MAX, SUBJECTS_MAX, after, names};
+use super::{SINGLE_MAX, SUBJECTS_MAX, after, names, volumes, volumes_at_stake};
 use crate::effect::{AgentState, AgentView};
 use proto_types::{
     AgentId,
@@ -63,7 +63,7 @@ impl Agents {
         let full_since = (is_connected && view.disk_full).then(|| before.and_then(|old| old.full_since).unwrap_or(now));
         let is_draining = matches!(view.duty, AdminState::Draining(_));
         let draining_since = is_draining.then(|| before.and_then(|old| old.draining_since).unwrap_or(now));
-        if away_since.or(full_since).or(draining_since).or(view.silent_since).is_some() {
+        if away_since.or(full_since).or(draining_since).or(view.silent_since).or(unreserved_since(view)).is_some() {
             self.watched.insert(id.clone(), Watched { view: Arc::clone(view), away_since, full_since, draining_since });
         }
     }
@@ -86,6 +86,11 @@ impl Agents {
         self.watched.get(id).is_some_and(|agent| agent.away_since.is_some())
     }
 
+    /// The agents that count as unreachable, and since when.
+    pub(super) fn unreachable(&self, now: Wall) -> impl Iterator<Item = (&AgentId, &AgentView, Wall)> {
+        self.watched.iter().filter_map(move |(id, agent)| Some((id, &*agent.view, agent.unreachable_since(now)?)))
+    }
+
     pub(super) fn problems(&self, now: Wall) -> Vec<Problem> {
         let mut problems = Vec::new();
         let mut report = |since: &dyn Fn(&Watched) -> Option<Wall>,
@@ -103,6 +108,7 @@ impl Agents {
         report(&|agent| agent.unreachable_since(now), unreachable, MANY_UNREACHABLE);
         report(&|agent| agent.full_since, disk_full, MANY_FULL);
         report(&|agent| agent.overdue_since(now), drain_overdue, MANY_OVERDUE);
+        report(&|agent| unreserved_since(&agent.view), unreserved_volumes, MANY_UNRESERVED);
         problems
     }
 
@@ -140,6 +146,10 @@ impl Watched {
     }
 }
 
+fn unreserved_since(view: &AgentView) -> Option<Wall> {
+    (view.state == AgentState::Connected && !view.volume_details.unreserved.is_empty()).then_some(view.since)
+}
+
 fn drain_timeout(view: &AgentView) -> Duration {
     view.duty.drain().and_then(|drain| drain.max_grace).unwrap_or_default().max(DRAIN_TIMEOUT)
 }
@@ -161,7 +171,11 @@ impl AffectedAgent<'_> {
 }
 
 fn severity(kind: ProblemKind, tasks: u64) -> Severity {
-    if tasks > 0 && kind != ProblemKind::DrainOverdue { Severity::Critical } else { Severity::Warning }
+    if tasks > 0 && !matches!(kind, ProblemKind::DrainOverdue | ProblemKind::Volume) {
+        Severity::Critical
+    } else {
+        Severity::Warning
+    }
 }
 
 fn unreachable(case: &AffectedAgent<'_>, agent: &str) -> Problem {
@@ -173,7 +187,23 @@ fn unreachable(case: &AffectedAgent<'_>, agent: &str) -> Problem {
         _ => ("It does not answer", format!("{} ran there and may still be running", case.tasks())),
     };
     let reason = format!("{cause}. {tasks}. Start the agent again, or mark it as gone if its machine will not return.");
-    case.problem(ProblemKind::AgentUnreachable, "is unreachable", reason, format!("proffer agent gone {agent}"))
+    let (reason, remedy) = with_remedy_for_absence(case, agent, reason);
+    case.problem(ProblemKind::AgentUnreachable, "is unreachable", reason, remedy)
+}
+
+/// Giving up an agent is only the remedy if no data is at stake.
+fn with_remedy_for_absence(case: &AffectedAgent<'_>, agent: &str, reason: String) -> (String, String) {
+    let gone = format!("proffer agent gone {agent}");
+    let Some(at_stake) = volumes_at_stake([case.view]) else { return (reason, gone) };
+    let reason = format!(
+        "{reason} {at_stake} `{gone}` does not move the data. It only returns with the agent's work directory."
+    );
+    (reason, format!("proffer volume list --agent {agent}"))
+}
+
+fn unreserved_volumes(case: &AffectedAgent<'_>, agent: &str) -> Problem {
+    let (reason, remedy) = volumes::unreserved(case.view, agent);
+    case.problem(ProblemKind::Volume, "has volumes without a reservation", reason, remedy)
 }
 
 fn disk_full(case: &AffectedAgent<'_>, agent: &str) -> Problem {
@@ -189,7 +219,7 @@ fn drain_overdue(case: &AffectedAgent<'_>, agent: &str) -> Problem {
     let (drain, tasks) = (case.view.duty.drain().unwrap_or_default(), case.tasks());
     let (reason, remedy) = if case.view.state != AgentState::Connected {
         let reason = format!("The drain cannot stop {tasks}, because the agent does not answer.");
-        (reason, format!("proffer agent gone {agent}"))
+        with_remedy_for_absence(case, agent, reason)
     } else if drain.deadline.is_some() {
         (format!("The deadline has passed, and the agent still has {tasks}."), format!("proffer why {agent}"))
     } else {
@@ -232,17 +262,26 @@ const MANY_OVERDUE: GroupWording = GroupWording {
     remedy: "proffer agents",
 };
 
+const MANY_UNRESERVED: GroupWording = GroupWording {
+    kind: ProblemKind::Volume,
+    state: "have volumes without a reservation",
+    advice: "The data stays until you reserve the volumes again, attach them to apps, or remove them.",
+    remedy: "proffer volume list",
+};
+
 impl GroupWording {
     fn problem(&self, cases: &[AffectedAgent<'_>]) -> Problem {
         let tasks = cases.iter().map(|case| u64::from(case.view.tasks)).sum();
         let hostnames = names(cases.iter().map(|case| case.view.info.hostname.as_str()));
+        let away = cases.iter().map(|case| case.view).filter(|view| view.is_away());
+        let at_stake = volumes_at_stake(away).map(|sentence| format!(" {sentence}")).unwrap_or_default();
         Problem {
             kind: self.kind,
             severity: severity(self.kind, tasks),
             since: cases.iter().map(|case| case.since).min().unwrap_or_default(),
             subjects: cases.iter().take(SUBJECTS_MAX).map(AffectedAgent::subject).collect(),
             title: format!("{} agents {}", cases.len(), self.state),
-            reason: format!("{hostnames} have {} in total. {}", count(tasks, "task"), self.advice),
+            reason: format!("{hostnames} have {} in total.{at_stake} {}", count(tasks, "task"), self.advice),
             remedy: self.remedy.to_owned(),
         }
     }

@@ -25,6 +25,24 @@ const SYNCHRONISE: &str = "sudo timedatectl set-ntp true";
 
 const CONSEQUENCE: &str = "Times in logs and in the history are wrong, and certificates may be refused.";
 
+/// A report may have taken this long if its sender does not measure its clock, in milliseconds.
+const DELAY_MAX_MS: u64 = 30_000;
+
+/// How far a sender's clock is ahead for certain, in milliseconds. Negative: it is behind.
+///
+/// A slow report looks like a clock that is behind. So that only counts as far as the sender has found the same in the
+/// master's previous response, whose delay has the opposite effect.
+#[must_use]
+pub fn clock_ahead_ms(sent: Wall, received: Wall, behind_ms: Option<u64>) -> i64 {
+    let signed = |ms: u64| i64::try_from(ms).unwrap_or(i64::MAX);
+    match (received.0.checked_sub(sent.0), behind_ms) {
+        (None, _) => signed(sent.0 - received.0),
+        (Some(late_ms), Some(behind_ms)) => -signed(late_ms.min(behind_ms)),
+        (Some(late_ms), None) if late_ms > DELAY_MAX_MS => -signed(late_ms),
+        (Some(_), None) => 0,
+    }
+}
+
 pub(super) fn problems(clocks: &[Clock]) -> Vec<Problem> {
     if clocks.len() > SINGLE_MAX { vec![of_many(clocks)] } else { clocks.iter().map(of_one).collect() }
 }

@@ -61,7 +61,7 @@ pub(super) fn zookeeper(servers: &[ZooKeeperServer], now: Wall) -> impl Iterator
             kind: ProblemKind::Storage,
             severity: Severity::Warning,
             since: now,
-            subjects: Vec::new(),
+            subjects: vec![Subject::new(SubjectKind::Server, address)],
             title: format!("ZooKeeper server {address} is unavailable"),
             reason: format!(
                 "{address}: {}. {serving} of {} servers are available. Without a majority, no master can lead.",

@@ -8,17 +8,21 @@ mod agents;
 mod clocks;
 mod cluster;
 mod demands;
+mod machines;
 mod outages;
 mod schedulers;
 mod servers;
 mod setup;
 mod tasks;
+mod volumes;
 
-pub use clocks::Clock;
+pub use clocks::{Clock, clock_ahead_ms};
 pub use cluster::{ELECTION_WINDOW, Election, ZooKeeperServer};
+pub use machines::{Machines, agent_host};
 pub use proto_types::server::ServerKey;
 pub use servers::{ServerReport, StoredServers, TooManyServers};
 pub use setup::SetupProblem;
+pub use volumes::volumes_at_stake;
 
 use crate::effect::{AgentView, FrameworkView, TaskView};
 use proto_types::{
@@ -47,6 +51,7 @@ pub struct Observations {
     pub setups: Vec<SetupProblem>,
     /// Empty: the cluster has no ZooKeeper.
     pub zookeeper: Vec<ZooKeeperServer>,
+    pub machines: Option<Machines>,
     pub history_error: Option<String>,
     /// Problems with certificates and credentials.
     pub security: Vec<Problem>,
@@ -121,6 +126,7 @@ impl ProblemDetector {
         let clocks: Vec<Clock> = observations.clocks.iter().cloned().chain(self.servers.clocks()).collect();
         let mut problems = self.agents.problems(now.wall);
         problems.extend(self.outages.problems(&self.servers, &self.schedulers, now));
+        problems.extend(self.dead_machines(observations, now.wall));
         problems.extend(self.schedulers.problems(now));
         problems.extend(demands::problems(&self.schedulers, now.wall));
         problems.extend(self.tasks.problems(&self.agents, &self.schedulers, now));

@@ -82,13 +82,16 @@ fn server_down(key: &ServerKey, server: &Server, servers: &Servers, schedulers: 
         None if key.role == DNS && is_last() => (Severity::Critical, "No other DNS server is running. ".to_owned()),
         None => (Severity::Warning, String::new()),
     };
-    let is_ambiguous = servers.iter().any(|(other, _)| other.address == key.address && other.machine != key.machine);
-    let machine = if is_ambiguous { format!(" --machine {}", shell_word(&key.machine)) } else { String::new() };
+    let machine =
+        if servers.is_ambiguous(key) { format!(" --machine {}", shell_word(&key.machine)) } else { String::new() };
     Some(Problem {
         kind: ProblemKind::ServerDown,
         severity,
         since,
-        subjects: [subject(key)].into_iter().chain(led.map(|(id, scheduler)| scheduler.subject(id))).collect(),
+        subjects: [servers.unique_subject(key)]
+            .into_iter()
+            .chain(led.map(|(id, scheduler)| scheduler.subject(id)))
+            .collect(),
         title: format!("The {} server at {} is down", key.role, key.address),
         reason: format!(
             "{why} {consequence}Start `proffer {}` on {} again, or remove the server if it will not return.",

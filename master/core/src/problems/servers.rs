@@ -1,6 +1,6 @@
 //! The list of servers that announce themselves. A server stays in it until an operator removes it.
 
-use super::Clock;
+use super::{Clock, clock_ahead_ms};
 use proto_types::{
     FrameworkId, Now,
     server::{ServerChange, ServerKey, ServerState},
@@ -38,6 +38,8 @@ pub type StoredServers = BTreeMap<ServerKey, ServerState>;
 pub struct ServerReport {
     pub state: ServerState,
     pub clock: Wall,
+    /// How far that clock is behind by its own measurement. None: it does not measure.
+    pub behind_ms: Option<u64>,
     /// When its process started, by that clock. None: it does not say.
     pub started: Option<Wall>,
 }
@@ -118,7 +120,7 @@ impl ServerReport {
     }
 
     fn timing(&self, before: Option<&Server>, now: Now) -> Timing {
-        let ahead_ms = self.clock.0.cast_signed().saturating_sub(now.wall.0.cast_signed());
+        let ahead_ms = clock_ahead_ms(self.clock, now.wall, self.behind_ms);
         let wrong_clock = before.and_then(|before| {
             let earlier = before.report?;
             let least = std::cmp::min_by_key(earlier.ahead_ms, ahead_ms, |ms| ms.unsigned_abs());
@@ -224,6 +226,20 @@ impl Servers {
                 None => drop(self.stored.remove(&key)),
             }
         }
+    }
+
+    /// Whether a server on another machine has the same address.
+    pub(super) fn is_ambiguous(&self, key: &ServerKey) -> bool {
+        self.known.keys().any(|other| other.address == key.address && other.machine != key.machine)
+    }
+
+    /// Names this server and no other.
+    pub(super) fn unique_subject(&self, key: &ServerKey) -> Subject {
+        let mut named = subject(key);
+        if self.is_ambiguous(key) {
+            named.name += &format!(" on {}", key.machine);
+        }
+        named
     }
 
     pub(super) fn clocks(&self) -> impl Iterator<Item = Clock> {

@@ -18,6 +18,9 @@ use std::{
 /// and whoever repairs a cluster may need days for its schedulers.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(7 * 24 * 3600);
 
+/// Running agents find a new leader within this time.
+const RETURN_TIME: Duration = Duration::from_secs(30);
+
 /// What is kept of the loss.
 #[derive(Debug)]
 pub(crate) struct Adoption {
@@ -69,6 +72,13 @@ impl Master {
     /// Whether agents that this registry does not know may still come with tasks.
     pub(crate) fn expects_lost_agents(&self) -> bool {
         self.adoption.as_ref().is_some_and(|adoption| self.now.monotonic < adoption.expects_until)
+    }
+
+    /// Whether agents may still report volumes that this registry lacks. Unknown agents get less time than for their tasks,
+    /// because new volumes wait for them.
+    pub(crate) fn expects_lost_volumes(&self) -> bool {
+        let early = self.now.monotonic + self.config.reregistration_timeout.saturating_sub(RETURN_TIME);
+        self.adoption.as_ref().is_some_and(|adoption| early < adoption.expects_until || self.agents.are_awaited())
     }
 
     /// The framework is dead from now on, whatever was lost.

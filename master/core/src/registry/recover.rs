@@ -72,6 +72,7 @@ impl Master {
     fn replay(&mut self, change: RegistryChange, remaining: &mut BTreeMap<FrameworkId, Duration>) {
         match change.fact {
             Fact::ClusterAdopted { above } => {
+                self.cancel_volume_removals();
                 let until = self.now.monotonic + self.config.reregistration_timeout;
                 match &mut self.adoption {
                     Some(adoption) => adoption.extend(above, until),
@@ -140,6 +141,7 @@ impl Master {
                 if let Some(agent) = self.agents.change(&id) {
                     for volume in &volumes {
                         agent.discarded.remove(volume);
+                        agent.unreserved.remove(volume);
                     }
                 }
             }
@@ -243,7 +245,12 @@ impl Master {
                 AgentState::Unreachable => {
                     push(&agent.marked_by, Fact::AgentMarkedUnreachable { agent: id.clone(), since });
                 }
-                AgentState::Gone => push(&agent.marked_by, Fact::AgentMarkedGone { agent: id.clone(), since }),
+                AgentState::Gone => {
+                    for reservation in agent.lost_reservations().into_iter().map(Arc::new) {
+                        push(&agent.marked_by, Fact::AgentReserved { agent: id.clone(), reservation });
+                    }
+                    push(&agent.marked_by, Fact::AgentMarkedGone { agent: id.clone(), since });
+                }
                 AgentState::Connected | AgentState::Disconnected | AgentState::Recovered => {}
             }
             let by = &agent.admin_state_by;

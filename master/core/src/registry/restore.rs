@@ -33,6 +33,7 @@ impl Master {
             return;
         }
         self.later_epoch = Some(seen);
+        self.cancel_volume_removals();
         let written = self.out.append(principal, Fact::ClusterAdopted { above: seen });
         self.out.push(Some(written), Body::EndTerm(seen));
     }

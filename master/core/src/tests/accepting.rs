@@ -57,6 +57,7 @@ fn agents_of_earlier_versions_get_only_tasks_that_they_can_read() {
         task_format: 0,
         capabilities: Default::default(),
         places: Vec::new(),
+        volumes: Vec::new(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     world.allocate();

@@ -242,6 +242,7 @@ fn a_registration_that_comes_late_on_an_older_link_changes_nothing() {
         task_format: 0,
         capabilities: Default::default(),
         places: Vec::new(),
+        volumes: Vec::new(),
     };
     let late = AgentHandle { id: agent.id, link: LinkId(old) };
     world.say(&late, FromAgent::Register(Box::new(registration)));

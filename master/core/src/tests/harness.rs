@@ -33,6 +33,8 @@ pub(super) struct World {
     operator_replies: BTreeMap<CallId, Result<OperatorReply, Refusal>>,
     /// What agents report when they register.
     pub(super) places: Vec<proto_types::link::KeptPlace>,
+    /// The volumes that agents report when they register.
+    pub(super) volumes: Vec<proto_types::VolumeInfo>,
     /// Who subscribes the next schedulers.
     pub(super) subscriber: Principal,
     shown: Shown,
@@ -121,6 +123,7 @@ impl World {
             replies: BTreeMap::new(),
             operator_replies: BTreeMap::new(),
             places: Vec::new(),
+            volumes: Vec::new(),
             subscriber: principal("scheduler"),
             shown: Shown::default(),
             next: 0,
@@ -237,6 +240,7 @@ impl World {
             task_format,
             capabilities: Capabilities::AGENT,
             places: self.places.clone(),
+            volumes: self.volumes.clone(),
         };
         let message = FromAgent::Register(Box::new(registration));
         self.give(Input::Agent { link, principal: principal("agent"), message });

@@ -26,3 +26,4 @@ mod stuck;
 mod successors;
 mod superseding;
 mod updating;
+mod volumes;

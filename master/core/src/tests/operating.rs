@@ -84,6 +84,7 @@ pub(super) fn try_register(world: &mut World, id: &AgentId) -> AgentHandle {
         task_format: 0,
         capabilities: Default::default(),
         places: Vec::new(),
+        volumes: Vec::new(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     agent

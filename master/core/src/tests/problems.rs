@@ -21,8 +21,8 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 pub(super) struct Monitored {
     pub(super) world: World,
     pub(super) detector: ProblemDetector,
-    observations: Observations,
-    agents: BTreeMap<AgentId, Arc<AgentView>>,
+    pub(super) observations: Observations,
+    pub(super) agents: BTreeMap<AgentId, Arc<AgentView>>,
     frameworks: BTreeMap<FrameworkId, Arc<FrameworkView>>,
 }
 
@@ -77,6 +77,7 @@ impl Monitored {
         let report = ServerReport {
             state: ServerState::default(),
             clock: Wall(self.world.now.wall.0 + ahead_ms),
+            behind_ms: None,
             started: None,
         };
         self.detector.note_server(ServerKey { role, address, principal, machine }, report, self.world.now).unwrap();

@@ -9,7 +9,7 @@ use proto_types::{
 };
 use std::{sync::Arc, time::Duration};
 
-fn reservation(id: &str, name: &str, resources: &str, volumes: &[(&str, u64)]) -> ReservationInfo {
+pub(super) fn reservation(id: &str, name: &str, resources: &str, volumes: &[(&str, u64)]) -> ReservationInfo {
     ReservationInfo {
         id: id.parse().unwrap(),
         role: role(name),
@@ -18,15 +18,15 @@ fn reservation(id: &str, name: &str, resources: &str, volumes: &[(&str, u64)]) -
     }
 }
 
-fn reserve(world: &mut World, agent: &AgentHandle, info: ReservationInfo) -> Result<OperatorReply, Refusal> {
+pub(super) fn reserve(world: &mut World, agent: &AgentHandle, info: ReservationInfo) -> Result<OperatorReply, Refusal> {
     world.operate(OperatorCall::Reserve { agent: agent.id.clone(), reservation: Box::new(info) })
 }
 
-fn unreserve(world: &mut World, agent: &AgentHandle, id: &str) -> Result<OperatorReply, Refusal> {
+pub(super) fn unreserve(world: &mut World, agent: &AgentHandle, id: &str) -> Result<OperatorReply, Refusal> {
     world.operate(OperatorCall::Unreserve { agent: agent.id.clone(), reservation: id.parse().unwrap() })
 }
 
-fn reserve_own(
+pub(super) fn reserve_own(
     world: &mut World,
     scheduler: &Scheduler,
     agent: &AgentHandle,
@@ -35,7 +35,7 @@ fn reserve_own(
     world.call(scheduler, Call::Reserve { agent: agent.id.clone(), reservation: Box::new(info) })
 }
 
-fn why(refused: Result<impl std::fmt::Debug, Refusal>) -> String {
+pub(super) fn why(refused: Result<impl std::fmt::Debug, Refusal>) -> String {
     refused.unwrap_err().to_string()
 }
 
@@ -274,7 +274,7 @@ fn tasks_on_forgotten_reservations_use_what_is_for_everybody() {
 }
 
 /// A task that has the volume `v` among its resources and mounts it.
-fn owner(id: &str) -> Arc<TaskInfo> {
+pub(super) fn owner(id: &str) -> Arc<TaskInfo> {
     let resources = reservation("r", "a", "", &[("v", 100)]).makes();
     Arc::new(TaskInfo { resources, ..TaskInfo::clone(&with_volume(id, "cpus:1", "v")) })
 }
@@ -339,4 +339,19 @@ fn a_group_cannot_mount_the_volume_of_another_group() {
     let group = Launch { group: true, ..launch(&[with_volume("stranger", "cpus:1", "v")]) };
     let verdicts = world.accept(&scheduler, &world.offers(&scheduler), vec![group]);
     assert!(verdicts[0].result.as_ref().unwrap_err().message.starts_with("no task of the group has volume v"));
+}
+
+#[test]
+fn a_transfer_needs_a_capable_agent_and_a_volume_that_is_not_being_removed() {
+    let mut world = World::new();
+    let agent = world.agent("cpus:4;disk:1000");
+    reserve(&mut world, &agent, reservation("r", "a", "cpus:1", &[("v", 100)])).unwrap();
+    let locate = |id: &str| OperatorCall::LocateVolume { agent: agent.id.clone(), volume: id.parse().unwrap() };
+    let located = |size| Ok(OperatorReply::VolumeLocated { link: agent.link, size });
+    assert_eq!(world.operate(locate("v")), located(Some(Scalar::from_units(100))));
+    assert_eq!(world.operate(locate("unreserved")), located(None));
+    unreserve(&mut world, &agent, "r").unwrap();
+    assert!(why(world.operate(locate("v"))).contains("is removing the volume"));
+    world.master.agents.change(&agent.id).unwrap().capabilities = Default::default();
+    assert!(why(world.operate(locate("unreserved"))).contains("is too old"));
 }

@@ -25,6 +25,7 @@ fn come_back(world: &mut World, id: &str, epoch: u64, tasks: Vec<AgentTask>) -> 
         task_format: 0,
         capabilities: Default::default(),
         places: Vec::new(),
+        volumes: Vec::new(),
     };
     world.say(&agent, FromAgent::Register(Box::new(registration)));
     agent

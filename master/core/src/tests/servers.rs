@@ -3,9 +3,14 @@
 use super::problems::Monitored;
 use crate::{
     Input, OperatorCall,
-    problems::{ProblemDetector, ServerKey, ServerReport, TooManyServers},
+    problems::{Machines, ProblemDetector, ServerKey, ServerReport, TooManyServers, ZooKeeperServer, agent_host},
 };
-use proto_types::{FrameworkId, problem::Severity, server::ServerState, time::Wall};
+use proto_types::{
+    FrameworkId,
+    problem::{ProblemKind, Severity},
+    server::ServerState,
+    time::Wall,
+};
 
 /// A running server.
 #[derive(Clone)]
@@ -27,8 +32,12 @@ impl Monitored {
     }
 
     fn hear(&mut self, process: &Process) -> Result<(), TooManyServers> {
-        let report =
-            ServerReport { state: process.state.clone(), clock: self.world.now.wall, started: Some(process.started) };
+        let report = ServerReport {
+            state: process.state.clone(),
+            clock: self.world.now.wall,
+            behind_ms: None,
+            started: Some(process.started),
+        };
         self.detector.note_server(process.key.clone(), report, self.world.now)
     }
 
@@ -211,4 +220,47 @@ fn proxies_on_many_agents_leave_room_for_frameworks() {
     });
     assert_eq!(noted.count(), 899);
     cluster.start("marathon", "10.0.0.1:8080", "new");
+}
+
+#[test]
+fn slow_reports_are_no_wrong_clock() {
+    for (late_ms, behind_ms, problems) in
+        [(9000, Some(0), 0), (9000, None, 0), (9000, Some(3000), 1), (90_000, None, 1)]
+    {
+        let mut monitored = Monitored::new();
+        monitored.skip(100);
+        let (process, now) = (monitored.start("dns", "a:1", "a"), monitored.world.now);
+        let report = ServerReport { clock: Wall(now.wall.0 - late_ms), behind_ms, ..ServerReport::default() };
+        for _ in 0..5 {
+            monitored.detector.note_server(process.key.clone(), report.clone(), now).unwrap();
+        }
+        assert_eq!(monitored.problems().len(), problems, "{late_ms} {behind_ms:?}");
+    }
+}
+
+#[test]
+fn a_machine_is_down_if_nothing_on_it_answers() {
+    let mut monitored = Monitored::new();
+    let agent = monitored.world.agent("cpus:1");
+    monitored.start("haproxy-gen", "127.0.0.1:9090", "a");
+    let dns = monitored.start("dns", "127.0.0.1:53", "b");
+    monitored.world.give(Input::AgentLinkClosed { link: agent.link });
+    let fault = Some("timeout".to_owned());
+    monitored.observations.zookeeper = vec![ZooKeeperServer { address: "10.0.0.1:2181".to_owned(), fault }];
+    monitored.run(10, &[&dns]);
+    let host = agent_host(&monitored.agents[&agent.id].info).unwrap().to_owned();
+    assert!(monitored.detector.hosts_to_locate(&monitored.observations, monitored.world.now.wall).contains(&host));
+    let machines = Machines { addresses: [(host, "10.0.0.1".to_owned())].into(), ..Machines::default() };
+    monitored.observations.machines = Some(machines.clone());
+    let dead =
+        |monitored: &mut Monitored| monitored.problems().into_iter().find(|one| one.kind == ProblemKind::MachineDown);
+    assert_eq!(dead(&mut monitored), None, "the DNS server answers");
+
+    monitored.run(10, &[]);
+    let (machine, all) = (dead(&mut monitored).unwrap(), monitored.problems());
+    assert_eq!(machine.title, "Machine host1 (10.0.0.1) is down or cut off");
+    assert!(all.len() == 5 && all.iter().all(|one| machine.subjects.contains(&one.subjects[0])), "{all:?}");
+
+    monitored.observations.machines = Some(Machines { live: ["10.0.0.1".to_owned()].into(), ..machines });
+    assert_eq!(dead(&mut monitored), None, "another agent answers there");
 }

@@ -81,7 +81,7 @@ impl Session {
                 self.unconfirmed_bytes = self.unconfirmed_bytes.saturating_sub(taken as usize);
             }
             Some(Ok(Some(Output::ExitCode(code)))) => return Some(format!("The command exited with code {code}.")),
-            Some(Ok(None)) => {}
+            Some(Ok(Some(Output::ExpectedBytes(_)) | None)) => {}
             Some(Err(status)) => return Some(format!("The session has ended: {}.", status.message())),
             None => return Some("The session has ended, because the agent closed it.".to_owned()),
         }

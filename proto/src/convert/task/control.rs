@@ -16,6 +16,7 @@ pub(crate) fn task_control(wire: v1::TaskControl, at: &FieldPath<'_>) -> Result<
         number: wire.number,
         time_limit_seconds: wire.time_limit_seconds.map(u64::from),
         is_suspended: wire.suspended,
+        drops_successors: wire.drop_successors,
         preemption: optional(wire.preemption, &at.field("preemption"), preemption)?,
     })
 }
@@ -35,6 +36,7 @@ impl From<TaskControl> for v1::TaskControl {
             number: control.number,
             time_limit_seconds: control.time_limit_seconds.map(seconds),
             suspended: control.is_suspended,
+            drop_successors: control.drops_successors,
             preemption: control
                 .preemption
                 .map(|how| v1::PreemptionSignal { signal: how.signal, grace_seconds: seconds(how.grace_seconds) }),

@@ -4,6 +4,7 @@ pub(crate) mod command;
 pub(crate) mod container;
 pub(crate) mod control;
 pub(crate) mod health;
+mod image;
 mod options;
 pub(crate) mod status;
 

@@ -1,5 +1,6 @@
 //! Converts the options of a task. On the wire, most of them have both a field and an [old form](old_forms).
 
+use super::image::resolved_image;
 use crate::{
     convert::{
         Invalid, MESSAGE_BYTES_MAX,
@@ -61,6 +62,7 @@ fn take_fields(wire: &mut v1::TaskInfo, at: &FieldPath<'_>) -> Result<TaskOption
         private_ipc: optional(wire.private_ipc.take(), &at.field("private_ipc"), private_ipc)?,
         keep_output_mib: optional(wire.keep_output_mib.take(), &at.field("keep_output_mib"), mebibytes)?,
         keep_place: optional(wire.keep_place_ms.take(), &at.field("keep_place_ms"), keep_place)?,
+        pinned_image: optional(wire.pinned_image.take(), &at.field("pinned_image"), resolved_image)?.map(Box::new),
     })
 }
 
@@ -98,6 +100,7 @@ pub(super) fn fields(options: &TaskOptions) -> v1::TaskInfo {
             .map(|ipc| v1::PrivateIpc { shm_size_mib: ipc.shm_size, name: ipc.name }),
         keep_output_mib: options.keep_output_mib,
         keep_place_ms: options.keep_place.map(text::to_millis),
+        pinned_image: options.pinned_image.as_deref().cloned().map(Into::into),
         ..v1::TaskInfo::default()
     }
 }

@@ -1,10 +1,10 @@
 //! Converts status updates.
 
-use super::options::contradiction;
+use super::{image::resolved_image, options::contradiction};
 use crate::{
     convert::{
         Invalid,
-        field_path::{FieldPath, required},
+        field_path::{FieldPath, optional, required},
         readable,
         text::{self, id, optional_id, or_empty},
     },
@@ -70,6 +70,7 @@ fn task_status(mut wire: v1::TaskStatus, unsaid: Source, at: &FieldPath<'_>) -> 
         data: wire.data,
         labels: text::labels(wire.labels, &at.field("labels"))?,
     };
+    status.set_image(optional(wire.image, &at.field("image"), resolved_image)?.as_ref());
     if let Some(output) = wire.output {
         status.set_output(&TaskOutput::new(output.stdout, output.stderr));
     }
@@ -172,7 +173,10 @@ reasons! {
 
 impl From<TaskStatus> for v1::TaskStatus {
     fn from(mut status: TaskStatus) -> Self {
+        let image = status.image().map(Into::into);
+        status.set_image(None);
         Self {
+            image,
             output: status.take_output().map(|output| v1::TaskOutput { stdout: output.stdout, stderr: output.stderr }),
             usage: status.usage().map(usage_to_wire),
             node_failure: status.node_failure().unwrap_or_default().to_owned(),

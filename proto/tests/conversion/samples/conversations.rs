@@ -279,9 +279,9 @@ fn registration() -> impl Strategy<Value = Registration> {
         role,
     });
     let info = agent_info(resources());
-    let held = (vec(held_task(), 0..3), vec(executor, 0..2), vec(kept_place(), 0..2));
+    let held = (vec(held_task(), 0..3), vec(executor, 0..2), vec(kept_place(), 0..2), vec(volume_info(), 0..2));
     (option::of(id()), option::of(id()), info, any::<u64>(), held, any::<u32>()).prop_map(
-        |(id, cluster, info, epoch, (tasks, executors, places), task_format)| Registration {
+        |(id, cluster, info, epoch, (tasks, executors, places, volumes), task_format)| Registration {
             id,
             cluster,
             info,
@@ -291,8 +291,15 @@ fn registration() -> impl Strategy<Value = Registration> {
             task_format,
             capabilities: Capabilities::AGENT,
             places,
+            volumes,
         },
     )
+}
+
+fn volume_info() -> impl Strategy<Value = proto_types::VolumeInfo> {
+    let size = (1..1_000_000_u64).prop_map(proto_types::Scalar::from_units);
+    (id(), option::of(id()), option::of(role()), option::of(size), option::of("/[a-z]{1,8}"))
+        .prop_map(|(id, reservation, role, size, app)| proto_types::VolumeInfo { id, reservation, role, size, app })
 }
 
 fn kept_place() -> impl Strategy<Value = KeptPlace> {
@@ -310,13 +317,14 @@ fn kept_place() -> impl Strategy<Value = KeptPlace> {
 fn control() -> impl Strategy<Value = TaskControl> {
     let seconds = || any::<u32>().prop_map(u64::from);
     let preemption = (1..=64, seconds()).prop_map(|(signal, grace_seconds)| PreemptionSignal { signal, grace_seconds });
-    (id(), any::<u32>(), option::of(seconds()), any::<bool>(), option::of(preemption))
-        .prop_map(|(task, number, time_limit_seconds, is_suspended, preemption)| TaskControl {
+    (id(), any::<u32>(), option::of(seconds()), any::<bool>(), option::of(preemption), any::<bool>())
+        .prop_map(|(task, number, time_limit_seconds, is_suspended, preemption, drops_successors)| TaskControl {
             task,
             number,
             time_limit_seconds,
             is_suspended,
             preemption,
+            drops_successors,
         })
         .boxed()
 }

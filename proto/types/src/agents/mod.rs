@@ -6,3 +6,4 @@ pub mod drain;
 pub(crate) mod gpu;
 pub mod host_list;
 pub(crate) mod reservation;
+pub(crate) mod volume;

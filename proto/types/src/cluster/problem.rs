@@ -50,6 +50,20 @@ pub enum ProblemKind {
     ContainerWaiting,
     /// A service or a role with a guarantee waits for room that other frameworks hold.
     RoomHeld,
+    /// Nothing answers on a machine that had several parts of the cluster.
+    MachineDown,
+    /// Most requests for an app fail.
+    RequestsFailing,
+    /// A run-once app has used up its attempts.
+    RunFailed,
+    /// An app's current definition was not rolled out, and no deployment is left for it.
+    ReleaseFailed,
+    /// An app's load needs more than its maximum of instances.
+    AutoscaleLimit,
+    /// A load balancer or DNS server cannot reach an app's instances, or Marathon. It has the name of [`Self::Traffic`].
+    TrafficSymptom,
+    /// A persistent volume needs an operator's decision.
+    Volume,
 }
 
 /// How urgent a [`Problem`] is. The worse one sorts first.
@@ -70,7 +84,7 @@ pub struct Problem {
     pub severity: Severity,
     /// When it began.
     pub since: Wall,
-    /// The affected objects, the main one first.
+    /// The affected objects, the main one first. If it names an unreachable agent, that counts as its cause.
     pub subjects: Vec<Subject>,
     /// One short line without a full stop, such as `/shop/web keeps failing`. It contains the main object's name.
     pub title: String,
@@ -81,8 +95,8 @@ pub struct Problem {
 }
 
 impl ProblemKind {
-    /// Every kind.
-    pub const ALL: [Self; 22] = [
+    /// Every kind that has a name of its own.
+    pub const ALL: [Self; 28] = [
         Self::AgentUnreachable,
         Self::DiskFull,
         Self::AgentSetup,
@@ -105,6 +119,12 @@ impl ProblemKind {
         Self::DockerEngine,
         Self::ContainerWaiting,
         Self::RoomHeld,
+        Self::MachineDown,
+        Self::RequestsFailing,
+        Self::RunFailed,
+        Self::ReleaseFailed,
+        Self::AutoscaleLimit,
+        Self::Volume,
     ];
 
     /// Its word in the API and in metrics.
@@ -129,10 +149,16 @@ impl ProblemKind {
             Self::DeploymentStuck => "deployment_stuck",
             Self::AppWaiting => "app_waiting",
             Self::JobCannotStart => "job_cannot_start",
-            Self::Traffic => "traffic",
+            Self::Traffic | Self::TrafficSymptom => "traffic",
             Self::DockerEngine => "docker_engine",
             Self::ContainerWaiting => "container_waiting",
             Self::RoomHeld => "room_held",
+            Self::MachineDown => "machine_down",
+            Self::RequestsFailing => "requests_failing",
+            Self::RunFailed => "run_failed",
+            Self::ReleaseFailed => "release_failed",
+            Self::AutoscaleLimit => "autoscale_limit",
+            Self::Volume => "volume",
         }
     }
 }

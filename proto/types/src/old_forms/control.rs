@@ -22,7 +22,14 @@ pub fn parse_control(data: &[u8]) -> Option<TaskControl> {
     let seconds = |text: &str| text.parse::<u64>().ok().map(|seconds| seconds.min(u32::MAX.into()));
     let mut words = str::from_utf8(data).ok()?.strip_prefix("control ")?.split(' ');
     let (task, number) = (TaskId::new(words.next()?).ok()?, words.next()?.parse().ok()?);
-    let mut control = TaskControl { task, number, time_limit_seconds: None, is_suspended: false, preemption: None };
+    let mut control = TaskControl {
+        task,
+        number,
+        time_limit_seconds: None,
+        is_suspended: false,
+        preemption: None,
+        drops_successors: false,
+    };
     for word in words {
         match word.split_once('=').unwrap_or((word, "")) {
             ("limit", value) => control.time_limit_seconds = Some(seconds(value)?),

@@ -7,11 +7,13 @@ pub enum Capability {
     TaskControl,
     /// A master keeps room for [`crate::demand::Demand`]s.
     Demands,
+    /// An agent can export and import volumes.
+    VolumeTransfers,
 }
 
 impl Capability {
     /// Every capability.
-    pub const ALL: &[Self] = &[Self::TaskControl, Self::Demands];
+    pub const ALL: &[Self] = &[Self::TaskControl, Self::Demands, Self::VolumeTransfers];
 
     const fn bit(self) -> u32 {
         1 << self as u32
@@ -26,7 +28,7 @@ impl Capabilities {
     /// Those of this release's masters.
     pub const MASTER: Self = Self(0).with(Capability::TaskControl).with(Capability::Demands);
     /// Those of this release's agents.
-    pub const AGENT: Self = Self(0).with(Capability::TaskControl);
+    pub const AGENT: Self = Self(0).with(Capability::TaskControl).with(Capability::VolumeTransfers);
     /// Those of this release's built-in executor.
     pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl);
 

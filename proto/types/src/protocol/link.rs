@@ -2,7 +2,7 @@
 
 use crate::{
     AgentId, AgentInfo, ClusterId, Epoch, ExecutorId, FrameworkId, KillPolicy, Resources, Role, TaskInfo, TaskKey,
-    TaskOptions, TaskStatus, VolumeId,
+    TaskOptions, TaskStatus, VolumeId, VolumeInfo,
     capabilities::Capabilities,
     control::TaskControl,
     task::{ExecutorInfo, Launch},
@@ -109,6 +109,8 @@ pub struct Registration {
     pub capabilities: Capabilities,
     /// The places of ended tasks that still wait for a replacement.
     pub places: Vec<KeptPlace>,
+    /// The persistent volumes on its disk.
+    pub volumes: Vec<VolumeInfo>,
 }
 
 /// The resources of an ended task with [`TaskOptions::keep_place`].

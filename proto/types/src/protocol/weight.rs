@@ -152,6 +152,7 @@ impl Weigh for TaskInfo {
     fn weight(&self) -> usize {
         let described = self.name.len() + self.labels.weight() + old_forms::weight(&self.options) + self.data.len();
         let more = self.container.as_ref().map_or(0, Weigh::weight)
+            + self.options.pinned_image.as_ref().map_or(0, |image| texts(image.digest.iter().chain([&image.id])))
             + self.discovery.as_ref().map_or(0, Weigh::weight)
             + self.health_check.as_ref().map_or(0, Weigh::weight);
         4 * BASE + more + described + self.resources.weight() + self.command.weight()
@@ -225,7 +226,8 @@ impl Weigh for Registration {
     fn weight(&self) -> usize {
         let held = self.tasks.iter().map(Weigh::weight).chain(self.executors.iter().map(Weigh::weight));
         let places = self.places.iter().map(|place| 2 * BASE + place.resources.weight());
-        self.info.weight() + held.chain(places).sum::<usize>()
+        let volumes = self.volumes.iter().map(|volume| 3 * BASE + texts(&volume.app));
+        self.info.weight() + held.chain(places).chain(volumes).sum::<usize>()
     }
 }
 

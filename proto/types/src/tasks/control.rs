@@ -16,6 +16,8 @@ pub struct TaskControl {
     pub is_suspended: bool,
     /// None: it keeps its resources.
     pub preemption: Option<PreemptionSignal>,
+    /// Whether the agent drops the successors that still wait behind it.
+    pub drops_successors: bool,
 }
 
 /// How a task is told to give up its resources.

@@ -3,6 +3,7 @@
 pub mod container;
 pub mod control;
 pub mod health;
+pub(crate) mod image;
 pub mod ipc;
 pub(crate) mod kill;
 pub mod limits;

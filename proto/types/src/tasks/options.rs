@@ -1,6 +1,6 @@
 //! The optional features of a task. A new feature gets a field here.
 
-use crate::{ipc::PrivateIpc, limits::ResourceLimits};
+use crate::{ResolvedImage, ipc::PrivateIpc, limits::ResourceLimits};
 use std::time::Duration;
 
 /// The optional features of a task. `TaskInfo` in `proto/v1/types.proto` describes each in full.
@@ -32,6 +32,8 @@ pub struct TaskOptions {
     pub keep_output_mib: Option<u32>,
     /// After the task ends, the master keeps its resources for a replacement for up to this long.
     pub keep_place: Option<Duration>,
+    /// The image that the container must run, whatever its tag means on the agent.
+    pub pinned_image: Option<Box<ResolvedImage>>,
 }
 
 /// What prologs and epilogs learn about a job. They never see a task's variables, which the job's owner chooses.

@@ -82,9 +82,9 @@ fn copy(sample: &JobRecord, body: &Record, number: u64) -> Result<JobRecord> {
     let submitted_ms = FIRST_MS + number * (YEAR_MS / RECORDS);
     let start_ms = submitted_ms + 1000;
     let end_ms = start_ms + 60_000 * RUN_MINUTES[number as usize % RUN_MINUTES.len()];
-    let Record { mut request, mut row } = body.clone();
+    let Record { mut request, mut row, attempt, is_restored } = body.clone();
     request.user.clone_from(&owner);
     (row.job, row.submitted_ms, row.start_ms, row.end_ms) = (JobId(job), submitted_ms, Some(start_ms), Some(end_ms));
-    let body = serde_json::to_string(&Record { request, row })?;
+    let body = serde_json::to_string(&Record { request, row, attempt, is_restored })?;
     Ok(JobRecord { job, number: job, owner, submitted_ms, start_ms, end_ms, body, ..sample.clone() })
 }

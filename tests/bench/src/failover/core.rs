@@ -109,6 +109,7 @@ fn inputs() -> Result<Vec<Input>> {
             task_format: 0,
             capabilities: Default::default(),
             places: Vec::new(),
+            volumes: Vec::new(),
         };
         let (link, principal) = (LinkId(index as u64 + 1), Principal::anonymous());
         inputs.push(Input::Agent { link, principal, message: FromAgent::Register(Box::new(registration)) });

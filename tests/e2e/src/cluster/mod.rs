@@ -191,7 +191,12 @@ impl Cluster {
 
     /// Kills the master and starts it again where it was.
     pub async fn restart_master(&mut self) -> Result<()> {
-        self.master.signal(nix::sys::signal::Signal::SIGKILL)?;
+        self.restart_master_with(nix::sys::signal::Signal::SIGKILL).await
+    }
+
+    /// Ends the master with this signal, and starts it again where it was.
+    pub async fn restart_master_with(&mut self, signal: nix::sys::signal::Signal) -> Result<()> {
+        self.master.signal(signal)?;
         self.master.ended().await?;
         self.master = start_master(&self.binary, &self.directory, &self.address, &self.plan)?;
         Ok(())

@@ -51,6 +51,11 @@ impl Marathon {
         Ok(marathon)
     }
 
+    /// Later starts lack these arguments.
+    pub fn leave_out(&mut self, flags: &[&str]) {
+        self.arguments.retain(|argument| !flags.contains(&argument.as_str()));
+    }
+
     /// Kills it and starts it again where it was.
     pub async fn restart(&mut self) -> Result<()> {
         self.kill().await?;

@@ -62,7 +62,9 @@ async fn the_work_queue_grows_with_its_backlog_and_survives_a_kill() -> Result<(
     first.signal(Signal::SIGKILL)?;
     first.ended().await?;
     // A scheduler leaves this behind if it dies between storing a launch and sending it.
-    fs::write(home.join("queue/running/g.0000abcd"), script("g"))?;
+    let running = jobs(home, "running");
+    let (_, agent) = running[0].split_once('@').expect("a launch is stored with its agent");
+    fs::write(home.join(format!("queue/running/g.0000abcd@{agent}")), script("g"))?;
     submit(home, "empty", "")?;
     submit(home, "exits", "exit 3")?;
     fs::write(home.join("gate"), "")?;

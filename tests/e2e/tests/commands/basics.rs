@@ -107,7 +107,7 @@ fn what_nobody_reads_ends() {
     let mut lines = BufReader::new(running.stdout.take().unwrap()).lines();
     assert_eq!(lines.next().unwrap().unwrap(), "y");
     drop(lines);
-    assert!(running.wait().unwrap().success());
+    assert_eq!(running.wait().unwrap().code(), Some(141));
     assert!(cluster.json(&["tasks", "--active", "--json"]).as_array().unwrap().is_empty());
     cluster.down();
 }
@@ -186,7 +186,7 @@ fn a_cluster_whose_welcome_nobody_reads_leaves_nothing() {
         .spawn()
         .unwrap();
     drop(child.stdout.take());
-    assert!(child.wait().unwrap().success());
+    assert_eq!(child.wait().unwrap().code(), Some(141));
     assert!(std::fs::read_dir(temporary.path()).unwrap().next().is_none(), "something is left");
 }
 

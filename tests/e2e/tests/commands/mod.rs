@@ -10,6 +10,7 @@ mod releases;
 mod secrets;
 mod services;
 mod slurm;
+mod volume_transfers;
 
 use assert_cmd::assert::Assert;
 

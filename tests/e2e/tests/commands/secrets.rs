@@ -24,6 +24,8 @@ fn a_job_keeps_its_version_of_a_secret_and_a_canary_waits_for_promotion() {
     printed(&cluster, &["config", "set", "/shop/job.conf", &write("conf", "a = 1\n")]);
     let rest = ["--secret-file", "job.conf=config:/shop/job.conf", "--", "sh", "-c", "echo $PW; cat job.conf"];
     let job = printed(&cluster, &[&submit[..], &rest].concat());
+    let said = failure(&cluster.proffer(&["secret", "rm", "/shop/pw"]).code(1));
+    assert!(said.contains(&format!("job {job} of the framework batch needs version 1")), "{said}");
     let strategy = json!({"canarySteps": [{"instances": 1, "waitForPromotion": true}]});
     let app = json!({"id": "/shop/web", "cmd": "sleep 600", "cpus": 0.1, "mem": 32, "instances": 2, "upgradeStrategy": strategy,
                      "secrets": {"pw": {"source": "secret:/shop/pw"}}, "env": {"PW": {"secret": "pw"}}});
@@ -35,6 +37,11 @@ fn a_job_keeps_its_version_of_a_secret_and_a_canary_waits_for_promotion() {
     assert_eq!(printed(&cluster, &["job", "logs", &job]), "first-value\na = 1");
     let shown = printed(&cluster, &["job", "show", &job, "--json"]);
     assert!(shown.contains("secret:/shop/pw@1") && !shown.contains("-value"), "{shown}");
+
+    let schedule = printed(&cluster, &[&["job", "submit", "--schedule", "0 0 29 2 *"], &rest[..]].concat());
+    cluster.proffer(&["config", "rm", "/shop/job.conf"]).code(1);
+    printed(&cluster, &["job", "cancel", &schedule]);
+    block_until("no job needs the file", || cluster.proffer(&["config", "rm", "/shop/job.conf"]).try_success().is_ok());
 
     // A job of Slurm's kind gets the variable, and does not pass it on to a job that it submits.
     let (program, place) = (program().display().to_string(), directory.path().display());

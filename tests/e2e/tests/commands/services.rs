@@ -80,6 +80,31 @@ fn a_deployment_that_fails_says_why_and_is_taken_back() {
 }
 
 #[harness::test]
+fn a_failed_release_fails_again_until_it_is_rolled_back() {
+    let (cluster, files) = (LocalCluster::up(1), harness::directory("files").unwrap());
+    let file = files.path().join("web.yaml");
+    std::fs::write(&file, "{id: /web, cmd: sleep 1000, cpus: 1000, mem: 16}").unwrap();
+    let apply = || failure(&cluster.proffer(&["apply", "-f", file.to_str().unwrap(), "--timeout", "1s"]).code(1));
+    let strategy = "upgradeStrategy.progressDeadlineSeconds=600";
+    cluster.proffer(&["app", "add", "/web", "cmd=sleep 1000", "cpus=0.1", "mem=16", strategy]).success();
+    apply();
+    let deployment = cluster.json(&["deployment", "list", "--json"])[0]["id"].as_str().unwrap().to_owned();
+    assert!(apply().contains(&format!("deployment {deployment} continues")));
+    cluster.proffer(&["deployment", "stop", &deployment]).success();
+    cluster.proffer(&["app", "update", "/web", "cpus=1000"]).code(1);
+    cluster.proffer(&["app", "scale", "/web", "2"]).success();
+    assert!(apply().contains("their release has failed"));
+    let said = failure(&cluster.proffer(&["app", "rollback", "/web"]).success());
+    assert!(said.starts_with("app /web is changed: cpus 1000"), "{said}");
+
+    cluster.proffer(&["app", "update", "/web", "upgradeStrategy.deadline=null"]).code(2);
+    cluster.proffer(&["app", "update", "/web", "upgradeStrategy=null"]).success();
+    let web = cluster.json(&["app", "show", "/web", "--json"]);
+    assert_eq!((&web["tasksRunning"], &web["labels"]), (&2.into(), &serde_json::json!({})));
+    cluster.down();
+}
+
+#[harness::test]
 fn waiting_ends_at_a_crash_loop_and_at_the_timeout() {
     let cluster = LocalCluster::up(1);
     let checks = r#"healthChecks=[{"protocol": "TCP", "intervalSeconds": 1}]"#;

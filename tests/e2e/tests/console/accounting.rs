@@ -73,8 +73,18 @@ impl Site {
         self.shell(&format!("sbatch -o /dev/null --mem 64 -A biology --array 1-40 --wrap '{script}'")).await.map(drop)
     }
 
-    /// Checks what an instance shows that has the database, but none of the jobs.
-    async fn check_reports(&self) -> Result<()> {
+    /// Gives an instance the records of the backup, but none of its jobs.
+    async fn restore_records(&self, instance: &str) -> Result<()> {
+        for _ in 0..2 {
+            self.cluster.run("backup restore saved --batch-dir restored").await?;
+        }
+        self.shell(&format!("mkdir {instance} && mv restored/history {instance}")).await.map(drop)
+    }
+
+    /// Checks what such an instance shows.
+    async fn check_backup(&mut self, flags: &str) -> Result<()> {
+        self.restore_records("third").await?;
+        let _third = self.batch("third", flags).await?;
         assert_eq!(self.shell("squeue -h -t all").await?, "");
         let elements: Vec<String> = (1..=40).map(|index| format!("2_{index}|COMPLETED")).collect();
         self.prints("sacct -nPXD -S now-1hours -A biology -o jobid,state", &elements.join("\n")).await?;
@@ -112,11 +122,36 @@ async fn sqlite_has_every_element_once_after_the_leader_is_killed() -> Result<()
     fs::write(site.cluster.home().join("go"), "")?;
     leader.signal(Signal::SIGKILL)?;
     site.prints(&counts_in_file("second"), "40 40").await?;
+    site.cluster.run("backup create saved").await?;
     drop(standby);
+    site.check_backup("").await
+}
 
-    site.shell("mkdir -p third/history && cp second/history/accounting.sqlite* third/history").await?;
-    let _third = site.batch("third", "").await?;
-    site.check_reports().await
+#[harness::test(multi_thread)]
+async fn a_leader_gets_the_steps_of_an_outage_and_the_records_of_a_standby() -> Result<()> {
+    let (zookeeper, mut site) = tokio::try_join!(Ensemble::start(1), Box::pin(Site::start()))?;
+    let flags = format!("--zk {} --zk-session-timeout 4s", zookeeper.address("/batch"));
+    let leader = site.batch("first", &flags).await?;
+    let script = "srun -J before true; until [ -e go ]; do sleep 0.1; done; srun -J during true";
+    site.shell(&format!("sbatch -o /dev/null --mem 64 --wrap '{script}'")).await?;
+    site.prints("sacct -nP -j 1.0 -o state", "COMPLETED").await?;
+    drop(leader);
+    fs::write(site.cluster.home().join("go"), "")?;
+    site.cluster.eventually("tasks --json", |output| output.contains("FINISHED")).await?;
+    let leader = site.batch("second", &flags).await?;
+    let (sacct, steps) = ("sacct -nPD -j 1 -o jobname", "batch\nbefore\nduring");
+    site.prints(sacct, steps).await?;
+    site.cluster.run("backup create saved").await?;
+    drop(leader);
+
+    // This leader has neither the job nor its record.
+    let flags = format!("--zk {}", zookeeper.address("/empty"));
+    let _leader = site.batch("third", &flags).await?;
+    site.restore_records("fourth").await?;
+    let _standby = site.batch("fourth", &flags).await?;
+    site.prints(sacct, steps).await?;
+    let in_job = "sbatch -W -o /dev/null --mem 64 --wrap 'sacct -nP -S now-1hours -o jobname | grep during'";
+    site.shell(in_job).await.map(drop).context("a job sees its owner's records")
 }
 
 #[harness::test(multi_thread)]
@@ -140,8 +175,8 @@ async fn postgres_has_every_element_once_after_a_kill_and_an_outage() -> Result<
     postgres.start_again().await?;
     site.cluster.eventually("status", |output| !output.contains(problem)).await?;
     assert_eq!(postgres.select(COUNTS).await?, "40 40");
+    site.cluster.run("backup create saved").await?;
     drop(standby);
-
-    let _third = site.batch("third", &history).await?;
-    site.check_reports().await
+    postgres.select("TRUNCATE job_records, job_usage").await?;
+    site.check_backup(&history).await
 }

@@ -257,13 +257,14 @@ async fn the_editor_applies_only_what_a_dry_run_has_shown_and_keeps_hidden_value
     admin.sees("/ui/", &["New app"]).await?;
     let mut new = app("/shop/web");
     (new["env"], new["resourceLimits"]) = (json!({"KEY": "hunter2"}), json!({"mem": "unlimited"}));
-    new["cmd"] = "echo score $(cat /proc/self/oom_score_adj); exec sleep 600".into();
+    new["cmd"] =
+        "echo score $(if test $(cat /proc/self/oom_score_adj) -ge 250; then echo raised; fi); exec sleep 600".into();
     let new = new.to_string();
     let (status, page) = admin.edit(&[("definition", &new)]).await?;
     assert!(status == 200 && page.contains("create /shop/web") && page.contains("New instances: 1 on "), "{page}");
     assert_eq!(api.get("/v2/apps").await?["apps"], json!([]));
     assert_eq!(admin.edit(&[("definition", &new), ("checked", fingerprint(&page)?)]).await?.0, 303);
-    admin.sees("/ui/apps/shop/web", &["1 of 1 running", "score 9", "mem:unlimited", "editor?app="]).await?;
+    admin.sees("/ui/apps/shop/web", &["1 of 1 running", "score raised", "mem:unlimited", "editor?app="]).await?;
     api.settles().await?;
     assert_eq!(admin.edit(&[("definition", &new)]).await?.0, 409);
 

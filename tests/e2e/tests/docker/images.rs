@@ -2,10 +2,12 @@
 
 use anyhow::Result;
 use e2e::{
-    cluster::Security,
+    cluster::{Security, running::Running},
     docker::{Client, Pool, PoolPlan},
     process::Process,
+    roles::marathon::Marathon,
 };
+use nix::sys::signal::Signal;
 use serde_json::json;
 use std::path::Path;
 
@@ -79,6 +81,54 @@ async fn every_agent_runs_the_current_image_of_a_name() -> Result<()> {
 }
 
 #[harness::test]
+async fn an_outdated_copy_never_replaces_an_image_whose_engine_is_down() -> Result<()> {
+    e2e::require_pool!();
+    let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
+    let (alice, admin) = (pool.user("alice", "docker").await?, pool.docker.clone());
+    let ready = "docker info | grep -c 'ready, Docker'";
+    admin.eventually(ready, "2").await?;
+    let (base, at_first) = ("proffer-test/busybox", "--build-arg constraint:node==node1");
+    build(&admin, base, "old", "-t app -t shared -t removed --build-arg constraint:node==node2").await?;
+    both_run(&admin, "removed", "old").await?;
+    build(&admin, base, "new", &format!("-t app {at_first}")).await?;
+    build(&alice, base, "own", &format!("-t shared {at_first}")).await?;
+
+    pool.kill_front().await?;
+    pool.engines[0].end(Signal::SIGTERM).await?;
+    pool.start_front().await?;
+    admin.eventually(ready, "1").await?;
+    admin.fails("docker run --pull never app true", 125, "is on agent node1").await?;
+    admin.fails("echo FROM app | DOCKER_BUILDKIT=0 docker build -", 1, "is on agent node1").await?;
+    alice.fails("docker run --pull never shared true", 125, "is on agent node1").await?;
+    admin.run("docker rmi removed; docker tag shared app").await?;
+
+    pool.engines[0].start_again().await?;
+    admin.eventually(ready, "2").await?;
+    admin.fails("docker run --pull never removed true", 125, "No such image").await?;
+    admin.prints("docker images -q removed", "").await?;
+    both_run(&admin, "app", "old").await?;
+    both_run(&alice, "shared", "own").await
+}
+
+#[harness::test]
+async fn an_app_keeps_its_image_when_the_tag_moves() -> Result<()> {
+    e2e::require_pool!(Program("docker-registry"));
+    let pool = PoolPlan::default().start().await?;
+    let (_registry, cluster, docker) = (registry(&pool).await?, &pool.cluster, &pool.docker);
+    let _marathon = Marathon::start("marathon", cluster.home(), cluster.binary(), &cluster.address, &[]).await?;
+    let (first, name) = (pool.engine(0), "localhost:5000/app");
+    let app = json!({"id": "/web", "cmd": "cat /version; echo; exec sleep 600", "cpus": 1.5, "mem": 32, "portDefinitions": [],
+        "container": {"type": "DOCKER", "docker": {"image": name}}});
+    docker.write("app.json", &app.to_string())?;
+    // Three instances need both agents. One of them lacks the first image, or has the second under its tag.
+    for (version, change) in [("one", "apply -f app.json"), ("two", "app scale /web 3")] {
+        build(&first, "proffer-test/busybox", version, &format!("-t {name}")).await?;
+        first.run(&format!("docker push {name}; proffer {change}")).await?;
+    }
+    docker.eventually("proffer logs /web | sed 's/.* //' | xargs", "one one one").await
+}
+
+#[harness::test]
 async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
     e2e::require_pool!(Program("docker-registry"));
     let mut pool = PoolPlan { security: Security::Secured, ..PoolPlan::default() }.start().await?;
@@ -120,6 +170,7 @@ async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
     for reference in ["derived", "proffer.invalid/alice/derived", &own] {
         bob.fails(&format!("docker tag {reference} mine"), 1, "No such image").await?;
     }
+    alice.prints(&format!("docker pull {name} >&2; docker images -q {name}"), &shared).await?;
     bob.run("docker image prune -af").await?;
     alice.prints("docker inspect -f '{{.RepoTags}}' derived", "[derived:latest]").await?;
     alice.run("docker image prune -af").await?;

@@ -12,6 +12,7 @@ mod masters;
 mod plans;
 mod sabotage;
 mod schedulers;
+mod streams;
 mod upgrades;
 #[cfg(feature = "past-releases")]
 mod versions;

@@ -30,7 +30,7 @@ const TYPICAL_AMOUNT: &str = "cpu_used_cores";
 const OFFERED: &str = "proffer_master_resources_offered";
 
 /// Metrics that only appear after the first task, request or measurement.
-const LATE: [&str; 20] = [
+const LATE: [&str; 21] = [
     "proffer_agent_USAGE",
     "proffer_agent_disk_size_bytes",
     "proffer_agent_executors",
@@ -46,6 +46,7 @@ const LATE: [&str; 20] = [
     "proffer_dns_answers_total",
     "proffer_docker_containers",
     "proffer_framework_USAGE",
+    "proffer_haproxy_gen_app_response_seconds_total",
     "proffer_haproxy_gen_servers",
     "proffer_job_USAGE",
     "proffer_marathon_app_problem",
@@ -118,7 +119,7 @@ impl Catalog {
 /// Starts an app and a job that keep running, ends a job, and asks the name server.
 async fn give_work(roles: &AllRoles) -> Result<()> {
     let (marathon, batch) = (&roles.services.marathon.api, &roles.batch.api);
-    let app = json!({"id": "/web", "cmd": "sleep 600", "cpus": 0.1, "mem": 16, "portDefinitions": []});
+    let app = json!({"id": "/web", "cmd": "sleep 600", "cpus": 0.1, "mem": 16, "labels": {"HAPROXY_0_BIND_ADDR": "127.0.0.1"}});
     marathon.post("/v2/apps", &app).await?;
     for seconds in ["600", "0"] {
         batch.post("/v1/jobs", &json!({"command": ["sleep", seconds], "cpus": 0.1, "mem": 16})).await?;

@@ -6,7 +6,7 @@ use serde_json::json;
 use std::fs;
 
 #[harness::test]
-async fn an_app_finds_its_data_again_until_it_is_removed() -> Result<()> {
+async fn an_app_finds_its_data_again_until_the_volume_is_removed() -> Result<()> {
     let cluster = Plan::agents(2, "cpus:2;mem:512;disk:1000;ports:[31000-31099]").start().await?;
     let home = cluster.directory.path();
     let mut marathon = Marathon::start("marathon", home, cluster.binary(), &cluster.address, &[]).await?;
@@ -43,7 +43,18 @@ async fn an_app_finds_its_data_again_until_it_is_removed() -> Result<()> {
         (0..2).filter_map(|agent| files(agent).ok()).map(Iterator::count).sum::<usize>()
     };
     assert_eq!(volumes(), 1);
-    marathon.api.delete("/v2/apps/db").await?;
+    let remove_app = async || {
+        marathon.api.delete("/v2/apps/db").await?;
+        marathon.api.settles().await
+    };
+    remove_app().await?;
+    marathon.api.post("/v2/apps", &app).await?;
+    marathon.api.settles().await?;
+    wrote("one\ntwo\none\n").await?;
+    remove_app().await?;
+    let kept = marathon.api.get("/v2/volumes").await?["volumes"][0].take();
+    assert_eq!((&kept["state"], &kept["app"], &kept["sizeMib"]), (&json!("kept"), &json!("/db"), &json!(100)));
+    marathon.api.delete(&format!("/v2/volumes/{}", kept["name"].as_str().unwrap_or_default())).await?;
     until("its data is removed", || async { (volumes() == 0).then_some(()) }).await
 }
 

@@ -95,7 +95,8 @@ async fn a_label_gets_a_certificate_that_outlasts_failures_and_is_renewed() -> R
     let report = json!({"hosts": {HOST: null}});
     assert_eq!(marathon.api.ask(Method::POST, "/v2/acme", Some(&report)).await?.0, StatusCode::FORBIDDEN);
 
-    // The next leader knows the certificate, or it would not speak of a renewal.
+    // The next leader knows the certificate, or it would not speak of a renewal. It has no flags for ACME.
+    marathon.leave_out(&flags);
     marathon.restart().await?;
     balancers[1].restart(Signal::SIGKILL).await?;
     let warning = "/web cannot renew the certificate for web.org";

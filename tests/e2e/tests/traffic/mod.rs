@@ -4,6 +4,7 @@ mod acme;
 mod deployments;
 mod names;
 mod protocols;
+mod responses;
 mod scaling;
 mod secrets;
 mod stable_addresses;

@@ -119,6 +119,7 @@ impl World {
                 let Some(scenario) = self.free_resources(&roles) else { return };
                 return self.give_marathon(index, Input::FreeResources { asked, scenario: Box::new(scenario) });
             }
+            Body::ListVolumes => return self.give_marathon(index, Input::Volumes(Some(Default::default()))),
             // No simulated app scales by its CPU use.
             Body::ListCpuUsage(_) => return,
             Body::StartHealthProbe(task, check, probe) => return self.start_probe(index, task, check, probe),

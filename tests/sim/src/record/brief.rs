@@ -94,6 +94,8 @@ fn operator_call(body: &OperatorCall) -> impl Display {
         OperatorCall::UpdateRole { role, .. } => write!(f, "update role {role}"),
         OperatorCall::Reserve { agent, reservation } => write!(f, "reserve {} on {agent}", reservation.id),
         OperatorCall::Unreserve { agent, reservation } => write!(f, "unreserve {reservation} on {agent}"),
+        OperatorCall::CheckVolumeReports => write!(f, "check volume reports"),
+        OperatorCall::RemoveVolume(agent, volume) => write!(f, "remove volume {volume} on {agent}"),
         OperatorCall::KillTask { task, .. } => write!(f, "kill {task}"),
         OperatorCall::TeardownFramework(id) => write!(f, "tear {id} down"),
         OperatorCall::DeactivateAgent(id) => write!(f, "deactivate {id}"),
@@ -104,6 +106,7 @@ fn operator_call(body: &OperatorCall) -> impl Display {
         OperatorCall::CancelMaintenance(agents) => write!(f, "cancel maintenance of {}", names(agents)),
         OperatorCall::StoreAccess(records) => write!(f, "store {} records of access", records.len()),
         OperatorCall::StoreServers(changes) => write!(f, "store {} servers", changes.len()),
+        OperatorCall::LocateVolume { volume, .. } => write!(f, "locate volume {volume}"),
         OperatorCall::LocateTask { task, .. } => write!(f, "locate {task}"),
     })
 }
@@ -254,7 +257,9 @@ pub fn operator_reply(result: &Result<OperatorReply, Refusal>) -> impl Display {
         Ok(OperatorReply::Shares(shares)) => write!(f, "the shares of {} roles", shares.len()),
         Ok(OperatorReply::Killed(framework)) => write!(f, "killed a task of {framework}"),
         Ok(OperatorReply::Located { framework, agent, .. }) => write!(f, "a task of {framework} on {agent}"),
+        Ok(OperatorReply::VolumeLocated { .. }) => f.write_str("a volume"),
         Ok(OperatorReply::Recovering) => f.write_str("not known while agents return"),
+        Ok(OperatorReply::VolumesIncomplete) => f.write_str("agents may still report volumes"),
         Ok(OperatorReply::Done) => f.write_str("done"),
         Err(refusal) => write!(f, "refused: {refusal}"),
     })

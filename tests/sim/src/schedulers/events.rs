@@ -34,6 +34,7 @@ impl World {
                 (host.id, host.cluster) = (Some(framework.clone()), Some(cluster));
                 self.checker.framework_named(owner, framework);
             }
+            Effect::Warn(_) => {}
             Effect::Forget => {
                 let owner = self.scheduler(index).framework;
                 if self.framework(owner).scheduler == Some(index) {

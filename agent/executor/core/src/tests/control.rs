@@ -94,6 +94,7 @@ fn messages_are_read_as_they_are_written_and_no_part_of_one_panics() {
             number,
             time_limit_seconds: has(0).then_some(number.into()),
             is_suspended: has(1),
+            drops_successors: false,
             preemption: has(2).then_some(PreemptionSignal { signal: 10, grace_seconds: u64::from(number / 7) }),
         };
         let text = control_text(&control).into_bytes();

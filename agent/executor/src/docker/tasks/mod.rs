@@ -117,6 +117,8 @@ impl Containers {
                         let message = format!("the container engine warns: {}", started.warnings.join("; "));
                         let _ = events.send(Event::Input(Input::Warned { task: task.clone(), message })).await;
                     }
+                    let image = Box::new(started.image);
+                    let _ = events.send(Event::Input(Input::ImageResolved { task: task.clone(), image })).await;
                     let container = ContainerStatus {
                         container_id: started.id.clone(),
                         pid: started.pid,

@@ -12,6 +12,9 @@ mod unpack;
 pub use pack::{pack, pack_file};
 pub use unpack::{unpack, unpack_file};
 
+pub(crate) use pack::ExactSizeReader;
+pub(crate) use unpack::{DEPTH_MAX, HEADER_BYTES_MAX, LimitedReader, names};
+
 use std::{ffi::OsStr, io, os::unix::ffi::OsStrExt, path::Path};
 
 /// The bits of a mode that are copied. Setuid and setgid would give the sender the rights of the receiver.
@@ -25,7 +28,7 @@ pub fn top(source: &Path) -> &OsStr {
 }
 
 /// The error with what was tried, such as `cannot read PATH: why`.
-fn cannot(verb: &str, path: &Path, error: impl Into<io::Error>) -> io::Error {
+pub(crate) fn cannot(verb: &str, path: &Path, error: impl Into<io::Error>) -> io::Error {
     io::Error::other(format!("cannot {verb} {}: {}", path.display(), error.into()))
 }
 

@@ -103,7 +103,7 @@ fn header(found: &Metadata, kind: EntryType) -> Header {
 }
 
 /// As many bytes of a file as its header has announced.
-struct ExactSizeReader(io::Take<File>);
+pub(crate) struct ExactSizeReader(pub(crate) io::Take<File>);
 
 impl Read for ExactSizeReader {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {

@@ -22,13 +22,15 @@ use std::{
 use tar::{Archive, Entry, EntryType};
 
 /// Bytes that may precede a file's content. Long names are held in memory.
-const HEADER_BYTES_MAX: u64 = 1 << 20;
+pub(crate) const HEADER_BYTES_MAX: u64 = 1 << 20;
 
 /// Directories inside each other. Each needs a descriptor.
-const DEPTH_MAX: usize = 256;
+pub(crate) const DEPTH_MAX: usize = 256;
 
 /// Bytes that are written to a file at once.
 const WRITE_BYTES: usize = 64 << 10;
+
+const INTERRUPTED: &str = "the copy was interrupted";
 
 /// Unpacks an archive at `destination`, or inside it if it is a directory. A file gets its name when it is complete.
 /// `top` is the name that the archive must have at its top; none: any. `warn` hears of entries that are left out.
@@ -42,7 +44,7 @@ pub fn unpack(
     warn: &mut dyn FnMut(String),
 ) -> io::Result<()> {
     let allowed = Cell::new(HEADER_BYTES_MAX);
-    let mut archive = Archive::new(LimitedReader { from, allowed: &allowed });
+    let mut archive = Archive::new(LimitedReader { from, allowed: &allowed, early_end: INTERRUPTED });
     let mut tree: Option<Tree> = None;
     for entry in archive.entries()? {
         let mut entry = entry?;
@@ -65,7 +67,7 @@ pub fn unpack(
 
 pub fn unpack_file(from: impl Read, to: &mut dyn Write) -> io::Result<()> {
     let allowed = Cell::new(HEADER_BYTES_MAX);
-    let mut archive = Archive::new(LimitedReader { from, allowed: &allowed });
+    let mut archive = Archive::new(LimitedReader { from, allowed: &allowed, early_end: INTERRUPTED });
     let mut entries = archive.entries()?;
     let mut entry = entries.next().ok_or_else(|| io::Error::other("the archive is empty"))??;
     if !entry.header().entry_type().is_file() {
@@ -78,16 +80,18 @@ pub fn unpack_file(from: impl Read, to: &mut dyn Write) -> io::Result<()> {
 }
 
 /// The bytes of an archive, for which an early end is an error.
-struct LimitedReader<'a, R> {
-    from: R,
-    allowed: &'a Cell<u64>,
+pub(crate) struct LimitedReader<'a, R> {
+    pub(crate) from: R,
+    pub(crate) allowed: &'a Cell<u64>,
+    /// The message of that error.
+    pub(crate) early_end: &'static str,
 }
 
 impl<R: Read> Read for LimitedReader<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.from.read(buffer)?;
         if count == 0 && !buffer.is_empty() {
-            return Err(io::Error::other("the copy was interrupted"));
+            return Err(io::Error::other(self.early_end));
         }
         let rest = self.allowed.get().checked_sub(count as u64);
         self.allowed.set(rest.ok_or_else(|| io::Error::other("the archive has a header that is too long"))?);
@@ -95,7 +99,7 @@ impl<R: Read> Read for LimitedReader<'_, R> {
     }
 }
 
-fn names(path: &Path) -> io::Result<Vec<OsString>> {
+pub(crate) fn names(path: &Path) -> io::Result<Vec<OsString>> {
     let name = |part| match part {
         Component::Normal(name) => Ok(name.to_owned()),
         _ => Err(misplaced(path)),

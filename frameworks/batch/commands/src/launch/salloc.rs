@@ -41,11 +41,13 @@ pub(crate) async fn salloc(arguments: &[String]) -> Result<i32, Failure> {
         () = hold.revoked() => say(format!("Job allocation {id} has been revoked.")),
         () = terminated => {}
     }
-    if let Some(running) = child.id() {
+    let running = child.id();
+    if let Some(running) = running {
         // Interactive shells ignore SIGTERM.
         let _ = kill(Pid::from_raw(running.cast_signed()), Signal::SIGHUP);
     }
-    let code = batch_steps::exit_code(child.wait().await?);
+    // A command that is ended early has not done its work, whatever it returns.
+    let code = batch_steps::exit_code(child.wait().await?).max(running.is_some().into());
     hold.release(code).await;
     Ok(code)
 }

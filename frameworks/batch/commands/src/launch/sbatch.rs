@@ -24,10 +24,14 @@ pub(crate) async fn sbatch(arguments: &[String]) -> Result<i32, Failure> {
     let client = BatchClient::from_environment()?;
     let failed = |refusal| Failure::Other(format!("Batch job submission failed: {refusal}"));
     let id = job.submit(&client, None, "sbatch").await.map_err(failed)?;
-    if job.options.has("parsable") {
-        print(&format!("{id}\n"))?;
-    } else if !job.options.has("quiet") {
-        print(&format!("Submitted batch job {id}\n"))?;
+    let printed = match (job.options.has("parsable"), job.options.has("quiet")) {
+        (true, _) => print(&format!("{id}\n")),
+        (false, false) => print(&format!("Submitted batch job {id}\n")),
+        (false, true) => Ok(()),
+    };
+    // A reader that has gone must not turn the wait into a success.
+    if !matches!(printed, Err(Failure::Exit(0))) {
+        printed?;
     }
     let speaker = (!job.options.has("quiet")).then_some("sbatch");
     if job.options.has("wait")

@@ -12,7 +12,7 @@ use std::os::unix::fs::MetadataExt;
 
 /// Writes standard input to the file `$1`, with the mode `$2`. `$3` is `force` or empty, and `$4` the time of modification
 /// or empty. Agents may share the directory, so each renames its own copy. For the same reason, an equal file is no obstacle.
-/// A link, pipe or device is written through instead.
+/// A link, pipe or device is written through instead. `$5` is the size, because a broken connection also ends the input.
 const RECEIVE: &str = r#"if [ -L "$1" ] || { [ -e "$1" ] && [ ! -f "$1" ]; }; then
     if [ -n "$3" ]; then exec cat >"$1"; fi
     if [ -f "$1" ] && cmp -s -- - "$1"; then exit; fi
@@ -21,6 +21,7 @@ fi
 part=$(mktemp -- "$1.XXXXXX") || exit
 trap 'rm -f -- "$part"' EXIT
 cat >"$part" && chmod "$2" -- "$part" && touch -d "${4:-now}" -- "$part" || exit
+if [ "$(wc -c <"$part")" -lt "$5" ]; then echo "sbcast: error: $1: the copy was interrupted" >&2; exit 1; fi
 if [ -z "$3" ] && [ -e "$1" ] && ! cmp -s -- "$part" "$1"; then echo "sbcast: error: $1: File exists" >&2; exit 1; fi
 mv -fT -- "$part" "$1""#;
 
@@ -60,7 +61,7 @@ pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
     }
     let (mode, time) = (format!("{:o}", file.mode() & 0o777), format!("@{}", file.mtime()));
     let (force, time) = (if force { "force" } else { "" }, if preserve { &time } else { "" });
-    let nodes = job.hosts.len() as u32;
+    let (nodes, size) = (job.hosts.len() as u32, file.len().to_string());
     let step = Step {
         request: StepRequest {
             name: "sbcast".to_owned(),
@@ -69,7 +70,9 @@ pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
             overlap: true,
             ..StepRequest::default()
         },
-        command: ["/bin/sh", "-c", RECEIVE, "sbcast", &destination, &mode, force, time].map(str::to_owned).into(),
+        command: ["/bin/sh", "-c", RECEIVE, "sbcast", &destination, &mode, force, time, &size]
+            .map(str::to_owned)
+            .into(),
         variables,
         directory: std::env::current_dir()?.display().to_string(),
         // An absolute path is never taken for a rank, and `%%` is no placeholder.
@@ -84,6 +87,16 @@ pub(crate) async fn sbcast(arguments: &[String]) -> Result<i32, Failure> {
 mod tests {
     use super::*;
     use std::{fs, process::Command};
+
+    #[test]
+    fn an_interrupted_copy_leaves_the_old_file() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        fs::write(&file, "old").unwrap();
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", RECEIVE, "sbcast"]).arg(file.path()).args(["644", "force", "", "3"]);
+        assert!(!shell.output().unwrap().status.success());
+        assert_eq!(fs::read_to_string(&file).unwrap(), "old");
+    }
 
     #[test]
     fn a_link_is_written_through_and_only_with_force() {

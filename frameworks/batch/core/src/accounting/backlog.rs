@@ -3,6 +3,7 @@
 use super::{Record, RecordKey};
 use crate::{
     Batch, Element, ElementId, Job, JobId, Phase, View,
+    slurm::{StepRecord, steps::merge},
     store::{self, Key},
 };
 use imbl::{OrdMap, OrdSet};
@@ -45,13 +46,14 @@ impl View {
         self.backlog.unconfirmed.len()
     }
 
-    /// These records. Each is derived when the iterator reaches it.
+    /// These records, unless they wait for their steps. Each is derived when the iterator reaches it.
     pub fn unconfirmed_records(&self, now: Now) -> impl Iterator<Item = (RecordKey, Record)> + Send + '_ {
         // The map's own iterator cannot be held across an await.
         let keys: Vec<RecordKey> = self.backlog.unconfirmed.keys().copied().collect();
-        keys.into_iter().filter_map(move |key| {
+        keys.into_iter().filter(|key| !self.step_files.contains_key(key)).filter_map(move |key| {
             let stored = self.backlog.unconfirmed.get(&key)?.as_deref().cloned();
-            Some((key, stored.or_else(|| Record::derive(self, key, now))?))
+            let record = stored.or_else(|| Record::derive(self, key, now))?;
+            Some((key, Record { is_restored: self.restore.came_after(key.job, key.attempt), ..record }))
         })
     }
 }
@@ -94,6 +96,16 @@ impl Batch {
         self.recover_record(key, record);
     }
 
+    /// Completes a record that has a stored object of its own.
+    pub(crate) fn add_steps_to_record(&mut self, key: RecordKey, steps: &[StepRecord]) {
+        let Some(Some(record)) = self.view.backlog.unconfirmed.get_mut(&key) else { return };
+        if let Some(run) = &mut Arc::make_mut(record).row.run {
+            merge(&mut run.steps, steps.to_vec());
+            run.step_status = run.steps.iter().map(StepRecord::wait_status).max().unwrap_or(0);
+        }
+        self.outbox.put(&Key::Record(key), store::json(&**record));
+    }
+
     /// Notes the record of the elements that never started, once their job has ended.
     pub(crate) fn account_unstarted(&mut self, job: &Job) {
         if self.config.accounting {
@@ -127,12 +139,25 @@ impl Batch {
 
     /// Removes the stored objects of records that are confirmed and old enough.
     pub(crate) fn forget_records(&mut self) {
-        let old: Vec<RecordKey> =
-            self.view.backlog.stored.iter().copied().filter(|key| !self.is_needed(*key, KEEP_MS)).collect();
+        let old: Vec<RecordKey> = self
+            .view
+            .backlog
+            .stored
+            .iter()
+            .copied()
+            .filter(|key| !self.is_needed(*key, KEEP_MS) && !self.is_derivable(*key))
+            .collect();
         for key in old {
             self.view.backlog.stored.remove(&key);
             self.outbox.remove(&Key::Record(key));
         }
+    }
+
+    /// Whether the next leader would derive a record with this key. After a cancelled retry, that one would bill the wait.
+    fn is_derivable(&self, key: RecordKey) -> bool {
+        let id = ElementId { job: key.job, index: key.index.unwrap_or(0) };
+        let ended = self.element(id).filter(|element| element.phase == Phase::Over);
+        ended.is_some_and(|element| RecordKey::of_element(id.job, id.index, element) == Some(key))
     }
 
     /// Whether this or the next leader may still have to send a record.

@@ -2,7 +2,7 @@
 //!
 //! A record is derived from the stored job, so the end of an element costs no further write. Only an attempt that its
 //! element no longer describes gets a stored object of its own. Nothing is forgotten before the database has confirmed
-//! its record. A new leader sends all records again, and the database ignores the keys that it has.
+//! its record. A new leader sends all records again, and the database ignores the attempts that it has.
 
 mod backlog;
 mod record;

@@ -23,7 +23,7 @@ pub struct RecordKey {
     /// The element's index. None: all elements that never started.
     pub index: Option<u32>,
     pub attempt: u32,
-    /// In milliseconds since 1970. It tells jobs apart whose number was used again after a restore.
+    /// In milliseconds since 1970. It tells an attempt from the cancellation of its retry.
     pub end_ms: u64,
 }
 
@@ -32,6 +32,12 @@ pub struct RecordKey {
 pub struct Record {
     pub request: Request,
     pub row: Row,
+    /// The number of the attempt. 0 in the JSON of 0.3.
+    #[serde(default)]
+    pub attempt: u32,
+    /// Whether its attempt began before a restore. The database reads this field, and prefers a record without it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_restored: bool,
 }
 
 impl RecordKey {
@@ -81,7 +87,7 @@ impl Record {
             // A listing has another row for the held ones.
             row.part = crate::listing::Part::Rest(ranges(&unstarted));
         }
-        Some(Self { request: requests.into_iter().next()?, row }.shortened())
+        Some(Self { request: requests.into_iter().next()?, row, attempt: key.attempt, is_restored: false }.shortened())
     }
 
     /// Cuts the texts that the job's owner has chosen.

@@ -48,8 +48,12 @@ impl View {
     ) {
         records.retain(|record| {
             let is_hidden = !all_attempts && self.has_job(record.row.job, record.row.submitted_ms);
-            !is_hidden && !self.shows(&record.row) && caller.sees_user(&record.request.user)
+            let is_missing = !is_hidden && !self.shows(&record.row);
+            (is_missing || self.is_corrected_by(record)) && caller.sees_user(self, &record.request.user)
         });
+        let corrected = records.iter().filter(|record| self.is_corrected_by(record));
+        let corrected: BTreeSet<_> = corrected.map(|record| position(&record.row)).collect();
+        listing.rows.retain(|row| !corrected.contains(&position(row)));
         // The last attempt of an element comes first, and so it is the one that stays.
         records.sort_by_key(|record| (position(&record.row), std::cmp::Reverse(record.row.end_ms)));
         if !all_attempts {
@@ -68,6 +72,20 @@ impl View {
         if !found.is_empty() {
             listing.rows.sort_by_key(|row| (position(row), row.end_ms.unwrap_or(u64::MAX)));
         }
+    }
+
+    /// Whether this is the record of a restored job's last attempt. The backup lacks what has happened since, but the
+    /// record may be from before the restore.
+    fn is_corrected_by(&self, Record { row, attempt, .. }: &Record) -> bool {
+        let job = self
+            .jobs
+            .get(&row.job)
+            .filter(|job| job.submitted_ms == row.submitted_ms && self.restore.has_restored(job.id));
+        let index = if let Part::Element { index, .. } = row.part { index } else { 0 };
+        let element = job.and_then(|job| job.elements.get(&index)).filter(|element| element.attempt == *attempt);
+        // The cancellation may have come after the attempt.
+        let is_its_end = |outcome| outcome != Outcome::Cancelled || row.state == State::Ended(outcome);
+        row.start_ms.is_some() && element.and_then(|element| element.outcome()).is_some_and(is_its_end)
     }
 
     /// Whether a listing of this view has the row of a record.
@@ -147,7 +165,7 @@ fn narrow(record: &mut Record, targets: &BTreeMap<u64, Vec<&Target>>) -> bool {
     }
 }
 
-fn push(listing: &mut Listing, Record { request, mut row }: Record, selection: &Selection) {
+fn push(listing: &mut Listing, Record { request, mut row, .. }: Record, selection: &Selection) {
     if listing.requests.last() != Some(&request) {
         listing.requests.push(request);
     }

@@ -59,7 +59,11 @@ impl View {
             let (start_ms, request) = (row.start_ms?, listing.requests.get(row.request)?);
             let held: Amounts = row.run.as_ref()?.hosts.iter().map(|(_, held)| *held).sum();
             let held_ms = period.end.min(now.wall.0).checked_sub(period.start.max(start_ms))?;
-            let times = |amount: u64| amount as f64 * held_ms as f64 / 1000.0;
+            // As in the database, each period loses the same share for suspensions.
+            let whole_ms = now.wall.0.saturating_sub(start_ms).max(1);
+            let ran_ms =
+                held_ms as f64 * whole_ms.saturating_sub(row.run.as_ref()?.suspended_ms) as f64 / whole_ms as f64;
+            let times = |amount: u64| amount as f64 * ran_ms / 1000.0;
             Some(UsageSum {
                 user: request.user.clone(),
                 account: label(request, "account").to_owned(),

@@ -87,8 +87,15 @@ impl Caller {
     }
 
     #[must_use]
-    pub fn sees_user(&self, user: &str) -> bool {
-        self.sees_all() || matches!(self, Self::Checked(identity) if crate::owner(identity) == user)
+    pub fn sees_user(&self, view: &View, user: &str) -> bool {
+        self.only_user(view).is_none_or(|own| own == user)
+    }
+
+    /// The only user whose records and usage the caller may see. For a job, that is its owner. None: all.
+    #[must_use]
+    pub fn only_user<'a>(&'a self, view: &'a View) -> Option<&'a str> {
+        let checked = self.checked(view).filter(|_| !self.sees_all())?;
+        Some(checked.parent().map_or(crate::owner(checked.identity), |job| job.user.as_str()))
     }
 
     #[must_use]

@@ -41,7 +41,7 @@ fn has_free_text(update: &Update) -> bool {
 
 impl<'a> Checked<'a> {
     /// The job of a task's credential, if it may submit others. One from before the cluster was secured may not.
-    fn parent(self) -> Option<&'a Job> {
+    pub(super) fn parent(self) -> Option<&'a Job> {
         let job = self.view.jobs.get(&self.own_job()?)?;
         job.spec.run_as.is_some().then_some(job)
     }

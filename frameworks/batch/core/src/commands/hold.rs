@@ -65,6 +65,7 @@ impl Batch {
         let job = self.unended_job(id)?;
         let Some(elements) = elements else {
             self.change_job(id, |job| job.hold_all(is_held));
+            self.drop_held_successors(id);
             return Ok(Answer::Done(1));
         };
         if job.spec.schedule.is_some() {
@@ -72,6 +73,7 @@ impl Batch {
         }
         let indices = self.chosen(&job, elements)?;
         self.change_job(id, |job| job.hold_some(&indices, is_held));
+        self.drop_held_successors(id);
         Ok(Answer::Done(elements.count()))
     }
 }

@@ -102,6 +102,9 @@ pub struct Rank {
     /// Its GPUs. 0 in records of earlier releases.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub gpus: u32,
+    /// What to add to its agent's times. None: the task's start gave no sign of a wrong clock.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub clock_offset_ms: Option<i64>,
 }
 
 impl Rank {

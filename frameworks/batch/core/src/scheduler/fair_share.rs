@@ -124,12 +124,12 @@ pub(super) fn shares_of(policy: &Policy, key: &str) -> u32 {
 
 impl Batch {
     /// Charges and stores the usage of an attempt that ends now.
-    pub(crate) fn end_share(&mut self, job: &Job, cost: f64, since_ms: u64) {
+    pub(crate) fn end_share(&mut self, job: &Job, cost: f64, held_ms: u64) {
         let (key, now_ms) = (key_of(&self.view.policy, job), self.now.wall.0);
         for account in keys_above(&self.view.policy, &key) {
-            self.view.shares.end(&account, cost, since_ms, now_ms);
+            self.view.shares.end(&account, cost, held_ms, now_ms);
         }
-        let usage = self.view.shares.end(&key, cost, since_ms, now_ms);
+        let usage = self.view.shares.end(&key, cost, held_ms, now_ms);
         self.outbox.put(&Key::Usage(key.into_owned()), store::usage(usage));
     }
 }
@@ -185,7 +185,7 @@ impl Shares {
     }
 
     /// It is over; tells what they used in all.
-    fn end(&mut self, user: &str, cost: f64, since_ms: u64, now_ms: u64) -> Usage {
+    fn end(&mut self, user: &str, cost: f64, held_ms: u64, now_ms: u64) -> Usage {
         if let Some(running) = self.running.get_mut(user) {
             *running -= cost;
             // What is left of floating point arithmetic is nothing.
@@ -194,7 +194,7 @@ impl Shares {
             }
         }
         let before = self.used.get(user).map_or(0.0, |usage| usage.at(now_ms));
-        let seconds = now_ms.saturating_sub(since_ms) as f64 / 1000.0;
+        let seconds = held_ms as f64 / 1000.0;
         let usage = Usage { cpu_seconds: before + cost * seconds, at_ms: now_ms };
         self.used.insert(user.to_owned(), usage);
         usage
@@ -211,7 +211,7 @@ mod tests {
         let job = Job::new(crate::JobId(1), "ann".to_owned(), 0, crate::Spec::default());
         shares.begin(&Policy::default(), &job, 2.0);
         assert!(shares.score("ann", 0) > shares.score("ben", 0));
-        let usage = shares.end("ann", 2.0, 0, 100_000);
+        let usage = shares.end("ann", 2.0, 100_000, 100_000);
         assert_eq!(usage.cpu_seconds, 200.0);
         assert_eq!(shares.score("ann", 100_000), 200.0);
         let week = 7 * 86_400_000;

@@ -49,7 +49,7 @@ impl View {
             }
             rows.push(row);
         }
-        rows.retain(|row| row.user.is_empty() || caller.sees_user(&row.user));
+        rows.retain(|row| row.user.is_empty() || caller.sees_user(self, &row.user));
         rows
     }
 

@@ -17,6 +17,10 @@ impl Spec {
         if self.script.is_none() && !has_program && self.docker.is_none() && self.slurm.is_none() {
             return wrong("command", "is missing; give a program with its arguments, or a script");
         }
+        let needs_shell = self.directory.is_some() || self.output.is_some() || self.error.is_some();
+        if self.runs_image_command() && needs_shell {
+            return wrong("command", "is missing; an image's own command cannot have a directory or an output file");
+        }
         self.check_script()?;
         if self.environment.keys().any(|name| name.is_empty() || name.contains(['=', '\0'])) {
             return wrong("environment", "a name must not be empty or contain =");
@@ -43,6 +47,10 @@ impl Spec {
         self.retry_time.map_or(Ok(()), |growth| growth.check("retry_time"))?;
         self.check_amounts()?;
         self.check_layout()
+    }
+
+    pub(crate) const fn runs_image_command(&self) -> bool {
+        self.docker.is_some() && self.script.is_none() && self.command.is_empty()
     }
 
     fn check_amounts(&self) -> Result<(), InvalidSpec> {
@@ -136,6 +144,7 @@ mod tests {
     fn what_is_wrong_is_named() {
         let cases = [
             (r#"{}"#, "command"),
+            (r#"{"docker": "a", "output": "out"}"#, "command"),
             (r#"{"script": "echo"}"#, "script"),
             (r#"{"command": ["a"], "environment": {"a=b": ""}}"#, "environment"),
             (r#"{"command": ["a"], "cpus": -1}"#, "cpus"),

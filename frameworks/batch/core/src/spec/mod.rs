@@ -7,6 +7,7 @@ mod dependency;
 mod growth;
 mod mail;
 mod names;
+mod output;
 mod pieces;
 mod schedule;
 mod script;

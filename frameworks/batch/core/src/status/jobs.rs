@@ -140,10 +140,7 @@ impl JobDetail {
             ..Placeholders::default()
         };
         let name = placeholders.expand_plain(pattern.filter(|_| rank == 0 || !spec.has_launcher())?);
-        Some(match spec.directory.as_ref().filter(|_| !name.starts_with('/')) {
-            Some(directory) => format!("{}/{name}", directory.trim_end_matches('/')),
-            None => name,
-        })
+        Some(spec.output_path(&name))
     }
 }
 

@@ -136,7 +136,7 @@ impl Batch {
         match element.phase {
             Phase::Waiting { not_before_ms } => self.queue.wake_at(not_before_ms, id),
             Phase::Active { ending } => {
-                let mut attempt = Attempt::of(&element, &job.spec);
+                let mut attempt = Attempt { is_taken_over: true, ..Attempt::of(&element, &job.spec) };
                 attempt.ranks.fill(RankState::Unknown(self.now.monotonic));
                 // Whoever was asked to end may not have received the kill.
                 attempt.killed = ending.map(|_| self.now.monotonic);

@@ -33,6 +33,10 @@ pub(crate) struct Attempt {
     pub(crate) is_followed: bool,
     /// Why its supervisor could not start the script.
     pub(crate) start_failure: Option<String>,
+    /// Whether an earlier leader has launched it.
+    pub(crate) is_taken_over: bool,
+    /// When its start is to be stored. None: the next leader does not need it, or it is stored.
+    pub(crate) store_at: Option<Monotonic>,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -86,6 +90,8 @@ impl Attempt {
             chain: None,
             is_followed: false,
             start_failure: None,
+            is_taken_over: false,
+            store_at: None,
         }
     }
 

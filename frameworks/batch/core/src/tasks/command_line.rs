@@ -45,11 +45,14 @@ done
 export PATH="$programs:$PATH"
 "#;
 
-/// Gives the command pipes that lead to its files, which it would empty by opening /dev/stdout. Containers and agents of
-/// version 0.2 lack the program for that.
+/// Gives the command pipes that lead to its files, which it would empty by opening /dev/stdout. Agents of version 0.2
+/// lack the program for that.
 const THROUGH_PIPES: &str = r#"set --
 "$PROFFER_PROGRAM" job-output 2>/dev/null && set -- "$PROFFER_PROGRAM" job-output --
 "#;
+
+/// The same for a container, which only has the programs of its image.
+const THROUGH_SHELL_PIPES: &str = include_str!("container_output.sh");
 
 /// The job's agents, each with its number, its host and its count of tasks.
 fn agents<'a>(attempt: &'a Attempt<'_>) -> Vec<(u32, &'a str, u32)> {
@@ -130,7 +133,7 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> (Command, Option<JobS
     let [output, error] = [&spec.output, &spec.error].map(|pattern| Some(placeholders.expand_plain(pattern.as_ref()?)));
     // Tasks that start together may write to one file, and must not empty it for each other.
     let to = if is_gang && !attempt.has_launcher() { ">>" } else { ">" };
-    if let Some(output) = output.as_deref().map(quoted) {
+    if let Some(output) = output.as_deref().map(|path| output_word(spec, path)) {
         let _ = writeln!(
             line,
             "mkdir -p \"$(dirname {output})\" && command exec {to}{output} >>{output} || exit {NO_OUTPUT}"
@@ -139,16 +142,28 @@ pub(super) fn command(attempt: &Attempt<'_>, rank: u32) -> (Command, Option<JobS
             line.push_str("exec 2>&1\n");
         }
     }
-    if let Some(error) = error.as_deref().map(quoted) {
+    if let Some(error) = error.as_deref().map(|path| output_word(spec, path)) {
         let _ = writeln!(
             line,
             "mkdir -p \"$(dirname {error})\" && command exec 2{to}{error} 2>>{error} || exit {NO_OUTPUT}"
         );
     }
-    if line.is_empty() {
+    if line.is_empty() || spec.runs_image_command() {
         return (program(&spec.command), None);
     }
     run_last(line, spec, is_gang, [output, error])
+}
+
+/// An output file as a word of the shell.
+fn output_word(spec: &Spec, name: &str) -> String {
+    let in_sandbox = spec.docker.as_ref().map(|_| spec.output_path(name)).filter(|path| !path.starts_with('/'));
+    in_sandbox.map_or_else(|| quoted(name), |path| format!("\"$PROFFER_SANDBOX\"/{}", quoted(&path)))
+}
+
+/// Lets a container's job find its output file under the given name, if its user may write there.
+fn link_output(spec: &Spec, name: &str) -> String {
+    let (file, link) = (output_word(spec, name), quoted(name));
+    format!("[ -e {link} ] || {{ mkdir -p \"$(dirname {link})\" && ln -s {file} {link}; }} 2>/dev/null\n")
 }
 
 /// Ends a line with the job's own command.
@@ -164,8 +179,13 @@ fn run_last(
         let _ = write!(line, "exec {}", words.join(" "));
         return (shell(line), None);
     }
+    if spec.docker.is_some() {
+        line.extend(output.iter().chain(&error).map(|name| link_output(spec, name)));
+        let _ = write!(line, "set -- {}\n{THROUGH_SHELL_PIPES}", words.join(" "));
+        return (shell(line), None);
+    }
     let _ = write!(line, "{THROUGH_PIPES}exec \"$@\" {}", words.join(" "));
-    if is_gang || spec.docker.is_some() || spec.long_script().is_some() {
+    if is_gang || spec.long_script().is_some() {
         return (shell(line), None);
     }
     let (command, directory) = (spec.command.clone(), spec.directory.clone());

@@ -1,11 +1,11 @@
 //! Tells executors about changes of running attempts. A message may be lost, so it is repeated while the attempt runs.
 
-use crate::{Batch, Body, Control, Element, ElementId, Preempted, tasks::attempts::RankState};
+use crate::{Batch, Body, Control, Element, ElementId, JobId, Preempted, RankId, Spec, tasks::attempts::RankState};
 use proto_types::{
-    AgentId, KillPolicy,
+    AgentId, KillPolicy, TaskId,
     control::{PreemptionSignal, TaskControl},
 };
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 /// The time between two messages with the same content.
 pub(super) const REPEAT_EVERY: Duration = Duration::from_secs(10);
@@ -16,6 +16,19 @@ pub(crate) const KILL_GRACE_SECONDS: u64 = 5;
 impl Preempted {
     const fn signal(&self) -> PreemptionSignal {
         PreemptionSignal { signal: self.signal, grace_seconds: self.grace_seconds }
+    }
+}
+
+impl Element {
+    fn task_control(&self, spec: &Spec, task: TaskId) -> TaskControl {
+        TaskControl {
+            task,
+            number: self.control.as_ref().map_or(0, |control| control.number),
+            time_limit_seconds: self.allowed_seconds(spec),
+            is_suspended: self.is_suspended(),
+            preemption: self.preemption().map(Preempted::signal),
+            drops_successors: false,
+        }
     }
 }
 
@@ -31,21 +44,30 @@ impl Batch {
 
     pub(super) fn send_control(&mut self, id: ElementId) {
         let Some(job) = self.view.jobs.get(&id.job) else { return };
-        let Some(element) = job.elements.get(&id.index) else { return };
-        let Some(control) = &element.control else { return };
+        let Some(element) = job.elements.get(&id.index).filter(|element| element.control.is_some()) else { return };
         let tasks = self.tasks_of(id);
         let Some(attempt) = self.attempts.get_mut(&id) else { return };
         attempt.controlled = Some(self.now.monotonic);
         for ((task, rank), state) in tasks.into_iter().zip(&element.ranks).zip(&attempt.ranks) {
             let Some(agent) = AgentId::new(&rank.agent).ok().filter(|_| *state != RankState::Over) else { continue };
-            let message = TaskControl {
-                task,
-                number: control.number,
-                time_limit_seconds: element.allowed_seconds(&job.spec),
-                is_suspended: element.is_suspended(),
-                preemption: element.preemption().map(Preempted::signal),
-            };
-            self.outbox.push(Body::Control(agent, message));
+            self.outbox.push(Body::Control(agent, element.task_control(&job.spec, task)));
+        }
+    }
+
+    /// Returns the chains with a held element to the queue. A kill would interrupt successors that have just started.
+    pub(crate) fn drop_held_successors(&mut self, id: JobId) {
+        let Some(job) = self.view.jobs.get(&id) else { return };
+        let attempts = self.attempts.range(ElementId { job: id, index: 0 }..=ElementId { job: id, index: u32::MAX });
+        let chains: BTreeMap<&TaskId, AgentId> = attempts
+            .filter_map(|(id, attempt)| {
+                let held = job.elements.get(&id.index).filter(|one| one.waits_on_agent() && job.is_held(id.index))?;
+                Some((attempt.chain.as_ref()?, AgentId::new(&held.ranks.first()?.agent).ok()?))
+            })
+            .collect();
+        for (task, agent) in chains {
+            let Some(first) = RankId::of(task).and_then(|rank| job.elements.get(&rank.element.index)) else { continue };
+            let control = TaskControl { drops_successors: true, ..first.task_control(&job.spec, task.clone()) };
+            self.outbox.push(Body::Control(agent, control));
         }
     }
 

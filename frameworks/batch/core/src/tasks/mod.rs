@@ -11,6 +11,7 @@ mod size;
 mod status_updates;
 pub(crate) mod successors;
 mod supervised;
+mod times;
 
 pub(crate) use command_line::explain_exit;
 pub(crate) use size::check_size;
@@ -46,7 +47,17 @@ impl Placement {
     pub(crate) fn rank(&self, agent: String) -> Rank {
         let whole = |name| u32::try_from(self.resources.scalar(&name).milli() / 1000).unwrap_or(u32::MAX);
         let [cpus, mem, gpus] = [ResourceName::Cpus, ResourceName::Mem, ResourceName::Gpus].map(whole);
-        Rank { agent, host: self.host.clone(), launch_host: None, slots: self.slots, port: self.port, cpus, mem, gpus }
+        Rank {
+            agent,
+            host: self.host.clone(),
+            launch_host: None,
+            slots: self.slots,
+            port: self.port,
+            cpus,
+            mem,
+            gpus,
+            clock_offset_ms: None,
+        }
     }
 }
 

@@ -3,6 +3,7 @@
 use super::{
     attempts::{Attempt, RankState, TaskEnd, Verdict},
     control::REPEAT_EVERY,
+    times::is_from_agent,
 };
 use crate::{
     Batch, Body, Element, ElementId, End, Ending, Grown, Job, Outcome, Phase, RankId, scheduler::fair_share, store::Key,
@@ -94,8 +95,9 @@ impl Batch {
         let has_started = status.state == TaskState::Running && status.sequence != 0;
         if let Some(attempt) = self.attempts.get_mut(&id.element).filter(|_| has_started) {
             attempt.started.get_or_insert(status.timestamp);
+            self.compare_clocks(id, &status);
         }
-        self.note(id, state);
+        self.note(id, state, &status);
         self.acknowledge(status);
     }
 
@@ -120,9 +122,10 @@ impl Batch {
     }
 
     /// A task is in this state now. That all of them run is worth showing.
-    fn note(&mut self, id: RankId, state: RankState) {
+    fn note(&mut self, id: RankId, state: RankState, status: &TaskStatus) {
         let Some(attempt) = self.attempts.get_mut(&id.element) else { return };
         let rank = &mut attempt.ranks[id.rank as usize];
+        let is_found = attempt.is_taken_over && id.rank == 0 && state == RankState::Running && *rank != state;
         // Since when it is unreachable is known from the first time.
         if !matches!((*rank, state), (RankState::Unreachable(_), RankState::Unreachable(_))) {
             *rank = state;
@@ -136,9 +139,14 @@ impl Batch {
         {
             if element.is_successor {
                 self.on_successor_start(id.element);
+                self.store_start_later(id.element);
             }
             self.record_start(id.element, &element);
-            self.show_element(id.element, Element { running_ms: Some(self.now.wall.0), ..element });
+            let running_ms = Some(self.time_of(&element, status));
+            self.show_element(id.element, Element { running_ms, ..element });
+        }
+        if is_found {
+            self.want_step_file(id.element, 0);
         }
     }
 
@@ -232,9 +240,13 @@ impl Batch {
             self.on_successor_start(id);
         }
         let (Some(attempt), Some(mut element)) = (self.attempts.remove(&id), self.element(id).cloned()) else { return };
-        let now = self.now.wall.0;
+        let (now, end_ms) = (self.now.wall.0, self.end_of(&element, &attempt));
         let chain_started = self.leave_chain(id.job, &attempt);
-        self.update_chain_length(id, &mut element, &attempt, chain_started);
+        self.update_chain_length(id, &mut element, &attempt, chain_started, end_ms);
+        let may_lack_steps = attempt.is_taken_over || element.may_lack_steps(end_ms, now);
+        if may_lack_steps && attempt.terminal_updates.iter().any(is_from_agent) {
+            self.want_step_file(id, end_ms);
+        }
         let Some(job) = self.job(id.job).cloned() else { return };
         let is_unasked = element.phase == Phase::Active { ending: None } || element.preemption().is_some();
         let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
@@ -249,7 +261,7 @@ impl Batch {
         let message = attempt.start_failure.or_else(|| Some(format!("{message}; {}", hint?))).unwrap_or(message);
         let by = element.preemption().filter(|_| outcome == Outcome::Preempted).map(|preempted| preempted.by);
         let message = by.map_or(message, |by| format!("preempted by job {by}"));
-        element.end = Some(End { outcome, at_ms: now, exit_code, signal, message });
+        element.end = Some(End { outcome, at_ms: end_ms, exit_code, signal, message });
         element.consumed = crate::ResourceUsage::of(attempt.terminal_updates.iter());
         if !attempt.is_followed {
             self.free(id, &element.spec_for_attempt(&job.spec), &element);
@@ -258,7 +270,7 @@ impl Batch {
         if is_unstarted && element.is_successor {
             element.ranks.clear();
         }
-        self.end_share(&job, attempt.cost, element.begun_ms);
+        self.end_share(&job, attempt.cost, end_ms.saturating_sub(element.begun_ms));
         self.count_end(id);
         // While it is shared, changing the job would copy it.
         drop(job);

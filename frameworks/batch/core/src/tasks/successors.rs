@@ -66,7 +66,7 @@ impl Job {
     /// The number of successors for each task that is launched now.
     ///
     /// If an agent is lost, nobody knows which of them ran, so the job must allow running them again. An array with
-    /// a limit gets none, so that a hold stops it exactly and a lost agent repeats no more than the limit.
+    /// a limit gets none, so that a lost agent repeats no more than the limit.
     pub(crate) fn successors(&self) -> u32 {
         let is_unlimited = self.spec.array.as_ref().is_some_and(|array| array.at_once.is_none());
         let is_single = self.spec.pieces() == 1 && !self.spec.exclusive;
@@ -163,13 +163,14 @@ impl Batch {
         chain.started
     }
 
-    /// Learns from an attempt that ends now. In a chain, its run includes neither its own wait nor that of its last update.
+    /// Learns from an attempt that has ended. In a chain, its run includes neither its own wait nor that of its last update.
     pub(crate) fn update_chain_length(
         &mut self,
         id: ElementId,
         element: &mut Element,
         attempt: &Attempt,
         chain_started: Option<Wall>,
+        end_ms: u64,
     ) {
         let (now, ran_ms) = (self.now.wall.0, attempt.ran_ms());
         if let Some((tasks, job)) = attempt.ends_chain.zip(self.view.job_mut(id.job)) {
@@ -180,8 +181,9 @@ impl Batch {
             job.chain_length.note(tasks, ran_ms.map_or(u64::MAX, |_| to.saturating_sub(from)));
         }
         if element.is_successor || attempt.is_followed {
-            element.running_ms = ran_ms.map(|ran| now.saturating_sub(ran).max(element.begun_ms)).or(element.running_ms);
-            element.begun_ms = element.running_ms.unwrap_or(now);
+            element.running_ms =
+                ran_ms.map(|ran| end_ms.saturating_sub(ran).max(element.begun_ms)).or(element.running_ms);
+            element.begun_ms = element.running_ms.unwrap_or(end_ms).min(end_ms);
         }
     }
 }

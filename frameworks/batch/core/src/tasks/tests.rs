@@ -100,3 +100,47 @@ fn open_mpi_gets_the_slots_of_each_agent_and_uses_tcp_between_agents_on_loopback
     let together = tasks(script, &[(0, "127.0.0.1", 2), (1, "127.0.0.2", 1)]);
     assert!(together[0].command.value.contains("${OMPI_MCA_btl-tcp,self}"), "{}", together[0].command.value);
 }
+
+#[test]
+fn several_tasks_run_the_command_of_their_image() {
+    let tasks = tasks(r#"{"docker": "any", "tasks": 2}"#, &[(0, "n1", 1), (1, "n2", 1)]);
+    assert_eq!((tasks[1].command.shell, tasks[1].command.value.as_str()), (false, ""));
+}
+
+#[test]
+fn the_line_of_a_container_keeps_all_output_signals_and_the_exit_code() {
+    use std::{fs, os::unix::process::CommandExt, process};
+    let sandbox = std::env::temp_dir().join(format!("proffer-container-output-{}", process::id()));
+    let image = sandbox.join("image");
+    fs::create_dir_all(&image).unwrap();
+    let numbers = "echo 1; echo 2 >/dev/stderr; echo 3 >/dev/stdout";
+    // The line has set its traps when it has removed the pipes.
+    let signal = |name: &str| {
+        format!(
+            "trap \"echo {name}; exit 4\" {name}; while [ -e ../.proffer-pipe-3 ]; do :; done; \
+             kill -{name} $LINE; while :; do :; done"
+        )
+    };
+    let cases = [
+        (format!("{numbers}; sleep 600 & exit 3"), None, 3, "1\n2\n3\n"),
+        (numbers.to_owned(), Some("errors"), 0, "1\n3\n"),
+        (numbers.to_owned(), Some("/dev/full"), 74, "1\n3\n"),
+        ("[ out -ef ../out ]".to_owned(), None, 0, ""),
+        (signal("USR1"), None, 4, "USR1\n"),
+        (signal("INT"), None, 4, "INT\n"),
+        (signal("TERM"), None, 4, "TERM\n"),
+        (format!("exec setsid sh -c '{}'", signal("TERM")), None, 4, "TERM\n"),
+    ];
+    for (line, error, code, output) in cases {
+        let spec = serde_json::json!({"command": ["sh", "-c", line], "docker": "any", "output": "out", "error": error});
+        let task = tasks(&spec.to_string(), &[(0, "n1", 1)]).remove(0);
+        // The limit ends a job that misses its signal.
+        let script = format!("ulimit -t 20; export LINE=$$\n{}", task.command.value);
+        let mut shell = process::Command::new("env");
+        shell.args(["--default-signal", "sh", "-c", &script]);
+        let status = shell.current_dir(&image).env("PROFFER_SANDBOX", &sandbox).process_group(0).status().unwrap();
+        let written = fs::read_to_string(sandbox.join("out")).unwrap();
+        assert_eq!((status.code(), written.as_str()), (Some(code), output), "{line}");
+    }
+    fs::remove_dir_all(sandbox).unwrap();
+}

@@ -2,19 +2,20 @@
 
 use crate::world::World;
 use batch_core::{
-    Caller, Command, Config, Input, JobId,
+    Caller, Command, Config, Evidence, Input, JobId, RestoreCheck, SeenTask,
     accounting::{Record, RecordKey, months},
     listing::{Listing, Part, Period, Selection, State},
+    slurm::{StepRecord, StepReport},
 };
-use proto_types::TaskState;
-use std::{collections::BTreeMap, time::Duration};
+use proto_types::{SchedulerEvent, TaskState, TaskStatus, status::Source, time::Wall};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 type Database = BTreeMap<RecordKey, Record>;
 
 impl World {
     /// One with accounting that forgets ended jobs as soon as it may.
     fn accounted() -> Self {
-        let mut world = Self::new(&[("a", "cpus:2;mem:4096")]);
+        let mut world = Self::new(&[("a", "cpus:2;mem:4096;ports:[1-9]")]);
         world.config = Config { accounting: true, keep: Duration::ZERO, ..Config::default() };
         world.crash();
         world.settle();
@@ -28,6 +29,15 @@ impl World {
         for (key, record) in records {
             database.entry(key).or_insert(record);
         }
+        self.settle();
+    }
+
+    /// The first running task ends, and the next leader starts 30 seconds later.
+    fn end_during_outage(&mut self, state: TaskState) {
+        let task = self.running()[0].to_owned();
+        self.end(&task, state, None);
+        self.now.wall.0 += 30_000;
+        self.crash();
         self.settle();
     }
 
@@ -113,6 +123,7 @@ fn a_requeue_keeps_the_record_of_the_attempt_before() {
 #[test]
 fn the_wait_for_a_retry_is_no_usage() {
     let (mut world, mut database) = (World::accounted(), Database::new());
+    world.config.keep = Duration::MAX;
     let job = world.submit("ann", r#"{"command": ["x"], "retries": 1}"#);
     world.pass(4);
     world.ask(Command::Hold(job)).unwrap();
@@ -122,6 +133,11 @@ fn the_wait_for_a_retry_is_no_usage() {
     world.crash();
     world.write_to(&mut database);
     assert_eq!(lines(&database), [("FAILED", Some(4)), ("CANCELLED", None)]);
+    world.pass(700);
+    world.crash();
+    database.clear();
+    world.write_to(&mut database);
+    assert_eq!(lines(&database), [("CANCELLED", None)], "a leader with an empty database");
 }
 
 #[test]
@@ -182,4 +198,114 @@ fn a_record_stays_small_whatever_its_job_says() {
 fn months_are_counted_back_from_the_current_one() {
     let day = 86_400_000;
     assert_eq!(months(40 * day, 2), [("1970-02".to_owned(), 31 * day..59 * day), ("1970-01".to_owned(), 0..31 * day)]);
+}
+
+#[test]
+fn an_outage_is_not_billed() {
+    let (mut world, mut database) = (World::accounted(), Database::new());
+    world.submit("ann", r#"{"command": ["x"]}"#);
+    world.pass(5);
+    world.end_during_outage(TaskState::Finished);
+    world.write_to(&mut database);
+    assert_eq!(lines(&database), [("COMPLETED", Some(5))]);
+    let share: serde_json::Value = serde_json::from_slice(&world.store["usage/ann"]).unwrap();
+    assert_eq!(share["cpu_seconds"], 5.0);
+}
+
+#[test]
+fn a_long_successor_keeps_its_start_over_an_outage() {
+    let (mut world, mut database) = (World::accounted(), Database::new());
+    let job = world.submit("ann", r#"{"command": ["x"], "cpus": 2, "array": "1-100"}"#);
+    world.finish_all();
+    world.finish_all();
+    assert!(world.job(job).elements[&3].is_successor);
+    world.pass(5);
+    world.end_during_outage(TaskState::Failed);
+    world.write_to(&mut database);
+    assert_eq!(lines(&database)[2], ("FAILED", Some(5)));
+}
+
+#[test]
+fn an_agents_wrong_clock_changes_no_bill() {
+    for start_ms in [400_000, 9_000_000] {
+        let (mut world, mut database) = (World::accounted(), Database::new());
+        world.submit("ann", r#"{"command": ["x"]}"#);
+        let task = world.tasks.keys().next().unwrap().clone();
+        let update = |state, sequence, at_ms| {
+            let status = TaskStatus::new(task.clone(), state, Source::Executor, Wall(at_ms));
+            Input::Scheduler(SchedulerEvent::Update(TaskStatus { sequence, ..status }))
+        };
+        // This leader has not seen the start with the right time.
+        world.crash();
+        world.input(update(TaskState::Running, 1, start_ms));
+        world.pass(60);
+        world.crash();
+        world.input(update(TaskState::Finished, 2, start_ms + 7000));
+        world.write_to(&mut database);
+        assert_eq!(lines(&database), [("COMPLETED", Some(7))]);
+    }
+}
+
+#[test]
+fn a_restored_job_is_listed_once_with_its_real_times() {
+    let (mut world, mut database) = (World::accounted(), Database::new());
+    let job = world.submit("ann", r#"{"command": ["x"], "held": true}"#);
+    let backup = world.store.clone();
+    world.ask(Command::Release(job)).unwrap();
+    world.pass(5);
+    world.finish_all();
+    world.write_to(&mut database);
+    let task = world.tasks.keys().next().unwrap().clone();
+    let status = TaskStatus::new(task, TaskState::Finished, Source::Executor, world.now.wall);
+    world.pass(30);
+    world.store = backup;
+    world.crash();
+    let evidence = Evidence { tasks: vec![SeenTask { status, host: "a".to_owned() }], ..Evidence::default() };
+    world.input(Input::RestoreCheck(RestoreCheck::Evidence(evidence)));
+    let is_marked = |record: &Record| serde_json::to_string(record).unwrap().contains(r#""is_restored":true"#);
+    let (key, again) = world.view().unconfirmed_records(world.now).next().unwrap();
+    assert_eq!((is_marked(&database[&key]), is_marked(&again)), (false, true));
+    world.write_to(&mut database);
+    assert_eq!((world.outcome(job), database.len()), ("COMPLETED", 1));
+    for all_attempts in [false, true] {
+        let rows = world.sacct(&database, &Selection::default(), all_attempts).rows;
+        assert_eq!(Vec::from_iter(rows.iter().map(|row| row.start_ms.zip(row.end_ms))), [Some((1_000_000, 1_005_000))]);
+    }
+}
+
+#[test]
+fn a_record_has_all_steps_from_the_reports_or_from_the_sandbox() {
+    let (mut world, mut database) = (World::accounted(), Database::new());
+    world.config.key = Arc::new(|| "key".to_owned());
+    world.crash();
+    let job = world.submit("ann", r##"{"script": "#!/bin/sh", "slurm": {}, "retries": 2}"##);
+    let steps = Vec::from_iter((0..300).map(|number| StepRecord { number, end_ms: Some(1), ..StepRecord::default() }));
+    for part in steps.chunks(100) {
+        let report = StepReport { key: "key".to_owned(), steps: part.to_vec(), failure: None };
+        world.ask(Command::RecordSteps { job, report }).unwrap();
+    }
+    world.fail_running();
+    world.write_to(&mut database);
+    for state in [TaskState::Failed, TaskState::Finished] {
+        world.pass(100);
+        world.end_during_outage(state);
+        let key = world.view().step_files().next().unwrap().key;
+        assert!(world.view().unconfirmed_records(world.now).all(|(other, _)| other != key));
+        world.input(Input::StepFile(key, steps.clone()));
+        world.settle();
+        world.crash();
+        world.write_to(&mut database);
+    }
+    assert_eq!(Vec::from_iter(database.values().map(|record| record.row.run.as_ref().unwrap().steps.len())), [300; 3]);
+}
+
+#[test]
+fn suspended_time_is_no_usage() {
+    let mut world = World::accounted();
+    let job = world.submit("ann", r#"{"command": ["x"], "cpus": 2}"#);
+    world.pass(4);
+    world.ask(Command::Update { job, update: serde_json::from_str(r#"{"suspended": true}"#).unwrap() }).unwrap();
+    world.pass(6);
+    let sums = world.view().running_usage(std::slice::from_ref(&(0..u64::MAX)), world.now).unwrap();
+    assert_eq!(sums[0][0].cpu_seconds, 8.0);
 }

@@ -155,3 +155,10 @@ fn an_operator_puts_only_plain_names_into_the_variables_of_others() {
     }
     ask(&mut world, &operator, update(r#"{"labels": {"account": "lab-2", "partition": "a,b"}}"#)).unwrap();
 }
+
+#[test]
+fn a_job_sees_the_records_of_its_owner() {
+    let view = with_two_jobs().view();
+    assert_eq!(["ann", "bob"].map(|name| task("f", "1.1.0").sees_user(&view, name)), [true, false]);
+    assert!(!task("other", "1.1.0").sees_user(&view, "ann"));
+}

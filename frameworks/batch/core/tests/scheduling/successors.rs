@@ -147,9 +147,8 @@ fn a_new_leader_goes_on_with_waiting_successors() {
 
 #[test]
 fn a_job_that_starts_after_an_element_does_not_start_while_that_waits() {
-    let (mut world, array) = after_short_elements(ARRAY);
+    let (mut world, _) = after_short_elements(&ARRAY.replace(r#""mem": 1"#, r#""mem": 2"#));
     let waiting = world.waiting().remove(0);
-    world.ask(Command::Hold(array)).unwrap();
     world.join("b", "cpus:1;mem:1");
     let element = waiting.split('.').next().unwrap();
     let job = world.submit("ann", &format!(r#"{{"command": ["x"], "mem": 1, "dependency": "after:{element}"}}"#));
@@ -169,4 +168,21 @@ fn waiting_successors_do_not_count_for_the_fair_share() {
     let other = world.submit("ben", &ARRAY.replace("1-200", "1-200%99"));
     world.join("b", "cpus:4;mem:4000");
     assert_eq!(world.job(other).tally.active, 3, "each user has three of six cpus");
+}
+
+#[test]
+fn a_hold_stops_waiting_successors_and_interrupts_none_that_has_started() {
+    let (mut world, job) = after_short_elements(ARRAY);
+    world.gathers = true;
+    world.finish_all();
+    let running = world.running().concat();
+    assert!(!world.waiting().is_empty());
+    world.ask(Command::Hold(job)).unwrap();
+    assert_eq!((world.running().concat(), world.waiting().len()), (running, 0));
+    world.finish_all();
+    assert!(world.running().is_empty());
+    world.ask(Command::Release(job)).unwrap();
+    world.pass(2);
+    assert_eq!((finish(&mut world), world.outcome(job)), (200, "COMPLETED"));
+    assert!(world.job(job).elements.values().all(|element| element.restarts() == 0));
 }

@@ -226,6 +226,11 @@ impl World {
             }
             // Tasks with so much time are ended by the tests.
             Body::Kill(_, policy) if policy.drain.or(policy.grace).is_some_and(|time| time.as_secs() >= 60) => {}
+            Body::Control(_, control) if control.drops_successors => {
+                let mut waiting = self.waiting();
+                waiting.retain(|task| self.tasks[task.as_str()].info.successor_of() == Some(control.task.as_str()));
+                waiting.iter().for_each(|task| self.end(task, TaskState::Dropped, None));
+            }
             Body::Control(_, control) => {
                 if control.preemption.is_some() && !self.demands.iter().any(|one| one.replaces.contains(&control.task))
                 {

@@ -17,7 +17,7 @@ const RULES: [&str; 3] = [
 pub(super) async fn list(context: PageContext) -> Response {
     let shares = context.view.shares(now());
     let whole = shares.iter().map(|share| share.score).sum::<f64>().max(f64::MIN_POSITIVE);
-    let seen = (1_usize..).zip(shares).filter(|(_, share)| context.caller.sees_user(&share.user));
+    let seen = (1_usize..).zip(shares).filter(|(_, share)| context.caller.sees_user(&context.view, &share.user));
     let row = |(turn, share): (usize, Share)| {
         let percent = (100.0 * share.score / whole).round() as u64;
         vec![

@@ -29,6 +29,10 @@ use std::{
 /// Until then, requests from other machines and `proffer exec` have to wait.
 const HANDOVER_AFTER: Duration = Duration::from_millis(250);
 
+/// The signals of a kill or a preemption. All processes of a job get them, but they are meant for the job's own.
+pub(crate) const JOB_SIGNALS: [Signal; 5] =
+    [Signal::SIGTERM, Signal::SIGHUP, Signal::SIGINT, Signal::SIGUSR1, Signal::SIGUSR2];
+
 /// A command that has been started.
 pub(crate) struct Running {
     child: Pid,
@@ -43,11 +47,10 @@ pub(crate) struct Running {
 }
 
 impl Running {
-    /// Starts the command with pipes that lead to these files. `handled` are the signals that must not end this process.
+    /// Starts the command with pipes that lead to these files.
     pub(crate) fn start(
         program: &Program<'_>,
         (mut output, mut errors): (File, File),
-        handled: &[Signal],
         score: Option<File>,
     ) -> io::Result<Self> {
         let relay = Relay::insert([&mut output, &mut errors])?;
@@ -56,13 +59,13 @@ impl Running {
             signals.thread_block()?;
             SignalFd::with_flags(&signals, SfdFlags::SFD_CLOEXEC)
         };
-        let (exits, signals) = (watch(&[Signal::SIGCHLD])?, watch(handled)?);
+        let (exits, signals) = (watch(&[Signal::SIGCHLD])?, watch(&JOB_SIGNALS)?);
         // SAFETY: to ignore a signal runs no code.
         unsafe { libc::signal(libc::SIGPIPE, libc::SIG_IGN) };
         let timer = TimerFd::new(ClockId::CLOCK_MONOTONIC, TimerFlags::TFD_CLOEXEC)?;
         timer.set(Expiration::OneShot(TimeSpec::from_duration(HANDOVER_AFTER)), TimerSetTimeFlags::empty())?;
         let cgroup = task_cgroup(std::process::id());
-        let spawn = || program.spawn([&output, &errors], handled);
+        let spawn = || program.spawn([&output, &errors], &JOB_SIGNALS);
         let child = match cgroup.as_ref().zip(score) {
             Some((cgroup, score)) => ChildScore::raised_during(cgroup, &score, spawn)?,
             None => spawn()?,

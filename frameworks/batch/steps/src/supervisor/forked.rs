@@ -7,7 +7,6 @@ use crate::{
     symlinks,
 };
 use batch_core::slurm::{SCRIPT, SCRIPT_JOB, SUPERVISOR_CONFIG, Script, SupervisorConfig, Variables};
-use nix::sys::signal::Signal;
 use serde::{Deserialize, Serialize};
 use std::{
     fs::{self, File},
@@ -75,5 +74,5 @@ fn start(
         variables: &node_env.localised(variables)?,
         session: Some(&script.inherited),
     };
-    Ok((Running::start(&program, files, &[Signal::SIGTERM], score)?, mirrored))
+    Ok((Running::start(&program, files, score)?, mirrored))
 }

@@ -17,7 +17,10 @@ pub(crate) use process::open_output;
 
 use crate::{
     Error, allocation,
-    forked::handover::{self, Handover},
+    forked::{
+        handover::{self, Handover},
+        running::JOB_SIGNALS,
+    },
     process::inherited,
     protocol::{
         connection::{self, Link},
@@ -57,9 +60,6 @@ const SIGNAL_SPREAD: Duration = Duration::from_millis(100);
 
 /// The time between two looks for a new time limit, while a signal has to announce it.
 const LIMIT_POLL: Duration = Duration::from_secs(1);
-
-/// The signals with which a preemption may begin, besides SIGTERM. All processes get them, but they are meant for the job's own.
-const PREEMPTION_SIGNALS: [i32; 4] = [libc::SIGHUP, libc::SIGINT, libc::SIGUSR1, libc::SIGUSR2];
 
 struct Supervisor {
     key: String,
@@ -170,8 +170,8 @@ impl Supervisor {
 
     fn start(node_env: NodeEnvironment) -> Result<Arc<Self>, Error> {
         let mut terminate = signal(SignalKind::terminate()).map_err(Error::here("cannot listen for signals"))?;
-        for number in PREEMPTION_SIGNALS {
-            drop(signal(SignalKind::from_raw(number)).map_err(Error::here("cannot listen for signals"))?);
+        for handled in JOB_SIGNALS {
+            drop(signal(SignalKind::from_raw(handled as i32)).map_err(Error::here("cannot listen for signals"))?);
         }
         let (key, ending) = (allocation::key(&node_env.own)?, CancellationToken::new());
         let cancel = ending.clone();

@@ -1,4 +1,4 @@
-//! Records the job's steps, and reports them to the batch framework. No step waits for that.
+//! Records the job's steps in the sandbox, and reports them to the batch framework. No step waits for that.
 
 use super::{Supervisor, environment::NodeEnvironment};
 use crate::protocol::{
@@ -7,7 +7,7 @@ use crate::protocol::{
 };
 use batch_core::{
     listing::ranges,
-    slurm::{STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult},
+    slurm::{STEP_FILE, STEP_TEXT_MAX, STEPS_MAX, StepRecord, StepReport, StepResult},
 };
 use proffer_client::{
     api_address::ApiAddress,
@@ -17,8 +17,11 @@ use proffer_client::{
 };
 use reqwest::Method;
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     convert::Infallible,
+    fs::OpenOptions,
+    io::Write,
+    path::Path,
     sync::Arc,
     time::{Duration, SystemTime},
 };
@@ -36,13 +39,11 @@ const TIMEOUT: Duration = Duration::from_secs(1);
 /// How often a supervisor tries to report a failed start.
 const FAILURE_ATTEMPTS: u32 = 10;
 
-/// The latest steps.
+/// The steps that run or are unreported, and the latest ones.
 #[derive(Debug, Default)]
 pub(super) struct Records {
     steps: BTreeMap<u32, StepRecord>,
-    has_changes: bool,
-    /// Whether the last report that began has been answered.
-    is_answered: bool,
+    unreported: BTreeSet<u32>,
 }
 
 /// Milliseconds since 1970.
@@ -51,17 +52,7 @@ pub(super) fn now_ms() -> u64 {
 }
 
 impl Records {
-    /// Adds a step. If there are too many, the oldest that has ended makes room. The worst failure stays, because it is
-    /// the job's derived exit code.
-    pub(super) fn begin(&mut self, request: &StepRequest, grant: &Grant) {
-        if self.steps.len() == STEPS_MAX {
-            let failed = self.steps.values().filter(|step| step.wait_status() != 0);
-            let worst = failed.max_by_key(|step| step.wait_status()).map(|step| step.number);
-            let mut ended = self.steps.values().filter(|step| step.end_ms.is_some()).map(|step| step.number);
-            let oldest = ended.find(|number| Some(*number) != worst);
-            let Some(oldest) = oldest else { return };
-            self.steps.remove(&oldest);
-        }
+    pub(super) fn begin(&mut self, sandbox: &Path, request: &StepRequest, grant: &Grant) {
         let mut nodes = ranges(&grant.shares.iter().map(|share| share.node as u32).collect::<Vec<_>>());
         if nodes.len() > STEP_TEXT_MAX {
             nodes.truncate(nodes[..STEP_TEXT_MAX].rfind(',').unwrap_or(0));
@@ -75,21 +66,40 @@ impl Records {
             start_ms: now_ms(),
             ..StepRecord::default()
         };
-        self.steps.insert(grant.step, record);
-        self.has_changes = true;
+        self.put(sandbox, record);
     }
 
-    /// The steps to report now. None if there are none, or the framework has them.
-    fn begin_report(&mut self) -> Option<Vec<StepRecord>> {
-        let is_due = std::mem::take(&mut self.has_changes) || !self.is_answered;
-        self.is_answered &= !is_due;
-        (is_due && !self.steps.is_empty()).then(|| self.steps.values().cloned().collect())
+    pub(super) fn end(&mut self, sandbox: &Path, step: u32, result: Option<StepResult>) {
+        if let Some(record) = self.steps.remove(&step) {
+            self.put(sandbox, StepRecord { end_ms: Some(now_ms()), result, ..record });
+        }
     }
 
-    /// Notes the end of a step.
-    pub(super) fn end(&mut self, step: u32, result: Option<StepResult>) {
-        if let Some(record) = self.steps.get_mut(&step) {
-            (record.end_ms, record.result, self.has_changes) = (Some(now_ms()), result, true);
+    fn put(&mut self, sandbox: &Path, record: StepRecord) {
+        let line = serde_json::to_string(&record).unwrap_or_default() + "\n";
+        let file = OpenOptions::new().create(true).append(true).open(sandbox.join(STEP_FILE));
+        // The file only makes up for lost reports, so a full disk must not stop the step.
+        let _ = file.and_then(|mut file| file.write_all(line.as_bytes()));
+        self.unreported.insert(record.number);
+        self.steps.insert(record.number, record);
+    }
+
+    /// The steps to report now, if any has changed. The latest ones fill the report, because 0.3 only keeps the last.
+    fn report(&self) -> Option<Vec<StepRecord>> {
+        self.unreported.first()?;
+        let latest = self.steps.keys().rev().filter(|number| !self.unreported.contains(*number));
+        let numbers: BTreeSet<&u32> = self.unreported.iter().chain(latest).take(STEPS_MAX).collect();
+        Some(numbers.into_iter().filter_map(|number| self.steps.get(number).cloned()).collect())
+    }
+
+    /// The framework has answered a report. A step may have ended since.
+    fn confirm(&mut self, reported: &[StepRecord]) {
+        for step in reported.iter().filter(|step| self.steps.get(&step.number) == Some(*step)) {
+            self.unreported.remove(&step.number);
+        }
+        if let Some(old) = self.steps.keys().nth_back(STEPS_MAX).copied() {
+            self.steps
+                .retain(|number, step| *number > old || step.end_ms.is_none() || self.unreported.contains(number));
         }
     }
 }
@@ -99,20 +109,25 @@ impl Supervisor {
     pub(super) async fn report_changes(&self) -> Infallible {
         loop {
             sleep(PAUSE).await;
-            self.until(|state| state.records.has_changes.then_some(())).await;
-            self.report_steps().await;
-            while !self.state().records.is_answered {
+            self.until(|state| state.records.unreported.first().copied()).await;
+            while !self.report_steps().await {
                 sleep(RETRY_PAUSE).await;
-                self.report_steps().await;
             }
         }
     }
 
-    /// Reports all steps, unless the framework has them. Each report is complete, so a later one makes up for a failure.
-    pub(super) async fn report_steps(&self) {
-        let Some(steps) = self.state().records.begin_report() else { return };
-        let answer = Box::pin(send(&self.node_env, &StepReport { key: self.key.clone(), steps, failure: None })).await;
-        self.state().records.is_answered = answer.is_some();
+    /// Reports the changes so far. Returns whether the framework has answered.
+    pub(super) async fn report_steps(&self) -> bool {
+        let reports = self.state().records.unreported.len().div_ceil(STEPS_MAX);
+        for _ in 0..reports {
+            let Some(steps) = self.state().records.report() else { break };
+            let report = StepReport { key: self.key.clone(), steps, failure: None };
+            if Box::pin(send(&self.node_env, &report)).await.is_none() {
+                return false;
+            }
+            self.state().records.confirm(&report.steps);
+        }
+        true
     }
 
     /// Tells the framework why the script could not be started, because the user may have no output to read it in.
@@ -164,14 +179,20 @@ mod tests {
     use super::*;
 
     #[test]
-    fn running_steps_and_the_worst_failure_are_kept_and_the_oldest_ended_ones_make_room() {
-        let mut records = Records::default();
-        for step in 0..=STEPS_MAX as u32 {
-            records.begin(&StepRequest::default(), &Grant { step, shares: Vec::new() });
-            if step > 0 {
-                records.end(step, Some(StepResult { exit_code: (step == 1).into(), ..StepResult::default() }));
-            }
+    fn every_end_is_reported_and_written_to_the_sandbox() {
+        let (mut records, sandbox) = (Records::default(), tempfile::tempdir().unwrap());
+        for step in 0..300 {
+            records.begin(sandbox.path(), &StepRequest::default(), &Grant { step, shares: Vec::new() });
         }
-        assert_eq!((records.steps.len(), records.steps.keys().take(3).collect()), (STEPS_MAX, vec![&0, &1, &3]));
+        let outdated = records.report().unwrap();
+        (0..300).for_each(|step| records.end(sandbox.path(), step, None));
+        records.confirm(&outdated);
+        let mut ended = Vec::new();
+        while let Some(steps) = records.report() {
+            ended.extend(steps.iter().filter_map(|step| step.end_ms.and(Some(step.number))));
+            records.confirm(&steps);
+        }
+        assert_eq!((ended, records.steps.len()), (Vec::from_iter(0..300), STEPS_MAX));
+        assert_eq!(std::fs::read_to_string(sandbox.path().join(STEP_FILE)).unwrap().lines().count(), 600);
     }
 }

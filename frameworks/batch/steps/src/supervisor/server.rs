@@ -153,10 +153,10 @@ async fn reserve(supervisor: &Supervisor, mut link: Link, request: &StepRequest)
     };
     let written = wire::write_json(&mut link, Kind::Answer, &answer).await;
     let Ok(grant) = answer else { return written };
-    supervisor.change(|state| state.records.begin(request, &grant));
+    supervisor.change(|state| state.records.begin(supervisor.node_env.sandbox(), request, &grant));
     let result = wire::read_json(&mut link).await.ok();
     supervisor.change(|state| {
-        state.records.end(grant.step, result);
+        state.records.end(supervisor.node_env.sandbox(), grant.step, result);
         if !request.overlap {
             state.slots.release(&grant);
         }

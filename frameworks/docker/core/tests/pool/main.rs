@@ -10,4 +10,5 @@ mod ports;
 mod scale;
 mod sharing;
 mod store;
+mod tags;
 mod world;

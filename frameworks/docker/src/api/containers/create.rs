@@ -111,10 +111,10 @@ async fn create_at_engine(
     };
     let networks: Vec<_> = placed.networks.iter().map(|(_, network)| networks::ensure(call, network, agent)).collect();
     let volumes: Vec<_> = placed.volumes.iter().map(|volume| volumes::ensure(call, volume, agent)).collect();
-    let (socket, ..) =
+    let (socket, reference, ..) =
         tokio::try_join!(socket, images::ensure(call, image, agent), try_join_all(networks), try_join_all(volumes))?;
 
-    body["Image"] = image.name.clone().into();
+    body["Image"] = reference.into();
     // A container inherits its image's labels, and an agent could take it for one of its own tasks.
     let inherited = image.details["Config"]["Labels"].as_object().into_iter().flatten();
     for (key, _) in inherited.filter(|(key, _)| key.starts_with(access::RESERVED_LABELS)) {

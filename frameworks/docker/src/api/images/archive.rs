@@ -89,7 +89,7 @@ pub(super) fn change_file(
     input: &mut dyn Read,
     output: &mut dyn Write,
     file: &Path,
-    change: impl Fn(&str) -> String,
+    change: impl Fn(&str) -> io::Result<String>,
 ) -> io::Result<()> {
     let mut start = Vec::new();
     (&mut *input).take(BLOCK).read_to_end(&mut start)?;
@@ -103,7 +103,7 @@ pub(super) fn change_file(
         if header.entry_type().is_file() && entry.size() <= MAX_FILE && plain(&header.path()?) == plain(file) {
             let mut data = Vec::new();
             entry.read_to_end(&mut data)?;
-            let data = str::from_utf8(&data).map(|text| change(text).into_bytes()).unwrap_or(data);
+            let data = str::from_utf8(&data).ok().map(&change).transpose()?.map_or(data, String::into_bytes);
             header.set_size(data.len() as u64);
             header.set_cksum();
             append(output, &header, &mut data.as_slice())?;
@@ -234,7 +234,7 @@ mod tests {
         let mut compressed = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
         compressed.write_all(&archive(&[("a/Dockerfile", "a"), ("Dockerfile", "b"), ("large", &large)])).unwrap();
         let (body, _) = rewrite(compressed.finish().unwrap().into(), |input, output| {
-            change_file(input, output, Path::new("./Dockerfile"), |text| text.repeat(600))
+            change_file(input, output, Path::new("./Dockerfile"), |text| Ok(text.repeat(600)))
         })
         .unwrap();
         let expected = archive(&[("a/Dockerfile", "a"), ("Dockerfile", &"b".repeat(600)), ("large", &large)]);
@@ -244,15 +244,16 @@ mod tests {
     #[test]
     fn a_context_in_another_format_passes() {
         let (context, mut output) = (b"BZh9".repeat(300), Vec::new());
-        change_file(&mut context.as_slice(), &mut output, Path::new("Dockerfile"), str::to_owned).unwrap();
+        change_file(&mut context.as_slice(), &mut output, Path::new("Dockerfile"), |text| Ok(text.to_owned())).unwrap();
         assert_eq!(output, context);
     }
 
     #[tokio::test]
     async fn a_truncated_archive_breaks_off_with_its_cause() {
         let truncated = archive(&[("file", &"x".repeat(1000))])[..1000].to_vec();
-        let copy =
-            |input: &mut dyn Read, output: &mut dyn Write| change_file(input, output, Path::new("a"), str::to_owned);
+        let copy = |input: &mut dyn Read, output: &mut dyn Write| {
+            change_file(input, output, Path::new("a"), |text| Ok(text.to_owned()))
+        };
         let (body, cause) = rewrite(truncated.into(), copy).unwrap();
         assert!(axum::body::to_bytes(body, usize::MAX).await.is_err());
         assert_eq!(cause.await.unwrap().to_string(), "it ends in the middle of a file");

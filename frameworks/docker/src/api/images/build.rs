@@ -1,13 +1,14 @@
 //! Builds. All go to one agent, which has the cache.
 
-use super::{BUILT_BY, archive, build_agent, dockerfile, find, names::Name, namespace, pass, upload};
+use super::{BUILT_BY, archive, build_agent, copy::copy, dockerfile, find, names::Name, namespace, pass, tags, upload};
 use crate::api::{Call, Failure};
 use axum::{extract::Request, response::Response};
 use docker_front_core::{Conditions, access};
+use proto_types::AgentId;
 use serde::de::DeserializeOwned;
 use serde_json::json;
-use std::{collections::BTreeMap, path::PathBuf};
-use tokio::runtime::Handle;
+use std::{cell::Cell, collections::BTreeMap, io, path::PathBuf};
+use tokio::{runtime::Handle, sync::oneshot};
 
 pub(super) fn needs_classic_builder() -> Failure {
     Failure::forbidden("BuildKit needs the permission privileged; set DOCKER_BUILDKIT=0 to use the classic builder")
@@ -18,7 +19,21 @@ pub(crate) async fn buildkit(call: Call, request: Request) -> Result<Response, F
     if !call.is_privileged() {
         return Err(needs_classic_builder());
     }
-    pass(&call, &build_agent(&call)?, request, &[call.action]).await
+    let agent = build_agent(&call)?;
+    if call.action != "session" {
+        tags::update_engine(&call, &agent).await?;
+    }
+    if call.action == "build" {
+        return pass(&call, &agent, request, &["build"]).await;
+    }
+    let (sender, ended) = oneshot::channel();
+    let response = call.term.engines.pass_watched(&agent, call.retarget(request, &[call.action]), sender).await?;
+    tokio::spawn(call.term.over().run_until_cancelled_owned(async move {
+        let _ = ended.await;
+        // If this fails, the next lookup of a tag finds its change.
+        let _ = tags::update_engine(&call, &agent).await;
+    }));
+    Ok(response)
 }
 
 pub(crate) async fn build(mut call: Call, request: Request) -> Result<Response, Failure> {
@@ -35,23 +50,34 @@ pub(crate) async fn build(mut call: Call, request: Request) -> Result<Response, 
     call.set_param("buildargs", Some(json!(arguments).to_string()));
     keep_apart(&mut call)?;
     if call.param("remote").is_some() {
+        tags::update_engine(&call, &agent).await?;
         return pass(&call, &agent, request, &["build"]).await;
     }
     let file = PathBuf::from(call.param("dockerfile").unwrap_or("Dockerfile"));
     let arguments = arguments.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
     let (lookup, target, runtime) = (call.clone(), agent.clone(), Handle::current());
-    // The engine reports a base image that is missing in the end.
-    let stored = move |name: &str| {
-        runtime.block_on(async {
-            let image = find::find(&lookup, name).await.ok()?;
-            find::copy(&lookup, &image, &target).await.ok()?;
-            (image.tag.is_some() && image.name != name).then_some(image.name)
-        })
+    let change = move |text: &str| {
+        let failed = Cell::new(None);
+        let text = dockerfile::with_private_names(text, &arguments, |name| {
+            runtime.block_on(provide_base(&lookup, name, &target)).map_err(|failure| failed.set(Some(failure))).ok()?
+        });
+        failed.take().map_or(Ok(text), |failure| Err(io::Error::other(failure)))
     };
-    upload(&call, &agent, request, &["build"], move |input, output| {
-        archive::change_file(input, output, &file, |text| dockerfile::with_private_names(text, &arguments, &stored))
-    })
-    .await
+    upload(&call, &agent, request, &["build"], move |input, output| archive::change_file(input, output, &file, change))
+        .await
+}
+
+/// Gives the agent the current image of this name. Returns what the Dockerfile must call it instead.
+async fn provide_base(call: &Call, name: &str, agent: &AgentId) -> Result<Option<String>, Failure> {
+    match find::find(call, name).await {
+        Ok(image) => Ok(Some(copy(call, &image, agent).await?).filter(|there| image.tag.is_some() && there != name)),
+        Err(failure) if failure.status.is_server_error() => Err(failure),
+        // The engine pulls or reports a missing image, unless it has an outdated one.
+        Err(_) if super::is_visible(call, name) && tags::record(call, name).is_some() => {
+            tags::update(call, agent, name).await.map(|()| None)
+        }
+        Err(_) => Ok(None),
+    }
 }
 
 /// Gives the build of a caller without `privileged` private tags, and a private cache.

@@ -1,17 +1,12 @@
-//! Finds an image among the engines, and copies it to the agent that needs it.
+//! Finds an image among the engines. The record of its tag decides which of them have the current one.
 
-use super::{BUILT_BY, names::Name, namespace, visible_names};
-use crate::{
-    api::{
-        Call, Failure,
-        records::{self, success, text},
-    },
-    engines::Reply,
+use super::{BUILT_BY, list, names::Name, namespace, shown_name, tags, visible_names};
+use crate::api::{
+    Call, Failure,
+    records::{self, text},
 };
-use axum::{
-    body::Body,
-    http::{Method, Request},
-};
+use axum::http::StatusCode;
+use docker_front_core::{Command, Tag, TagChange, TaggedImage};
 use futures::{StreamExt, stream::FuturesUnordered};
 use jiff::Timestamp;
 use proto_types::AgentId;
@@ -23,12 +18,15 @@ use tokio::time::{Instant, timeout_at};
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the other engines may take once the first one has answered, and the image is found.
 const OTHERS_TIMEOUT: Duration = Duration::from_secs(2);
-/// Clients give up on a `create` after 60 seconds.
-const CREATE_TIMEOUT: Duration = Duration::from_secs(45);
+/// How often the engines are asked if other requests keep changing a tag's record.
+const ATTEMPTS_MAX: usize = 20;
+
+/// What the engines that answered have under a name, starting with the one for builds.
+type Answers = Vec<(AgentId, Option<Value>)>;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Image {
-    /// What an engine must be told, after [`ensure`].
+    /// What its agents call it.
     pub(crate) name: String,
     pub(crate) id: String,
     /// An engine's answer to `inspect`.
@@ -37,7 +35,7 @@ pub(crate) struct Image {
     pub(crate) agents: Vec<AgentId>,
     /// The entry of `RepoTags` by which it was found. None: it was found by id or digest.
     pub(super) tag: Option<String>,
-    asked_at: Instant,
+    pub(super) asked_at: Instant,
 }
 
 /// The agents that serve requests, starting with the one for builds.
@@ -78,117 +76,107 @@ fn missing(name: &Name) -> Failure {
 
 /// Asks all engines for a name as they store it.
 pub(super) async fn locate(call: &Call, stored: &str) -> Result<Option<Image>, Failure> {
-    let (asked_at, agents, path) = (Instant::now(), agents(call), call.path(&["images", stored, "json"]));
-    let tag = Name::parse(stored).ok().filter(|name| name.digest.is_none()).map(|name| name.tagged());
+    Box::pin(locate_after(call, stored, &TagChange::None)).await
+}
+
+/// Like [`locate`], and records what this request has done with the tag.
+pub(super) async fn locate_after(call: &Call, stored: &str, change: &TagChange) -> Result<Option<Image>, Failure> {
+    let (asked_at, name) = (Instant::now(), Name::parse(stored).ok().filter(|name| name.digest.is_none()));
+    for _ in 0..ATTEMPTS_MAX {
+        let before = tags::record(call, stored);
+        let answers = ask(call, stored, before.as_deref(), change).await?;
+        let tagged = |details: &Option<Value>| tagged_image(details.as_ref()?, name.as_ref()?);
+        let seen: Vec<_> = answers.iter().map(|(agent, details)| (agent.clone(), tagged(details))).collect();
+        let is_tag = before.is_some() || seen.iter().any(|(_, image)| image.is_some());
+        let Some(tag) = name.as_ref().filter(|_| is_tag).map(Name::tagged) else {
+            return Ok(choose(&answers, |_| true, asked_at));
+        };
+        let after = Tag::updated(before.as_deref(), &seen, change);
+        if before.as_deref() != Some(&after) {
+            match call.term.ask(Command::SetTag { name: tag.clone(), before, after: after.clone() }).await {
+                Err(failure) if failure.status == StatusCode::CONFLICT => continue,
+                answer => drop(answer?),
+            }
+        }
+        return match choose(&answers, |id| after.means(id), asked_at) {
+            Some(image) => Ok(Some(Image { name: stored.to_owned(), tag: Some(tag), ..image })),
+            None => away(call, &tag, &after).map_or(Ok(None), Err),
+        };
+    }
+    Err(Failure::unavailable(format!("image {} keeps changing; try again", shown_name(call, stored))))
+}
+
+async fn ask(call: &Call, stored: &str, record: Option<&Tag>, change: &TagChange) -> Result<Answers, Failure> {
+    let (agents, path) = (agents(call), call.path(&["images", stored, "json"]));
     let mut asked = FuturesUnordered::new();
     for (rank, agent) in agents.iter().enumerate() {
         let answer = records::inspect(call, agent, &path);
         asked.push(async move { (rank, answer.await) });
     }
-    let (mut found, mut failure, mut is_missing) = (Vec::new(), None, false);
-    let (mut deadline, mut first_has_answered) = (asked_at + ANSWER_TIMEOUT, false);
+    let (mut answers, mut failure, mut is_found) = (Vec::new(), None, false);
+    let (mut deadline, mut first_has_answered) = (Instant::now() + ANSWER_TIMEOUT, false);
     while let Ok(Some((rank, answer))) = timeout_at(deadline, asked.next()).await {
+        is_found |= match (change, &answer) {
+            (TagChange::SetAt(agent), Ok(_)) => agents[rank] == *agent,
+            (_, Ok(Some(_))) => record.is_none_or(|record| record.is_held_by(&agents[rank])),
+            _ => false,
+        };
         match answer {
-            Ok(Some(details)) => found.push((rank, details)),
-            Ok(None) => is_missing = true,
+            Ok(details) => answers.push((rank, details)),
             Err(error) => failure = Some(error),
         }
         first_has_answered |= rank == 0;
-        if first_has_answered && !found.is_empty() {
+        if first_has_answered && is_found {
             deadline = deadline.min(Instant::now() + OTHERS_TIMEOUT);
         }
     }
-    found.sort_by_key(|(rank, _)| *rank);
-    let Some(details) = found.iter().map(|(_, details)| details).reduce(current).cloned() else {
-        let silent = || Failure::unavailable("no Docker engine answers; see `docker info`");
-        return if is_missing { Ok(None) } else { Err(failure.unwrap_or_else(silent)) };
-    };
-    let id = text(&details, "Id").unwrap_or_default().to_owned();
-    let tag = tag.filter(|tag| details["RepoTags"].as_array().is_some_and(|tags| tags.contains(&tag.as_str().into())));
-    // A copy has no digest.
-    let name = if tag.is_some() { stored.to_owned() } else { id.clone() };
-    let holders = found.iter().filter(|(_, other)| other["Id"] == details["Id"]);
-    let agents = holders.map(|(rank, _)| agents[*rank].clone()).collect();
-    Ok(Some(Image { name, id, details, agents, tag, asked_at }))
+    if answers.is_empty() || matches!(change, TagChange::SetAt(_)) && !is_found {
+        return Err(failure.unwrap_or_else(|| Failure::unavailable("no Docker engine answers; see `docker info`")));
+    }
+    answers.sort_by_key(|(rank, _)| *rank);
+    Ok(answers.into_iter().map(|(rank, details)| (agents[rank].clone(), details)).collect())
 }
 
-/// Which of two images of one name counts. Names change at the first agent, so the later agent usually has an old copy.
-/// The exception is an image that was made there since: by `commit`, with a constraint, or while the first was away.
-fn current<'a>(first: &'a Value, later: &'a Value) -> &'a Value {
-    let time = |image: &Value, field| image.pointer(field)?.as_str()?.parse::<Timestamp>().ok();
-    let is_newer = ["/Created", "/Metadata/LastTagTime"].iter().all(|field| time(later, *field) > time(first, *field));
-    if is_newer { later } else { first }
-}
-
-/// Gives an agent the image under its name. If the copy takes longer than a client waits for `create`, it goes on.
-pub(crate) async fn ensure(call: &Call, image: &Image, agent: &AgentId) -> Result<(), Failure> {
-    timeout_at(image.asked_at + CREATE_TIMEOUT, copy(call, image, agent)).await.unwrap_or_else(|_| {
-        let (name, view) = (super::shown_name(call, &image.name), call.term.view());
-        Err(Failure::unavailable(format!("image {name} is on its way to agent {}; ask again", view.hostname(agent))))
+/// None: the engine has taken the name for the start of an id.
+fn tagged_image(details: &Value, name: &Name) -> Option<TaggedImage> {
+    let time = |time: &Value| time.as_str()?.parse().ok().map(Timestamp::as_millisecond);
+    list::tags(details).any(|tag| tag == name.tagged()).then(|| TaggedImage {
+        id: text(details, "Id").unwrap_or_default().to_owned(),
+        created_ms: time(&details["Created"]).unwrap_or(i64::MIN),
+        tagged_ms: time(&details["Metadata"]["LastTagTime"]).unwrap_or(i64::MIN),
+        is_in_registry: is_in_registry(details, name),
     })
 }
 
-/// Like [`ensure`], without a time limit.
-pub(super) async fn copy(call: &Call, image: &Image, agent: &AgentId) -> Result<(), Failure> {
-    if image.agents.contains(agent) {
-        return Ok(());
-    }
-    let key = format!("image {} {} {agent}", image.stored(), image.id);
-    call.term.in_flight.run(key, copy_now(call.clone(), image.clone(), agent.clone())).await.map_err(|failure| {
-        let (name, view) = (super::shown_name(call, &image.name), call.term.view());
-        let message = format!("image {name} cannot be copied to agent {}: {failure}", view.hostname(agent));
-        records::never_not_found(Failure::new(failure.status, message))
-    })
+pub(super) fn is_in_registry(details: &Value, name: &Name) -> bool {
+    let digests = details["RepoDigests"].as_array().into_iter().flatten();
+    digests.filter_map(|digest| digest.as_str()?.split_once('@')).any(|(from, _)| from == name.repository)
 }
 
-async fn copy_now(call: Call, image: Image, agent: AgentId) -> Result<(), Failure> {
-    let engines = &call.term.engines;
-    // An earlier copy may have ended since the lookup.
-    let there = records::inspect(&call, &agent, &call.path(&["images", image.stored(), "json"])).await?;
-    if there.is_some_and(|there| there["Id"] == image.id.as_str()) {
-        return Ok(());
-    }
-    let failed = |error: &dyn std::error::Error| Failure::internal(error.to_string());
-    let request = |method, path, body| Request::builder().method(method).uri(path).body(body).map_err(|e| failed(&e));
-    let save = request(Method::GET, call.path(&["images", image.stored(), "get"]), Body::empty())?;
-    let saved = engines.send(&image.agents[0], save).await?;
-    if !saved.status().is_success() {
-        return success(Reply::read(saved).await.map_err(|error| failed(&error))?).map(drop);
-    }
-    let load = request(Method::POST, "/images/load?quiet=1".to_owned(), saved.into_body())?;
-    let loaded = Reply::read(engines.send(&agent, load).await?).await.map_err(|error| failed(&error))?;
-    // An error can also follow a status of 200.
-    let messages = success(loaded)?;
-    let last = messages.as_str().and_then(|lines| serde_json::from_str(lines.lines().last()?).ok()).unwrap_or(messages);
-    text(&last, "error").map_or(Ok(()), |error| Err(Failure::internal(error)))
+/// The first image with a wanted id. It is named by that id, because a copy has no digest.
+fn choose(answers: &Answers, is_wanted: impl Fn(&str) -> bool, asked_at: Instant) -> Option<Image> {
+    let found = || answers.iter().filter_map(|(agent, details)| Some((agent, details.as_ref()?)));
+    let (_, details) = found().find(|(_, details)| text(details, "Id").is_some_and(&is_wanted))?;
+    let agents = found().filter(|(_, other)| other["Id"] == details["Id"]).map(|(agent, _)| agent.clone()).collect();
+    let id = text(details, "Id")?.to_owned();
+    Some(Image { name: id.clone(), id, details: details.clone(), agents, tag: None, asked_at })
+}
+
+/// The refusal for an image whose engines do not answer. One from a registry counts as missing, so clients pull it again.
+fn away(call: &Call, tag: &str, record: &Tag) -> Option<Failure> {
+    record.image.as_ref().filter(|image| !image.is_in_registry || super::names::is_private(tag))?;
+    let view = call.term.view();
+    let holder = view.nodes.values().find(|node| record.is_held_by(&node.id))?;
+    Some(Failure::unavailable(format!(
+        "image {} is on agent {}, whose engine does not answer; wait for it, or build or load the image again",
+        shown_name(call, tag),
+        holder.hostname
+    )))
 }
 
 impl Image {
     /// A reference that means only this image. To `save`, a name without a tag means all tags.
     pub(super) fn stored(&self) -> &str {
         self.tag.as_deref().unwrap_or(&self.id)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use serde_json::json;
-
-    #[test]
-    fn a_later_agent_counts_only_with_an_image_that_was_made_there_since() {
-        let time =
-            |day: u8| if day == 0 { "0001-01-01T00:00:00Z".to_owned() } else { format!("2026-01-0{day}T00:00:00Z") };
-        let image = |(created, tagged)| json!({"Created": time(created), "Metadata": {"LastTagTime": time(tagged)}});
-        for (case, first, later, later_counts) in [
-            ("rebuilt at the first", (2, 2), (1, 0), false),
-            ("the tag was moved back at the first", (1, 3), (2, 2), false),
-            ("an older image was loaded at the first", (1, 0), (2, 0), false),
-            ("an old copy got another tag", (2, 2), (1, 3), false),
-            ("built at the later agent", (1, 1), (2, 2), true),
-        ] {
-            let (first, later) = (image(first), image(later));
-            assert_eq!(current(&first, &later) == &later, later_counts, "{case}");
-        }
     }
 }

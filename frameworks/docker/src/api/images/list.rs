@@ -74,9 +74,13 @@ pub(super) async fn merged(call: &Call) -> Result<Vec<Value>, Failure> {
     }
     let mut names = BTreeMap::<String, Vec<String>>::new();
     for (tag, ids) in versions {
-        let current = if ids.len() > 1 { find::locate(call, &tag).await?.map(|image| image.id) } else { None };
+        let record = || super::tags::record(call, &tag);
+        if ids.len() > 1 || record().is_some_and(|record| !ids.iter().any(|id| record.means(id))) {
+            // This updates the record. It fails if the current image is away, which only leaves the tag out.
+            let _ = find::locate(call, &tag).await;
+        }
         for id in ids {
-            let is_current = current.as_ref().is_none_or(|current| *current == id);
+            let is_current = record().is_none_or(|record| record.means(&id));
             names.entry(id).or_default().extend(is_current.then(|| tag.clone()));
         }
     }

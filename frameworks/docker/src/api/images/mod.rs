@@ -2,15 +2,19 @@
 
 mod archive;
 mod build;
+mod copy;
 mod dockerfile;
 mod find;
 mod list;
 mod names;
+mod progress;
 mod remove;
+mod tags;
 mod transfer;
 
 pub(crate) use build::{build, buildkit};
-pub(crate) use find::{Image, ensure, find};
+pub(crate) use copy::ensure;
+pub(crate) use find::{Image, find};
 pub(crate) use list::{list, usage};
 pub(crate) use remove::{prune, prune_builds, remove};
 pub(crate) use transfer::{commit, distribution, load, pull, push, save};
@@ -91,8 +95,9 @@ pub(crate) async fn tag(mut call: Call, _: Request) -> Result<Response, Failure>
     call.param("repo").ok_or_else(|| Failure::invalid("repo: the new name is missing"))?;
     set_target(&mut call)?;
     let (image, agent) = (find(&call, &call.name).await?, build_agent(&call)?);
-    find::copy(&call, &image, &agent).await?;
+    copy::copy(&call, &image, &agent).await?;
     success(call.term.engines.call(&agent, Method::POST, &call.url(&["images", &image.id, "tag"]), None).await?)?;
+    tags::record_set(&call, &agent, tags::in_parameters(&call)).await?;
     Ok(StatusCode::CREATED.into_response())
 }
 
@@ -114,9 +119,12 @@ fn set_target(call: &mut Call) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Passes a request on. Private names in the engine's messages lose their prefix.
+/// Passes a request on, and records the tags that it sets. Private names in the engine's messages lose their prefix.
 async fn pass(call: &Call, agent: &AgentId, request: Request, path: &[&str]) -> Result<Response, Failure> {
     let mut response = call.term.engines.pass(agent, call.retarget(request, path)).await?;
+    if response.status().is_success() && ["build", "create", "load"].contains(&call.action) {
+        response = progress::recording(call, agent, response);
+    }
     let Some(namespace) = namespace(call) else { return Ok(response) };
     response.headers_mut().remove(header::CONTENT_LENGTH);
     // An engine sends each message at once. In a message that arrives in pieces, the prefix may stay.
@@ -141,7 +149,9 @@ async fn upload(
     let (body, mut failed) = archive::rewrite(body, change)?;
     let response = pass(call, agent, Request::from_parts(head, body), path).await;
     match failed.try_recv() {
-        Ok(error) => Err(Failure::invalid(format!("the archive is no valid tar or tar.gz file: {error}"))),
+        Ok(error) => Err(error
+            .downcast()
+            .unwrap_or_else(|error| Failure::invalid(format!("the archive is no valid tar or tar.gz file: {error}")))),
         Err(_) => response,
     }
 }

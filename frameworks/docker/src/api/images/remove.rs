@@ -1,6 +1,10 @@
 //! Removes images from all engines. Callers without `privileged` only remove their own.
 
-use super::{BUILT_BY, find, list, names::Namespace, namespace};
+use super::{
+    BUILT_BY, find, list,
+    names::{Name, Namespace},
+    namespace, tags,
+};
 use crate::api::{Call, Failure, records::success};
 use axum::{
     Json,
@@ -8,12 +12,18 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
+use docker_front_core::TagChange;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 pub(crate) async fn remove(mut call: Call, _: Request) -> Result<Response, Failure> {
     let Some(namespace) = namespace(&call) else {
         return Ok(Json(delete(&call, &call.name).await?).into_response());
     };
+    let own = namespace.stored(&Name::parse(&call.name)?).to_string();
+    if tags::exists(&call, &own).await {
+        return Ok(Json(with_own_names(&namespace, delete(&call, &own).await?)).into_response());
+    }
     let image = find::find(&call, &call.name).await?;
     let is_meant = |tag: &&str| namespace.own(tag).is_some() && image.tag.as_deref().is_none_or(|named| named == *tag);
     let mut own: Vec<String> = list::tags(&image.details).filter(is_meant).map(str::to_owned).collect();
@@ -45,17 +55,34 @@ async fn untagged_everywhere(call: &Call, id: &str) -> Result<String, Failure> {
     if is_untagged { Ok(id.to_owned()) } else { Err(shared(call)) }
 }
 
-/// The first agent comes last: if an engine refuses, no old copy takes the place of the current image.
+/// Agents with the current image come last, so that the tag still works if an engine refuses.
 async fn delete(call: &Call, stored: &str) -> Result<Vec<Value>, Failure> {
-    let (mut removed, mut is_found) = (Vec::new(), false);
-    for agent in find::agents(call).into_iter().rev() {
+    let (mut removed, mut gone, mut is_found) = (Vec::new(), BTreeSet::new(), tags::exists(call, stored).await);
+    if is_found {
+        let tag = Name::parse(stored)?.tagged();
+        removed.push(json!({"Untagged": tag}));
+        gone.insert(tag);
+    }
+    let is_held = |tag: &str, agent: &_| tags::record(call, tag).is_some_and(|tag| tag.is_held_by(agent));
+    let mut agents = find::agents(call);
+    agents.sort_by_cached_key(|agent| !is_held(stored, agent));
+    for agent in agents.into_iter().rev() {
         let reply = call.term.engines.call(&agent, Method::DELETE, &call.url(&["images", stored]), None).await?;
         if reply.status != StatusCode::NOT_FOUND {
+            let entries = success(reply)?.as_array().cloned().unwrap_or_default();
+            gone.extend(untagged(&entries).filter(|tag| is_held(tag, &agent)).map(str::to_owned));
+            removed.extend(entries);
             is_found = true;
-            removed.extend(success(reply)?.as_array().cloned().unwrap_or_default());
         }
     }
+    for tag in gone {
+        Box::pin(find::locate_after(call, &tag, &TagChange::Removed)).await?;
+    }
     if is_found { Ok(distinct(removed)) } else { Err(Failure::not_found(format!("No such image: {}", call.name))) }
+}
+
+fn untagged(entries: &[Value]) -> impl Iterator<Item = &str> {
+    entries.iter().filter_map(|entry| entry["Untagged"].as_str())
 }
 
 pub(crate) async fn prune(mut call: Call, _: Request) -> Result<Response, Failure> {
@@ -74,7 +101,7 @@ pub(crate) async fn prune(mut call: Call, _: Request) -> Result<Response, Failur
         let own: Vec<&str> = images.iter().flat_map(list::tags).filter(|tag| namespace.own(tag).is_some()).collect();
         // An engine keeps the last tag of an image in use, but not the others.
         let view = call.term.view();
-        let names = view.containers_of(call.owner().as_str()).flat_map(|one| super::names::Name::parse(&one.image));
+        let names = view.containers_of(call.owner().as_str()).flat_map(|one| Name::parse(&one.image));
         let used: Vec<String> = names.map(|name| namespace.stored(&name).tagged()).collect();
         for tag in own {
             if !used.iter().any(|used| used == tag) {
@@ -111,6 +138,11 @@ async fn prune_engines(call: &Call, kind: &str, field: &str, mut removed: Vec<Va
             }
             Err(error) => failure = Some(error),
         }
+    }
+    let recorded: BTreeSet<_> = untagged(&removed).filter(|tag| tags::record(call, tag).is_some()).collect();
+    for tag in recorded {
+        // This drops the record of a tag that no engine has any more.
+        let _ = find::locate(call, tag).await;
     }
     match (bytes, failure) {
         (None, Some(failure)) => Err(failure),

@@ -1,9 +1,11 @@
 //! Brings images into the pool and out of it: pull, import, load, commit, push and save.
 
 use super::{
-    archive, build_agent, find, keep_parameters, list,
+    archive, build_agent,
+    copy::copy,
+    find, keep_parameters, list,
     names::{Name, is_private},
-    namespace, pass, set_target, upload,
+    namespace, pass, set_target, tags, upload,
 };
 use crate::api::{
     Call, Failure,
@@ -47,12 +49,9 @@ async fn check_pull(call: &mut Call, image: &str) -> Result<(), Failure> {
     if name.repository == "moby/buildkit" {
         return Err(super::build::needs_classic_builder());
     }
-    let is_from_registry = |digest: &Value| {
-        digest.as_str().and_then(|digest| digest.split_once('@')).is_some_and(|(from, _)| from == name.repository)
-    };
     if name.digest.is_none()
         && let Some(found) = find::locate(call, &name.tagged()).await?
-        && !found.details["RepoDigests"].as_array().is_some_and(|digests| digests.iter().any(is_from_registry))
+        && !find::is_in_registry(&found.details, &name)
     {
         let why = "did not come from a registry, so replacing it needs the permission privileged";
         return Err(Failure::forbidden(format!("the shared image {} {why}", name.tagged())));
@@ -89,7 +88,9 @@ pub(crate) async fn commit(mut call: Call, request: Request) -> Result<Response,
     call.set_param("container", Some(container.id.clone()));
     set_target(&mut call)?;
     let reply = call.term.engines.call(&container.agent, Method::POST, &call.url(&["commit"]), Some(&config)).await?;
-    Ok((StatusCode::CREATED, Json(success(reply)?)).into_response())
+    let created = success(reply)?;
+    tags::record_set(&call, &container.agent, tags::in_parameters(&call)).await?;
+    Ok((StatusCode::CREATED, Json(created)).into_response())
 }
 
 pub(crate) async fn push(call: Call, request: Request) -> Result<Response, Failure> {
@@ -104,6 +105,10 @@ pub(crate) async fn push(call: Call, request: Request) -> Result<Response, Failu
         Some(image) => image.agents[0].clone(),
         None => build_agent(&call)?,
     };
+    match call.param("tag") {
+        Some(_) => tags::update(&call, &agent, &reference).await?,
+        None => tags::update_engine(&call, &agent).await?,
+    }
     pass(&call, &agent, request, &["images", &call.name, "push"]).await
 }
 
@@ -114,7 +119,7 @@ pub(crate) async fn save(mut call: Call, request: Request) -> Result<Response, F
     }
     let agent = images.first().ok_or_else(|| Failure::invalid("names: name at least one image"))?.agents[0].clone();
     for image in &images {
-        find::copy(&call, image, &agent).await?;
+        copy(&call, image, &agent).await?;
     }
     call.set_param("names", None);
     call.query.extend(images.iter().map(|image| ("names".to_owned(), image.stored().to_owned())));

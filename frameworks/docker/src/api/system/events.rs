@@ -12,7 +12,7 @@ use futures::{StreamExt, TryStreamExt, future::join_all, stream};
 use proffer_client::datetime;
 use proto_types::AgentId;
 use serde_json::Value;
-use std::{collections::BTreeSet, convert::Infallible, future::ready, io, time::Duration};
+use std::{collections::BTreeSet, future::ready, io, time::Duration};
 use tokio::{io::AsyncBufReadExt, sync::mpsc, task::JoinSet};
 use tokio_util::io::StreamReader;
 
@@ -44,7 +44,7 @@ pub(in crate::api) async fn events(mut call: Call, _: Request) -> Result<Respons
     }
     let is_past = until_ms(&call).is_some_and(|until| until <= begun_ms);
     let (sender, mut receiver) = mpsc::channel(WAITING_MAX);
-    tokio::spawn(call.term.over().run_until_cancelled_owned(follow_all(call.clone(), opened, sender)));
+    let following = tokio::spawn(call.term.over().run_until_cancelled_owned(follow_all(call.clone(), opened, sender)));
     let mut visible = Visible::new(call);
     let events = stream::poll_fn(move |context| receiver.poll_recv(context))
         .filter_map(move |(agent, event)| ready(visible.show(&agent, event)));
@@ -56,7 +56,11 @@ pub(in crate::api) async fn events(mut call: Call, _: Request) -> Result<Respons
     } else {
         events.boxed()
     };
-    let lines = events.map(|event| Ok::<_, Infallible>(format!("{event}\n")));
+    // A proper end would tell the client that it has all events.
+    let cut = stream::once(following).filter_map(|is_complete| {
+        ready((!matches!(is_complete, Ok(Some(true)))).then(|| Err(io::Error::other("events are missing"))))
+    });
+    let lines = events.map(|event| Ok(format!("{event}\n"))).chain(cut);
     Ok(([(header::CONTENT_TYPE, "application/json")], Body::from_stream(lines)).into_response())
 }
 
@@ -64,21 +68,21 @@ async fn subscribe(call: &Call, agent: &AgentId) -> Option<Response> {
     call.term.engines.send(agent, call.retarget(Request::default(), &["events"])).await.ok()
 }
 
-/// Follows each agent until the client has gone, or until the time in `until`.
-async fn follow_all(call: Call, opened: Vec<(AgentId, Option<Response>)>, sender: Sender) {
+/// Follows each agent until the client has gone, or until the time in `until`. Returns whether no event is missing.
+async fn follow_all(call: Call, opened: Vec<(AgentId, Option<Response>)>, sender: Sender) -> bool {
     let (mut followed, mut followers, mut views) = (BTreeSet::new(), JoinSet::new(), call.term.views());
     for (agent, answer) in opened {
         followed.insert(agent.clone());
         followers.spawn(follow(call.clone(), agent, answer, sender.clone()));
     }
     views.mark_changed();
+    let mut is_complete = true;
     loop {
         tokio::select! {
-            () = sender.closed() => return,
+            () = sender.closed() => return false,
             ended = followers.join_next(), if call.param("until").is_some() => {
-                if ended.is_none() {
-                    return;
-                }
+                let Some(ended) = ended else { return is_complete };
+                is_complete &= ended.unwrap_or(false);
             }
             Ok(()) = views.changed() => {}
         }
@@ -88,29 +92,34 @@ async fn follow_all(call: Call, opened: Vec<(AgentId, Option<Response>)>, sender
     }
 }
 
-/// Sends one engine's events. After a break, it asks for those since the last one.
-async fn follow(mut call: Call, agent: AgentId, mut opened: Option<Response>, sender: Sender) {
+/// Sends one engine's events. After a break, it asks for those since the last one. Returns whether it has sent all.
+async fn follow(mut call: Call, agent: AgentId, mut opened: Option<Response>, sender: Sender) -> bool {
     loop {
         if opened.is_none() {
             opened = subscribe(&call, &agent).await.filter(|answer| answer.status().is_success());
         }
-        if let Some(answer) = opened.take() {
-            let mut lines = StreamReader::new(answer.into_body().into_data_stream().map_err(io::Error::other)).lines();
-            while let Ok(Some(line)) = lines.next_line().await {
-                let Ok(event) = serde_json::from_str::<Value>(&line) else { continue };
-                if let Some(nanos) = event["timeNano"].as_u64() {
-                    call.set_param("since", Some(timestamp(nanos.saturating_add(1))));
-                }
-                if sender.send((agent.clone(), event)).await.is_err() {
-                    return;
-                }
-            }
-        }
+        let is_complete = match opened.take() {
+            Some(answer) => send_all(&mut call, &agent, answer, &sender).await.is_some(),
+            None => false,
+        };
         if until_ms(&call).is_some_and(|until| until <= datetime::now()) {
-            return;
+            return is_complete;
         }
         tokio::time::sleep(RETRY_PAUSE).await;
     }
+}
+
+/// None: the answer broke off, or the client has gone.
+async fn send_all(call: &mut Call, agent: &AgentId, answer: Response, sender: &Sender) -> Option<()> {
+    let mut lines = StreamReader::new(answer.into_body().into_data_stream().map_err(io::Error::other)).lines();
+    while let Some(line) = lines.next_line().await.ok()? {
+        let Ok(event) = serde_json::from_str::<Value>(&line) else { continue };
+        if let Some(nanos) = event["timeNano"].as_u64() {
+            call.set_param("since", Some(timestamp(nanos.saturating_add(1))));
+        }
+        sender.send((agent.clone(), event)).await.ok()?;
+    }
+    Some(())
 }
 
 /// Engines have checked the form, which is seconds with an optional fraction.

@@ -133,7 +133,7 @@ class BaseScheduler:
     def reconcile(self, task_ids: str | Iterable[str] | Mapping[str, str | None] = ()) -> None:
         """Requests the status of tasks, by default of all. The answers come to `on_update`.
 
-        A mapping names each task's agent. After a failover, the master can then answer before all agents are back.
+        A mapping names each task's agent. Without it, a lost launch gets no answer while any agent is missing.
         """
         agents = task_ids if isinstance(task_ids, Mapping) else {}
         queries = {task: agents.get(task) for task in _task_ids(task_ids)}

@@ -5,6 +5,7 @@ from __future__ import annotations
 import heapq
 import inspect
 import itertools
+import logging
 import threading
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -286,6 +287,8 @@ class Driver:
                     answered.append(effect)
                 case messages.StoreIdentity(identity):
                     self._store_identity(identity)
+                case messages.Warn(warning):
+                    logging.getLogger("proffer.scheduler").warning(warning)
                 case messages.Stopped(error):
                     self.error = self.error or error
         # The callbacks of an answer may wait for another one, so they must not run between two effects.

@@ -35,16 +35,18 @@ class AgentAcknowledgement(_message.Message):
     def __init__(self, framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., sequence: _Optional[int] = ...) -> None: ...
 
 class AgentData(_message.Message):
-    __slots__ = ["chunk", "error", "header", "output"]
+    __slots__ = ["chunk", "complete", "error", "header", "output"]
     CHUNK_FIELD_NUMBER: _ClassVar[int]
+    COMPLETE_FIELD_NUMBER: _ClassVar[int]
     ERROR_FIELD_NUMBER: _ClassVar[int]
     HEADER_FIELD_NUMBER: _ClassVar[int]
     OUTPUT_FIELD_NUMBER: _ClassVar[int]
     chunk: FileChunk
+    complete: bool
     error: FileError
     header: DataHeader
     output: _exec_pb2.ExecOutput
-    def __init__(self, header: _Optional[_Union[DataHeader, _Mapping]] = ..., chunk: _Optional[_Union[FileChunk, _Mapping]] = ..., error: _Optional[_Union[FileError, _Mapping]] = ..., output: _Optional[_Union[_exec_pb2.ExecOutput, _Mapping]] = ...) -> None: ...
+    def __init__(self, header: _Optional[_Union[DataHeader, _Mapping]] = ..., chunk: _Optional[_Union[FileChunk, _Mapping]] = ..., error: _Optional[_Union[FileError, _Mapping]] = ..., output: _Optional[_Union[_exec_pb2.ExecOutput, _Mapping]] = ..., complete: bool = ...) -> None: ...
 
 class AgentExecutor(_message.Message):
     __slots__ = ["executor", "framework_id", "role"]
@@ -169,12 +171,14 @@ class AgentVolumes(_message.Message):
     def __init__(self, volume_ids: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class DataHeader(_message.Message):
-    __slots__ = ["session", "token"]
+    __slots__ = ["confirms_end", "session", "token"]
+    CONFIRMS_END_FIELD_NUMBER: _ClassVar[int]
     SESSION_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
+    confirms_end: bool
     session: bool
     token: str
-    def __init__(self, token: _Optional[str] = ..., session: bool = ...) -> None: ...
+    def __init__(self, token: _Optional[str] = ..., session: bool = ..., confirms_end: bool = ...) -> None: ...
 
 class ExecutorExited(_message.Message):
     __slots__ = ["executor_id", "framework_id", "message"]
@@ -253,15 +257,17 @@ class KeptPlace(_message.Message):
     def __init__(self, framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[_types_pb2.Resource, _Mapping]]] = ..., remaining_ms: _Optional[int] = ...) -> None: ...
 
 class MasterData(_message.Message):
-    __slots__ = ["input", "only_user"]
+    __slots__ = ["input", "only_user", "volume_bytes"]
     INPUT_FIELD_NUMBER: _ClassVar[int]
     ONLY_USER_FIELD_NUMBER: _ClassVar[int]
+    VOLUME_BYTES_FIELD_NUMBER: _ClassVar[int]
     input: _exec_pb2.ExecInput
     only_user: str
-    def __init__(self, input: _Optional[_Union[_exec_pb2.ExecInput, _Mapping]] = ..., only_user: _Optional[str] = ...) -> None: ...
+    volume_bytes: int
+    def __init__(self, input: _Optional[_Union[_exec_pb2.ExecInput, _Mapping]] = ..., only_user: _Optional[str] = ..., volume_bytes: _Optional[int] = ...) -> None: ...
 
 class MasterMessage(_message.Message):
-    __slots__ = ["acknowledge", "control", "epoch", "executor_message", "kill", "launch", "open_data", "ping", "refused", "registered", "shutdown_framework", "wipe_volumes"]
+    __slots__ = ["acknowledge", "control", "epoch", "executor_message", "kill", "launch", "open_data", "open_volume", "ping", "refused", "registered", "shutdown_framework", "wipe_volumes"]
     ACKNOWLEDGE_FIELD_NUMBER: _ClassVar[int]
     CONTROL_FIELD_NUMBER: _ClassVar[int]
     EPOCH_FIELD_NUMBER: _ClassVar[int]
@@ -269,6 +275,7 @@ class MasterMessage(_message.Message):
     KILL_FIELD_NUMBER: _ClassVar[int]
     LAUNCH_FIELD_NUMBER: _ClassVar[int]
     OPEN_DATA_FIELD_NUMBER: _ClassVar[int]
+    OPEN_VOLUME_FIELD_NUMBER: _ClassVar[int]
     PING_FIELD_NUMBER: _ClassVar[int]
     REFUSED_FIELD_NUMBER: _ClassVar[int]
     REGISTERED_FIELD_NUMBER: _ClassVar[int]
@@ -281,12 +288,13 @@ class MasterMessage(_message.Message):
     kill: AgentKill
     launch: AgentLaunch
     open_data: OpenData
+    open_volume: str
     ping: Ping
     refused: Refused
     registered: Registered
     shutdown_framework: ShutdownFramework
     wipe_volumes: AgentVolumes
-    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ..., control: _Optional[_Union[AgentTaskControl, _Mapping]] = ...) -> None: ...
+    def __init__(self, epoch: _Optional[int] = ..., registered: _Optional[_Union[Registered, _Mapping]] = ..., refused: _Optional[_Union[Refused, _Mapping]] = ..., launch: _Optional[_Union[AgentLaunch, _Mapping]] = ..., kill: _Optional[_Union[AgentKill, _Mapping]] = ..., acknowledge: _Optional[_Union[AgentAcknowledge, _Mapping]] = ..., ping: _Optional[_Union[Ping, _Mapping]] = ..., shutdown_framework: _Optional[_Union[ShutdownFramework, _Mapping]] = ..., executor_message: _Optional[_Union[AgentExecutorMessage, _Mapping]] = ..., open_data: _Optional[_Union[OpenData, _Mapping]] = ..., wipe_volumes: _Optional[_Union[AgentVolumes, _Mapping]] = ..., control: _Optional[_Union[AgentTaskControl, _Mapping]] = ..., open_volume: _Optional[str] = ...) -> None: ...
 
 class OpenData(_message.Message):
     __slots__ = ["request", "session", "token"]
@@ -346,7 +354,7 @@ class Refused(_message.Message):
     def __init__(self, reason: _Optional[_Union[RefusedReason, str]] = ..., message: _Optional[str] = ...) -> None: ...
 
 class Register(_message.Message):
-    __slots__ = ["agent", "agent_id", "capabilities", "cluster_id", "epoch", "executors", "places", "task_format", "tasks", "version"]
+    __slots__ = ["agent", "agent_id", "capabilities", "cluster_id", "epoch", "executors", "places", "task_format", "tasks", "version", "volumes"]
     AGENT_FIELD_NUMBER: _ClassVar[int]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
     CAPABILITIES_FIELD_NUMBER: _ClassVar[int]
@@ -357,6 +365,7 @@ class Register(_message.Message):
     TASKS_FIELD_NUMBER: _ClassVar[int]
     TASK_FORMAT_FIELD_NUMBER: _ClassVar[int]
     VERSION_FIELD_NUMBER: _ClassVar[int]
+    VOLUMES_FIELD_NUMBER: _ClassVar[int]
     agent: _types_pb2.AgentInfo
     agent_id: str
     capabilities: _containers.RepeatedScalarFieldContainer[_types_pb2.Capability]
@@ -367,7 +376,8 @@ class Register(_message.Message):
     task_format: int
     tasks: _containers.RepeatedCompositeFieldContainer[AgentTask]
     version: str
-    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ..., places: _Optional[_Iterable[_Union[KeptPlace, _Mapping]]] = ...) -> None: ...
+    volumes: _containers.RepeatedCompositeFieldContainer[VolumeInfo]
+    def __init__(self, agent_id: _Optional[str] = ..., cluster_id: _Optional[str] = ..., agent: _Optional[_Union[_types_pb2.AgentInfo, _Mapping]] = ..., epoch: _Optional[int] = ..., tasks: _Optional[_Iterable[_Union[AgentTask, _Mapping]]] = ..., executors: _Optional[_Iterable[_Union[AgentExecutor, _Mapping]]] = ..., version: _Optional[str] = ..., task_format: _Optional[int] = ..., capabilities: _Optional[_Iterable[_Union[_types_pb2.Capability, str]]] = ..., places: _Optional[_Iterable[_Union[KeptPlace, _Mapping]]] = ..., volumes: _Optional[_Iterable[_Union[VolumeInfo, _Mapping]]] = ...) -> None: ...
 
 class RegisterPart(_message.Message):
     __slots__ = ["executors", "tasks"]
@@ -398,6 +408,20 @@ class ShutdownFramework(_message.Message):
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     framework_id: str
     def __init__(self, framework_id: _Optional[str] = ...) -> None: ...
+
+class VolumeInfo(_message.Message):
+    __slots__ = ["app_id", "id", "reservation_id", "role", "size_mib"]
+    APP_ID_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    RESERVATION_ID_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    SIZE_MIB_FIELD_NUMBER: _ClassVar[int]
+    app_id: str
+    id: str
+    reservation_id: str
+    role: str
+    size_mib: int
+    def __init__(self, id: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., app_id: _Optional[str] = ...) -> None: ...
 
 class RefusedReason(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

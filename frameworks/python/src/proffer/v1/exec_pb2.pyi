@@ -16,28 +16,32 @@ class ExecCommand(_message.Message):
     def __init__(self, arguments: _Optional[_Iterable[str]] = ..., terminal: _Optional[_Union[TerminalSize, _Mapping]] = ..., terminal_type: _Optional[str] = ...) -> None: ...
 
 class ExecInput(_message.Message):
-    __slots__ = ["data", "end_of_input", "resize", "start"]
+    __slots__ = ["data", "end_of_input", "resize", "start", "volume"]
     DATA_FIELD_NUMBER: _ClassVar[int]
     END_OF_INPUT_FIELD_NUMBER: _ClassVar[int]
     RESIZE_FIELD_NUMBER: _ClassVar[int]
     START_FIELD_NUMBER: _ClassVar[int]
+    VOLUME_FIELD_NUMBER: _ClassVar[int]
     data: bytes
     end_of_input: bool
     resize: TerminalSize
     start: ExecStart
-    def __init__(self, start: _Optional[_Union[ExecStart, _Mapping]] = ..., data: _Optional[bytes] = ..., end_of_input: bool = ..., resize: _Optional[_Union[TerminalSize, _Mapping]] = ...) -> None: ...
+    volume: VolumeTransfer
+    def __init__(self, start: _Optional[_Union[ExecStart, _Mapping]] = ..., data: _Optional[bytes] = ..., end_of_input: bool = ..., resize: _Optional[_Union[TerminalSize, _Mapping]] = ..., volume: _Optional[_Union[VolumeTransfer, _Mapping]] = ...) -> None: ...
 
 class ExecOutput(_message.Message):
-    __slots__ = ["exit_code", "input_taken", "stderr", "stdout"]
+    __slots__ = ["exit_code", "expected_bytes", "input_taken", "stderr", "stdout"]
     EXIT_CODE_FIELD_NUMBER: _ClassVar[int]
+    EXPECTED_BYTES_FIELD_NUMBER: _ClassVar[int]
     INPUT_TAKEN_FIELD_NUMBER: _ClassVar[int]
     STDERR_FIELD_NUMBER: _ClassVar[int]
     STDOUT_FIELD_NUMBER: _ClassVar[int]
     exit_code: int
+    expected_bytes: int
     input_taken: int
     stderr: bytes
     stdout: bytes
-    def __init__(self, stdout: _Optional[bytes] = ..., stderr: _Optional[bytes] = ..., input_taken: _Optional[int] = ..., exit_code: _Optional[int] = ...) -> None: ...
+    def __init__(self, stdout: _Optional[bytes] = ..., stderr: _Optional[bytes] = ..., input_taken: _Optional[int] = ..., exit_code: _Optional[int] = ..., expected_bytes: _Optional[int] = ...) -> None: ...
 
 class ExecStart(_message.Message):
     __slots__ = ["command", "copy_in", "copy_out", "framework_id", "task_id"]
@@ -60,3 +64,21 @@ class TerminalSize(_message.Message):
     columns: int
     rows: int
     def __init__(self, rows: _Optional[int] = ..., columns: _Optional[int] = ...) -> None: ...
+
+class VolumeImportOptions(_message.Message):
+    __slots__ = ["content_bytes", "replace"]
+    CONTENT_BYTES_FIELD_NUMBER: _ClassVar[int]
+    REPLACE_FIELD_NUMBER: _ClassVar[int]
+    content_bytes: int
+    replace: bool
+    def __init__(self, replace: bool = ..., content_bytes: _Optional[int] = ...) -> None: ...
+
+class VolumeTransfer(_message.Message):
+    __slots__ = ["agent_id", "import_options", "volume_id"]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    IMPORT_OPTIONS_FIELD_NUMBER: _ClassVar[int]
+    VOLUME_ID_FIELD_NUMBER: _ClassVar[int]
+    agent_id: str
+    import_options: VolumeImportOptions
+    volume_id: str
+    def __init__(self, agent_id: _Optional[str] = ..., volume_id: _Optional[str] = ..., import_options: _Optional[_Union[VolumeImportOptions, _Mapping]] = ...) -> None: ...

@@ -26,6 +26,16 @@ class ExecServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_exec__pb2.ExecInput.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_exec__pb2.ExecOutput.FromString,
                 )
+        self.ExportVolume = channel.stream_stream(
+                '/proffer.v1.ExecService/ExportVolume',
+                request_serializer=proffer_dot_v1_dot_exec__pb2.ExecInput.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_exec__pb2.ExecOutput.FromString,
+                )
+        self.ImportVolume = channel.stream_stream(
+                '/proffer.v1.ExecService/ImportVolume',
+                request_serializer=proffer_dot_v1_dot_exec__pb2.ExecInput.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_exec__pb2.ExecOutput.FromString,
+                )
 
 
 class ExecServiceServicer(object):
@@ -49,6 +59,23 @@ class ExecServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ExportVolume(self, request_iterator, context):
+        """Sends a persistent volume's files in ExecOutput.stdout, as a tar archive. The first message is ExecInput.volume. Each
+        ExecOutput.stderr is one warning. The caller needs the permission operate, and no task may use the volume. During the
+        call, the agent drops new tasks that need the volume, and postpones its removal.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ImportVolume(self, request_iterator, context):
+        """Fills a volume from the uncompressed tar archive in ExecInput.data, under the same rules. The volume changes in one
+        step, after the complete archive and ExecInput.end_of_input have arrived.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_ExecServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -59,6 +86,16 @@ def add_ExecServiceServicer_to_server(servicer, server):
             ),
             'Copy': grpc.stream_stream_rpc_method_handler(
                     servicer.Copy,
+                    request_deserializer=proffer_dot_v1_dot_exec__pb2.ExecInput.FromString,
+                    response_serializer=proffer_dot_v1_dot_exec__pb2.ExecOutput.SerializeToString,
+            ),
+            'ExportVolume': grpc.stream_stream_rpc_method_handler(
+                    servicer.ExportVolume,
+                    request_deserializer=proffer_dot_v1_dot_exec__pb2.ExecInput.FromString,
+                    response_serializer=proffer_dot_v1_dot_exec__pb2.ExecOutput.SerializeToString,
+            ),
+            'ImportVolume': grpc.stream_stream_rpc_method_handler(
+                    servicer.ImportVolume,
                     request_deserializer=proffer_dot_v1_dot_exec__pb2.ExecInput.FromString,
                     response_serializer=proffer_dot_v1_dot_exec__pb2.ExecOutput.SerializeToString,
             ),

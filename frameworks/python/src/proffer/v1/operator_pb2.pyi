@@ -19,6 +19,11 @@ AGENT_STATE_RECOVERED: AgentState
 AGENT_STATE_UNREACHABLE: AgentState
 AGENT_STATE_UNSPECIFIED: AgentState
 DESCRIPTOR: _descriptor.FileDescriptor
+VOLUME_STATE_LOST: VolumeState
+VOLUME_STATE_REMOVING: VolumeState
+VOLUME_STATE_RESERVED: VolumeState
+VOLUME_STATE_UNRESERVED: VolumeState
+VOLUME_STATE_UNSPECIFIED: VolumeState
 WATCH_KIND_AGENTS: WatchKind
 WATCH_KIND_FRAMEWORKS: WatchKind
 WATCH_KIND_OFFERS: WatchKind
@@ -268,6 +273,22 @@ class ListTasksResponse(_message.Message):
     tasks: _containers.RepeatedCompositeFieldContainer[TaskRecord]
     def __init__(self, tasks: _Optional[_Iterable[_Union[TaskRecord, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
+class ListVolumesRequest(_message.Message):
+    __slots__ = ["page"]
+    PAGE_FIELD_NUMBER: _ClassVar[int]
+    page: Page
+    def __init__(self, page: _Optional[_Union[Page, _Mapping]] = ...) -> None: ...
+
+class ListVolumesResponse(_message.Message):
+    __slots__ = ["incomplete", "next_page_token", "volumes"]
+    INCOMPLETE_FIELD_NUMBER: _ClassVar[int]
+    NEXT_PAGE_TOKEN_FIELD_NUMBER: _ClassVar[int]
+    VOLUMES_FIELD_NUMBER: _ClassVar[int]
+    incomplete: bool
+    next_page_token: str
+    volumes: _containers.RepeatedCompositeFieldContainer[VolumeRecord]
+    def __init__(self, volumes: _Optional[_Iterable[_Union[VolumeRecord, _Mapping]]] = ..., next_page_token: _Optional[str] = ..., incomplete: bool = ...) -> None: ...
+
 class MarkAgentGoneRequest(_message.Message):
     __slots__ = ["agent_id"]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
@@ -293,6 +314,18 @@ class ReactivateAgentRequest(_message.Message):
     def __init__(self, agent_id: _Optional[str] = ...) -> None: ...
 
 class ReactivateAgentResponse(_message.Message):
+    __slots__ = []
+    def __init__(self) -> None: ...
+
+class RemoveVolumeRequest(_message.Message):
+    __slots__ = ["agent_id", "volume_id"]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    VOLUME_ID_FIELD_NUMBER: _ClassVar[int]
+    agent_id: str
+    volume_id: str
+    def __init__(self, agent_id: _Optional[str] = ..., volume_id: _Optional[str] = ...) -> None: ...
+
+class RemoveVolumeResponse(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
 
@@ -428,6 +461,30 @@ class UpdateRoleResponse(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
 
+class VolumeRecord(_message.Message):
+    __slots__ = ["agent_id", "agent_state", "app_id", "hostname", "id", "in_use", "reservation_id", "role", "size_mib", "state"]
+    AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    AGENT_STATE_FIELD_NUMBER: _ClassVar[int]
+    APP_ID_FIELD_NUMBER: _ClassVar[int]
+    HOSTNAME_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    IN_USE_FIELD_NUMBER: _ClassVar[int]
+    RESERVATION_ID_FIELD_NUMBER: _ClassVar[int]
+    ROLE_FIELD_NUMBER: _ClassVar[int]
+    SIZE_MIB_FIELD_NUMBER: _ClassVar[int]
+    STATE_FIELD_NUMBER: _ClassVar[int]
+    agent_id: str
+    agent_state: AgentState
+    app_id: str
+    hostname: str
+    id: str
+    in_use: bool
+    reservation_id: str
+    role: str
+    size_mib: int
+    state: VolumeState
+    def __init__(self, id: _Optional[str] = ..., agent_id: _Optional[str] = ..., hostname: _Optional[str] = ..., reservation_id: _Optional[str] = ..., role: _Optional[str] = ..., size_mib: _Optional[int] = ..., state: _Optional[_Union[VolumeState, str]] = ..., agent_state: _Optional[_Union[AgentState, str]] = ..., in_use: bool = ..., app_id: _Optional[str] = ...) -> None: ...
+
 class WatchEvent(_message.Message):
     __slots__ = ["agent", "framework", "heartbeat", "offer", "removed", "role", "synced", "task", "version"]
     AGENT_FIELD_NUMBER: _ClassVar[int]
@@ -463,4 +520,7 @@ class AgentDuty(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []
 
 class WatchKind(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
+    __slots__ = []
+
+class VolumeState(int, metaclass=_enum_type_wrapper.EnumTypeWrapper):
     __slots__ = []

@@ -117,6 +117,16 @@ class OperatorServiceStub(object):
                 request_serializer=proffer_dot_v1_dot_operator__pb2.UnreserveResourcesRequest.SerializeToString,
                 response_deserializer=proffer_dot_v1_dot_operator__pb2.UnreserveResourcesResponse.FromString,
                 )
+        self.ListVolumes = channel.unary_unary(
+                '/proffer.v1.OperatorService/ListVolumes',
+                request_serializer=proffer_dot_v1_dot_operator__pb2.ListVolumesRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_operator__pb2.ListVolumesResponse.FromString,
+                )
+        self.RemoveVolume = channel.unary_unary(
+                '/proffer.v1.OperatorService/RemoveVolume',
+                request_serializer=proffer_dot_v1_dot_operator__pb2.RemoveVolumeRequest.SerializeToString,
+                response_deserializer=proffer_dot_v1_dot_operator__pb2.RemoveVolumeResponse.FromString,
+                )
         self.ReadFiles = channel.unary_stream(
                 '/proffer.v1.OperatorService/ReadFiles',
                 request_serializer=proffer_dot_v1_dot_agent__pb2.FileRequest.SerializeToString,
@@ -271,6 +281,21 @@ class OperatorServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def ListVolumes(self, request, context):
+        """The persistent volumes. Callers without the permission view get those of their own roles.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def RemoveVolume(self, request, context):
+        """Destroys a volume's data if no task uses it. The rest of its reservation stays. A lost volume only leaves the list.
+        An unknown volume is ignored.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
     def ReadFiles(self, request, context):
         """Lists, reads and follows files of a task's sandbox, through its agent.
         """
@@ -380,6 +405,16 @@ def add_OperatorServiceServicer_to_server(servicer, server):
                     servicer.UnreserveResources,
                     request_deserializer=proffer_dot_v1_dot_operator__pb2.UnreserveResourcesRequest.FromString,
                     response_serializer=proffer_dot_v1_dot_operator__pb2.UnreserveResourcesResponse.SerializeToString,
+            ),
+            'ListVolumes': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListVolumes,
+                    request_deserializer=proffer_dot_v1_dot_operator__pb2.ListVolumesRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_operator__pb2.ListVolumesResponse.SerializeToString,
+            ),
+            'RemoveVolume': grpc.unary_unary_rpc_method_handler(
+                    servicer.RemoveVolume,
+                    request_deserializer=proffer_dot_v1_dot_operator__pb2.RemoveVolumeRequest.FromString,
+                    response_serializer=proffer_dot_v1_dot_operator__pb2.RemoveVolumeResponse.SerializeToString,
             ),
             'ReadFiles': grpc.unary_stream_rpc_method_handler(
                     servicer.ReadFiles,

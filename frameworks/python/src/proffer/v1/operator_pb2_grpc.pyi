@@ -156,6 +156,20 @@ class OperatorServiceStub:
     ]
     """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored."""
 
+    ListVolumes: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.operator_pb2.ListVolumesRequest,
+        proffer.v1.operator_pb2.ListVolumesResponse,
+    ]
+    """The persistent volumes. Callers without the permission view get those of their own roles."""
+
+    RemoveVolume: grpc.UnaryUnaryMultiCallable[
+        proffer.v1.operator_pb2.RemoveVolumeRequest,
+        proffer.v1.operator_pb2.RemoveVolumeResponse,
+    ]
+    """Destroys a volume's data if no task uses it. The rest of its reservation stays. A lost volume only leaves the list.
+    An unknown volume is ignored.
+    """
+
     ReadFiles: grpc.UnaryStreamMultiCallable[
         proffer.v1.agent_pb2.FileRequest,
         proffer.v1.agent_pb2.FileChunk,
@@ -290,6 +304,20 @@ class OperatorServiceAsyncStub:
         proffer.v1.operator_pb2.UnreserveResourcesResponse,
     ]
     """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored."""
+
+    ListVolumes: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.operator_pb2.ListVolumesRequest,
+        proffer.v1.operator_pb2.ListVolumesResponse,
+    ]
+    """The persistent volumes. Callers without the permission view get those of their own roles."""
+
+    RemoveVolume: grpc.aio.UnaryUnaryMultiCallable[
+        proffer.v1.operator_pb2.RemoveVolumeRequest,
+        proffer.v1.operator_pb2.RemoveVolumeResponse,
+    ]
+    """Destroys a volume's data if no task uses it. The rest of its reservation stays. A lost volume only leaves the list.
+    An unknown volume is ignored.
+    """
 
     ReadFiles: grpc.aio.UnaryStreamMultiCallable[
         proffer.v1.agent_pb2.FileRequest,
@@ -465,6 +493,24 @@ class OperatorServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.operator_pb2.UnreserveResourcesResponse, collections.abc.Awaitable[proffer.v1.operator_pb2.UnreserveResourcesResponse]]:
         """Releases a reservation if no task uses it, and removes the data of its volumes. An unknown reservation is ignored."""
+
+    @abc.abstractmethod
+    def ListVolumes(
+        self,
+        request: proffer.v1.operator_pb2.ListVolumesRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.operator_pb2.ListVolumesResponse, collections.abc.Awaitable[proffer.v1.operator_pb2.ListVolumesResponse]]:
+        """The persistent volumes. Callers without the permission view get those of their own roles."""
+
+    @abc.abstractmethod
+    def RemoveVolume(
+        self,
+        request: proffer.v1.operator_pb2.RemoveVolumeRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[proffer.v1.operator_pb2.RemoveVolumeResponse, collections.abc.Awaitable[proffer.v1.operator_pb2.RemoveVolumeResponse]]:
+        """Destroys a volume's data if no task uses it. The rest of its reservation stays. A lost volume only leaves the list.
+        An unknown volume is ignored.
+        """
 
     @abc.abstractmethod
     def ReadFiles(

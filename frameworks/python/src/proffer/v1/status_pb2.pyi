@@ -7,12 +7,15 @@ from typing import ClassVar as _ClassVar, Iterable as _Iterable, Mapping as _Map
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class AnnounceResponse(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["now_ms"]
+    NOW_MS_FIELD_NUMBER: _ClassVar[int]
+    now_ms: int
+    def __init__(self, now_ms: _Optional[int] = ...) -> None: ...
 
 class Announcement(_message.Message):
-    __slots__ = ["address", "console_url", "framework_id", "framework_name", "is_standby", "now_ms", "problems", "role", "server_id", "started_ms", "url", "version", "zookeeper_path"]
+    __slots__ = ["address", "behind_ms", "console_url", "framework_id", "framework_name", "is_standby", "now_ms", "problems", "role", "server_id", "started_ms", "url", "version", "zookeeper_path"]
     ADDRESS_FIELD_NUMBER: _ClassVar[int]
+    BEHIND_MS_FIELD_NUMBER: _ClassVar[int]
     CONSOLE_URL_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_NAME_FIELD_NUMBER: _ClassVar[int]
@@ -26,6 +29,7 @@ class Announcement(_message.Message):
     VERSION_FIELD_NUMBER: _ClassVar[int]
     ZOOKEEPER_PATH_FIELD_NUMBER: _ClassVar[int]
     address: str
+    behind_ms: int
     console_url: str
     framework_id: str
     framework_name: str
@@ -38,10 +42,10 @@ class Announcement(_message.Message):
     url: str
     version: str
     zookeeper_path: str
-    def __init__(self, role: _Optional[str] = ..., address: _Optional[str] = ..., url: _Optional[str] = ..., version: _Optional[str] = ..., is_standby: bool = ..., framework_id: _Optional[str] = ..., framework_name: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., now_ms: _Optional[int] = ..., server_id: _Optional[str] = ..., started_ms: _Optional[int] = ..., zookeeper_path: _Optional[str] = ..., console_url: _Optional[str] = ...) -> None: ...
+    def __init__(self, role: _Optional[str] = ..., address: _Optional[str] = ..., url: _Optional[str] = ..., version: _Optional[str] = ..., is_standby: bool = ..., framework_id: _Optional[str] = ..., framework_name: _Optional[str] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., now_ms: _Optional[int] = ..., server_id: _Optional[str] = ..., started_ms: _Optional[int] = ..., zookeeper_path: _Optional[str] = ..., console_url: _Optional[str] = ..., behind_ms: _Optional[int] = ...) -> None: ...
 
 class ClusterStatus(_message.Message):
-    __slots__ = ["agent_versions", "authority", "cluster", "console_url", "is_secured", "problems", "registry", "servers", "used_cpus_milli", "used_memory_bytes"]
+    __slots__ = ["agent_versions", "authority", "causes", "cluster", "console_url", "is_secured", "problems", "registry", "servers", "used_cpus_milli", "used_memory_bytes"]
     class AgentVersionsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -51,6 +55,7 @@ class ClusterStatus(_message.Message):
         def __init__(self, key: _Optional[str] = ..., value: _Optional[int] = ...) -> None: ...
     AGENT_VERSIONS_FIELD_NUMBER: _ClassVar[int]
     AUTHORITY_FIELD_NUMBER: _ClassVar[int]
+    CAUSES_FIELD_NUMBER: _ClassVar[int]
     CLUSTER_FIELD_NUMBER: _ClassVar[int]
     CONSOLE_URL_FIELD_NUMBER: _ClassVar[int]
     IS_SECURED_FIELD_NUMBER: _ClassVar[int]
@@ -61,6 +66,7 @@ class ClusterStatus(_message.Message):
     USED_MEMORY_BYTES_FIELD_NUMBER: _ClassVar[int]
     agent_versions: _containers.ScalarMap[str, int]
     authority: str
+    causes: _containers.RepeatedCompositeFieldContainer[Problem]
     cluster: _operator_pb2.Cluster
     console_url: str
     is_secured: bool
@@ -69,14 +75,16 @@ class ClusterStatus(_message.Message):
     servers: _containers.RepeatedCompositeFieldContainer[ServerRecord]
     used_cpus_milli: int
     used_memory_bytes: int
-    def __init__(self, cluster: _Optional[_Union[_operator_pb2.Cluster, _Mapping]] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., servers: _Optional[_Iterable[_Union[ServerRecord, _Mapping]]] = ..., registry: _Optional[str] = ..., agent_versions: _Optional[_Mapping[str, int]] = ..., is_secured: bool = ..., authority: _Optional[str] = ..., console_url: _Optional[str] = ..., used_cpus_milli: _Optional[int] = ..., used_memory_bytes: _Optional[int] = ...) -> None: ...
+    def __init__(self, cluster: _Optional[_Union[_operator_pb2.Cluster, _Mapping]] = ..., problems: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ..., servers: _Optional[_Iterable[_Union[ServerRecord, _Mapping]]] = ..., registry: _Optional[str] = ..., agent_versions: _Optional[_Mapping[str, int]] = ..., is_secured: bool = ..., authority: _Optional[str] = ..., console_url: _Optional[str] = ..., used_cpus_milli: _Optional[int] = ..., used_memory_bytes: _Optional[int] = ..., causes: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ...) -> None: ...
 
 class GetStatusRequest(_message.Message):
     __slots__ = []
     def __init__(self) -> None: ...
 
 class Problem(_message.Message):
-    __slots__ = ["kind", "reason", "remedy", "severity", "since_ms", "subjects", "title"]
+    __slots__ = ["consequences", "is_symptom", "kind", "reason", "remedy", "severity", "since_ms", "subjects", "title"]
+    CONSEQUENCES_FIELD_NUMBER: _ClassVar[int]
+    IS_SYMPTOM_FIELD_NUMBER: _ClassVar[int]
     KIND_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     REMEDY_FIELD_NUMBER: _ClassVar[int]
@@ -84,6 +92,8 @@ class Problem(_message.Message):
     SINCE_MS_FIELD_NUMBER: _ClassVar[int]
     SUBJECTS_FIELD_NUMBER: _ClassVar[int]
     TITLE_FIELD_NUMBER: _ClassVar[int]
+    consequences: _containers.RepeatedCompositeFieldContainer[Problem]
+    is_symptom: bool
     kind: str
     reason: str
     remedy: str
@@ -91,7 +101,7 @@ class Problem(_message.Message):
     since_ms: int
     subjects: _containers.RepeatedCompositeFieldContainer[Subject]
     title: str
-    def __init__(self, kind: _Optional[str] = ..., severity: _Optional[str] = ..., since_ms: _Optional[int] = ..., subjects: _Optional[_Iterable[_Union[Subject, _Mapping]]] = ..., title: _Optional[str] = ..., reason: _Optional[str] = ..., remedy: _Optional[str] = ...) -> None: ...
+    def __init__(self, kind: _Optional[str] = ..., severity: _Optional[str] = ..., since_ms: _Optional[int] = ..., subjects: _Optional[_Iterable[_Union[Subject, _Mapping]]] = ..., title: _Optional[str] = ..., reason: _Optional[str] = ..., remedy: _Optional[str] = ..., is_symptom: bool = ..., consequences: _Optional[_Iterable[_Union[Problem, _Mapping]]] = ...) -> None: ...
 
 class RemoveServerRequest(_message.Message):
     __slots__ = ["address", "machine"]

@@ -4,6 +4,8 @@ from typing import ClassVar as _ClassVar
 
 from proffer.v1.exec_pb2 import ExecInput
 from proffer.v1.exec_pb2 import ExecStart
+from proffer.v1.exec_pb2 import VolumeTransfer
+from proffer.v1.exec_pb2 import VolumeImportOptions
 from proffer.v1.exec_pb2 import ExecCommand
 from proffer.v1.exec_pb2 import TerminalSize
 from proffer.v1.exec_pb2 import ExecOutput

@@ -15,6 +15,8 @@ from proffer.v1.exec_pb2 import (
     ExecOutput as ExecOutput,
     ExecStart as ExecStart,
     TerminalSize as TerminalSize,
+    VolumeImportOptions as VolumeImportOptions,
+    VolumeTransfer as VolumeTransfer,
 )
 
 _T = typing.TypeVar("_T")

@@ -11,6 +11,7 @@ AGENT_FIELD_ZONE: AgentField
 CAPABILITY_DEMANDS: Capability
 CAPABILITY_TASK_CONTROL: Capability
 CAPABILITY_UNSPECIFIED: Capability
+CAPABILITY_VOLUME_TRANSFERS: Capability
 DESCRIPTOR: _descriptor.FileDescriptor
 DOCKER_NETWORK_BRIDGE: DockerNetwork
 DOCKER_NETWORK_HOST: DockerNetwork
@@ -574,6 +575,14 @@ class ReservationInfo(_message.Message):
     volumes: _containers.RepeatedCompositeFieldContainer[PersistentVolume]
     def __init__(self, id: _Optional[str] = ..., role: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., volumes: _Optional[_Iterable[_Union[PersistentVolume, _Mapping]]] = ...) -> None: ...
 
+class ResolvedImage(_message.Message):
+    __slots__ = ["digest", "id"]
+    DIGEST_FIELD_NUMBER: _ClassVar[int]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    digest: str
+    id: str
+    def __init__(self, id: _Optional[str] = ..., digest: _Optional[str] = ...) -> None: ...
+
 class Resource(_message.Message):
     __slots__ = ["name", "ranges", "reservation", "revocable", "scalar_milli", "set", "volume_id"]
     NAME_FIELD_NUMBER: _ClassVar[int]
@@ -617,21 +626,23 @@ class StringSet(_message.Message):
     def __init__(self, items: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class TaskControl(_message.Message):
-    __slots__ = ["number", "preemption", "suspended", "task_id", "time_limit_seconds"]
+    __slots__ = ["drop_successors", "number", "preemption", "suspended", "task_id", "time_limit_seconds"]
+    DROP_SUCCESSORS_FIELD_NUMBER: _ClassVar[int]
     NUMBER_FIELD_NUMBER: _ClassVar[int]
     PREEMPTION_FIELD_NUMBER: _ClassVar[int]
     SUSPENDED_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     TIME_LIMIT_SECONDS_FIELD_NUMBER: _ClassVar[int]
+    drop_successors: bool
     number: int
     preemption: PreemptionSignal
     suspended: bool
     task_id: str
     time_limit_seconds: int
-    def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ...) -> None: ...
+    def __init__(self, task_id: _Optional[str] = ..., number: _Optional[int] = ..., time_limit_seconds: _Optional[int] = ..., suspended: bool = ..., preemption: _Optional[_Union[PreemptionSignal, _Mapping]] = ..., drop_successors: bool = ...) -> None: ...
 
 class TaskInfo(_message.Message):
-    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
+    __slots__ = ["app_id", "command", "container", "data", "discovery", "exclusive_cores", "health_check", "id", "job_details", "job_id", "job_start", "keep_output_mib", "keep_place_ms", "kill_drain_ms", "kill_grace_ms", "labels", "limits", "max_completion_time_ms", "name", "owner", "pinned_image", "private_ipc", "report_output", "report_usage", "resources", "successor_of"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -659,6 +670,7 @@ class TaskInfo(_message.Message):
     MAX_COMPLETION_TIME_MS_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
     OWNER_FIELD_NUMBER: _ClassVar[int]
+    PINNED_IMAGE_FIELD_NUMBER: _ClassVar[int]
     PRIVATE_IPC_FIELD_NUMBER: _ClassVar[int]
     REPORT_OUTPUT_FIELD_NUMBER: _ClassVar[int]
     REPORT_USAGE_FIELD_NUMBER: _ClassVar[int]
@@ -684,12 +696,13 @@ class TaskInfo(_message.Message):
     max_completion_time_ms: int
     name: str
     owner: str
+    pinned_image: ResolvedImage
     private_ipc: PrivateIpc
     report_output: bool
     report_usage: bool
     resources: _containers.RepeatedCompositeFieldContainer[Resource]
     successor_of: str
-    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, id: _Optional[str] = ..., name: _Optional[str] = ..., resources: _Optional[_Iterable[_Union[Resource, _Mapping]]] = ..., command: _Optional[_Union[Command, _Mapping]] = ..., container: _Optional[_Union[Container, _Mapping]] = ..., health_check: _Optional[_Union[HealthCheck, _Mapping]] = ..., kill_grace_ms: _Optional[int] = ..., max_completion_time_ms: _Optional[int] = ..., labels: _Optional[_Mapping[str, str]] = ..., data: _Optional[bytes] = ..., discovery: _Optional[_Union[Discovery, _Mapping]] = ..., kill_drain_ms: _Optional[int] = ..., successor_of: _Optional[str] = ..., exclusive_cores: bool = ..., report_usage: bool = ..., private_ipc: _Optional[_Union[PrivateIpc, _Mapping]] = ..., keep_output_mib: _Optional[int] = ..., owner: _Optional[str] = ..., app_id: _Optional[str] = ..., job_id: _Optional[int] = ..., report_output: bool = ..., limits: _Optional[_Union[ResourceLimits, _Mapping]] = ..., job_details: _Optional[_Union[JobDetails, _Mapping]] = ..., job_start: _Optional[_Union[JobStart, str]] = ..., keep_place_ms: _Optional[int] = ..., pinned_image: _Optional[_Union[ResolvedImage, _Mapping]] = ...) -> None: ...
 
 class TaskOutput(_message.Message):
     __slots__ = ["stderr", "stdout"]
@@ -700,7 +713,7 @@ class TaskOutput(_message.Message):
     def __init__(self, stdout: _Optional[bytes] = ..., stderr: _Optional[bytes] = ...) -> None: ...
 
 class TaskStatus(_message.Message):
-    __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "labels", "message", "node_failure", "output", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
+    __slots__ = ["agent_id", "container", "data", "executor_id", "exit_code", "healthy", "image", "labels", "message", "node_failure", "output", "reason", "sequence", "signal", "source", "state", "task_id", "timestamp_ms", "unreachable_since_ms", "usage"]
     class LabelsEntry(_message.Message):
         __slots__ = ["key", "value"]
         KEY_FIELD_NUMBER: _ClassVar[int]
@@ -714,6 +727,7 @@ class TaskStatus(_message.Message):
     EXECUTOR_ID_FIELD_NUMBER: _ClassVar[int]
     EXIT_CODE_FIELD_NUMBER: _ClassVar[int]
     HEALTHY_FIELD_NUMBER: _ClassVar[int]
+    IMAGE_FIELD_NUMBER: _ClassVar[int]
     LABELS_FIELD_NUMBER: _ClassVar[int]
     MESSAGE_FIELD_NUMBER: _ClassVar[int]
     NODE_FAILURE_FIELD_NUMBER: _ClassVar[int]
@@ -733,6 +747,7 @@ class TaskStatus(_message.Message):
     executor_id: str
     exit_code: int
     healthy: bool
+    image: ResolvedImage
     labels: _containers.ScalarMap[str, str]
     message: str
     node_failure: str
@@ -746,7 +761,7 @@ class TaskStatus(_message.Message):
     timestamp_ms: int
     unreachable_since_ms: int
     usage: TaskUsage
-    def __init__(self, task_id: _Optional[str] = ..., state: _Optional[_Union[TaskState, str]] = ..., sequence: _Optional[int] = ..., source: _Optional[_Union[Source, str]] = ..., reason: _Optional[_Union[Reason, str]] = ..., message: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., timestamp_ms: _Optional[int] = ..., healthy: bool = ..., exit_code: _Optional[int] = ..., signal: _Optional[int] = ..., container: _Optional[_Union[ContainerStatus, _Mapping]] = ..., unreachable_since_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., labels: _Optional[_Mapping[str, str]] = ..., usage: _Optional[_Union[TaskUsage, _Mapping]] = ..., output: _Optional[_Union[TaskOutput, _Mapping]] = ..., node_failure: _Optional[str] = ...) -> None: ...
+    def __init__(self, task_id: _Optional[str] = ..., state: _Optional[_Union[TaskState, str]] = ..., sequence: _Optional[int] = ..., source: _Optional[_Union[Source, str]] = ..., reason: _Optional[_Union[Reason, str]] = ..., message: _Optional[str] = ..., agent_id: _Optional[str] = ..., executor_id: _Optional[str] = ..., timestamp_ms: _Optional[int] = ..., healthy: bool = ..., exit_code: _Optional[int] = ..., signal: _Optional[int] = ..., container: _Optional[_Union[ContainerStatus, _Mapping]] = ..., unreachable_since_ms: _Optional[int] = ..., data: _Optional[bytes] = ..., labels: _Optional[_Mapping[str, str]] = ..., usage: _Optional[_Union[TaskUsage, _Mapping]] = ..., output: _Optional[_Union[TaskOutput, _Mapping]] = ..., node_failure: _Optional[str] = ..., image: _Optional[_Union[ResolvedImage, _Mapping]] = ...) -> None: ...
 
 class TaskUsage(_message.Message):
     __slots__ = ["cpu_system_ms", "cpu_user_ms", "memory_peak_bytes"]

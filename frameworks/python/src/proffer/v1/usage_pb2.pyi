@@ -45,10 +45,12 @@ class ListUsageResponse(_message.Message):
     def __init__(self, records: _Optional[_Iterable[_Union[UsageRecord, _Mapping]]] = ..., next_page_token: _Optional[str] = ...) -> None: ...
 
 class ReportUsageResponse(_message.Message):
-    __slots__ = ["pause_ms"]
+    __slots__ = ["now_ms", "pause_ms"]
+    NOW_MS_FIELD_NUMBER: _ClassVar[int]
     PAUSE_MS_FIELD_NUMBER: _ClassVar[int]
+    now_ms: int
     pause_ms: int
-    def __init__(self, pause_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, pause_ms: _Optional[int] = ..., now_ms: _Optional[int] = ...) -> None: ...
 
 class Usage(_message.Message):
     __slots__ = ["cpus_milli", "disk_bytes", "memory_bytes", "received_bytes_per_second", "sent_bytes_per_second", "threads"]
@@ -91,18 +93,20 @@ class UsageRecord(_message.Message):
     def __init__(self, subject: _Optional[_Union[_status_pb2.Subject, _Mapping]] = ..., agent_id: _Optional[str] = ..., requested: _Optional[_Union[Usage, _Mapping]] = ..., used: _Optional[_Union[Usage, _Mapping]] = ..., time_ms: _Optional[int] = ...) -> None: ...
 
 class UsageReport(_message.Message):
-    __slots__ = ["agent_id", "interval_ms", "now_ms", "problems", "records"]
+    __slots__ = ["agent_id", "behind_ms", "interval_ms", "now_ms", "problems", "records"]
     AGENT_ID_FIELD_NUMBER: _ClassVar[int]
+    BEHIND_MS_FIELD_NUMBER: _ClassVar[int]
     INTERVAL_MS_FIELD_NUMBER: _ClassVar[int]
     NOW_MS_FIELD_NUMBER: _ClassVar[int]
     PROBLEMS_FIELD_NUMBER: _ClassVar[int]
     RECORDS_FIELD_NUMBER: _ClassVar[int]
     agent_id: str
+    behind_ms: int
     interval_ms: int
     now_ms: int
     problems: _containers.RepeatedCompositeFieldContainer[AgentProblem]
     records: _containers.RepeatedCompositeFieldContainer[UsageRecord]
-    def __init__(self, agent_id: _Optional[str] = ..., now_ms: _Optional[int] = ..., records: _Optional[_Iterable[_Union[UsageRecord, _Mapping]]] = ..., interval_ms: _Optional[int] = ..., problems: _Optional[_Iterable[_Union[AgentProblem, _Mapping]]] = ...) -> None: ...
+    def __init__(self, agent_id: _Optional[str] = ..., now_ms: _Optional[int] = ..., records: _Optional[_Iterable[_Union[UsageRecord, _Mapping]]] = ..., interval_ms: _Optional[int] = ..., problems: _Optional[_Iterable[_Union[AgentProblem, _Mapping]]] = ..., behind_ms: _Optional[int] = ...) -> None: ...
 
 class UsageSeries(_message.Message):
     __slots__ = ["points"]

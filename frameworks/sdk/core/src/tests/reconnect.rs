@@ -218,6 +218,22 @@ fn stopping_waits_for_the_last_answers() {
 }
 
 #[test]
+fn a_second_stop_drops_no_call() {
+    let mut world = World::subscribed();
+    world.user(UserCall::Revive(Vec::new()));
+    world.user(UserCall::Suppress(Vec::new()));
+    world.user(UserCall::Stop);
+    world.user(UserCall::Stop);
+    for expected in [Call::Revive(Vec::new()), Call::Suppress(Vec::new())] {
+        assert_eq!(world.end, None);
+        let (call, body) = world.call();
+        assert_eq!(body, expected);
+        world.reply(call, Reply::Done);
+    }
+    assert_eq!(world.end, Some(Outcome::Asked));
+}
+
+#[test]
 fn a_teardown_is_over_when_it_is_answered() {
     let mut world = World::subscribed();
     world.user(UserCall::Teardown);

@@ -237,3 +237,35 @@ fn many_finished_tasks_are_forgotten() {
     }
     assert_eq!(world.session.task_counts(), (20_000, 0));
 }
+
+#[test]
+fn a_last_update_is_not_acknowledged_while_the_answer_before_it_is_being_handled() {
+    let mut world = World::subscribed();
+    world.launched("t");
+    world.user(UserCall::Reconcile(vec![Query { task: id("t"), agent: None }]));
+    let (call, _) = world.call();
+    world.reply(call, answers(&[("t", TaskState::Finished)]));
+    world.event(Event::Updates(vec![status("t", TaskState::Finished, 3); 2]));
+    world.no_call();
+    world.handle(Input::Handled);
+    assert_eq!(world.acknowledged(), [("t".to_owned(), 3)]);
+    assert_eq!(world.states(), [("t".to_owned(), TaskState::Finished)]);
+}
+
+#[test]
+fn a_long_wait_for_a_state_is_reported_every_ten_minutes() {
+    for (agent, reason) in [(None, "name the task's agent"), (Some(agent()), "has not reached the leader")] {
+        let mut world = World::subscribed();
+        world.user(UserCall::Reconcile(vec![Query { task: id("old"), agent }]));
+        let (retry_after, mut times) = (Duration::from_secs(5), Vec::new());
+        for seconds in (0..700).step_by(5) {
+            let (call, _) = world.call();
+            let answers = vec![Answer::Recovering { task: id("old"), retry_after }];
+            world.reply(call, Reply::Answers { answers, more: false });
+            times.extend(world.warnings.drain(..).filter(|warning| warning.contains(reason)).map(|_| seconds));
+            world.event(Event::Updates(Vec::new()));
+            world.pass(retry_after);
+        }
+        assert_eq!(times, [60, 660]);
+    }
+}

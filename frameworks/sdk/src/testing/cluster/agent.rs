@@ -130,11 +130,7 @@ impl Agent {
                 killed.for_each(|executor| executor.has_exited = true);
             }
             Body::WipeVolume(volume) => self.inputs.push_back(Input::VolumeWiped { volume, gone: true }),
-            Body::Append(..)
-            | Body::WatchExecutor { .. }
-            | Body::RetireSandbox(_)
-            | Body::SetVolumesAside
-            | Body::Changed(_) => {}
+            Body::Append(..) | Body::WatchExecutor { .. } | Body::RetireSandbox(_) | Body::Changed(_) => {}
         }
     }
 

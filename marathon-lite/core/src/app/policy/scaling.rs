@@ -54,7 +54,7 @@ impl Autoscale {
         instances.min(self.max_instances).max(self.min_instances)
     }
 
-    fn render(&self) -> Value {
+    pub(crate) fn render(&self) -> Value {
         let mut out = json!({"minInstances": self.min_instances, "maxInstances": self.max_instances});
         for (metric, target) in &self.targets {
             out[metric.field()] = json::amount(*target);

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::{
     app::{PathId, Timestamp},
-    deployment::{ActionKind, Decision, Deployment, InstanceView, Replace, Scale, progress::OpenAction},
+    deployment::{ActionKind, Decision, Deployment, Fallback, InstanceView, Replace, Scale, progress::OpenAction},
     instances::Instance,
     run_spec::RunSpec,
 };
@@ -29,6 +29,7 @@ impl Deployment {
         id: &PathId,
         instances: impl IntoIterator<Item = &'a Arc<Instance>>,
         ended: u32,
+        fallback: Option<Fallback>,
         now: Timestamp,
     ) -> Option<Decision> {
         let open = self.progress.open(id)?;
@@ -41,6 +42,10 @@ impl Deployment {
             views.iter_mut().for_each(|view| view.leaving |= replaced.contains(&view.id));
         }
         if open.kind == ActionKind::ScaleApplication {
+            // After a failed release, scaling launches the last good version.
+            for (view, instance) in views.iter_mut().zip(&instances) {
+                view.is_latest |= fallback.is_some() && instance.staged_at >= self.version;
+            }
             // The drain stops them when their replacements serve.
             views.retain(|view| !view.leaving);
         }
@@ -59,13 +64,15 @@ impl Deployment {
             ActionKind::RestartApplication => replace(&Replace {
                 strategy: &strategy,
                 instances: wanted.instances(),
-                instances_before: RunSpec::find(&self.original, id).map_or(0, |before| before.instances()),
+                instances_before: self.instances_before(&wanted),
                 resident: wanted.is_resident(),
                 kill_selection: wanted.kill_selection(),
                 ended,
                 views: &views,
                 canary: open.canary,
                 room_made: open.room_made,
+                fallback,
+                old_max: open.old_max,
                 now,
             }),
         })
@@ -80,6 +87,15 @@ impl Deployment {
     ) -> Vec<TaskId> {
         let Some(wanted) = RunSpec::find(&self.target, id) else { return Vec::new() };
         first_to_kill(&views(instances, &wanted), wanted.kill_selection(), false, usize::MAX)
+    }
+
+    /// The number of instances that the app would have without this release.
+    fn instances_before(&self, wanted: &RunSpec) -> u32 {
+        let Some(before) = RunSpec::find(&self.original, wanted.id()) else { return 0 };
+        let is_scaled_by_server = before.app().is_some_and(|app| app.autoscale.is_some() || app.every_agent);
+        let is_scaled =
+            before.config_version() == wanted.config_version() || (is_scaled_by_server && before.instances() > 0);
+        if is_scaled { wanted.instances() } else { before.instances() }
     }
 
     fn spec_of(&self, id: &PathId, open: &OpenAction) -> Option<RunSpec> {

@@ -11,6 +11,8 @@ pub struct Decision {
     /// How many instances of the wanted version are to be launched beyond those that there are: what the launch queue
     /// shows as `count`. It is not added to what it said before.
     pub launch: u32,
+    /// The same for the last good version, during an upgrade.
+    pub launch_old: u32,
     pub outcome: Outcome,
     /// How much work is left: instances that are not as they shall be. Less than ever before means progress.
     pub remaining: u32,
@@ -43,6 +45,7 @@ impl Decision {
         Self {
             kill: Kill::These(Vec::new()),
             launch: 0,
+            launch_old: 0,
             outcome: Outcome::Finished,
             remaining: 0,
             canary: Canary::default(),

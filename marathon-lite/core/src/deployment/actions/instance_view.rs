@@ -11,6 +11,7 @@ use proto_types::{TaskId, TaskState};
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceView {
     pub id: TaskId,
+    pub config_version: Timestamp,
     /// Whether it was launched from the wanted configuration, and may stay where it is.
     pub is_new: bool,
     /// Whether it was launched from the very version that is wanted, its number of instances included: then it is a
@@ -41,6 +42,7 @@ impl InstanceView {
         let lost = instance.goal_stopped && instance.condition == Condition::Task(TaskState::Unreachable);
         Self {
             id: instance.id.clone(),
+            config_version: instance.config_version,
             is_new: instance.config_version == wanted.config_version() && !instance.is_leaving(),
             leaving: instance.is_leaving(),
             is_latest: instance.version == wanted.version(),

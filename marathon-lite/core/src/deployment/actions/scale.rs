@@ -38,7 +38,15 @@ pub fn scale(input: &Scale<'_>) -> Decision {
             staying.saturating_sub(good + kill),
         ))
     };
-    Decision { kill: Kill::Any(kill), launch, outcome, remaining, canary: Canary::default(), room: Room::Enough }
+    Decision {
+        kill: Kill::Any(kill),
+        launch,
+        launch_old: 0,
+        outcome,
+        remaining,
+        canary: Canary::default(),
+        room: Room::Enough,
+    }
 }
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ fn a_deployment_is_found_again_as_it_was() {
     let waiting = Decision {
         kill: Kill::Any(0),
         launch: 0,
+        launch_old: 0,
         outcome: Outcome::Waiting(String::new()),
         remaining: 3,
         canary: Canary { step: 1, good_since: Some(at(1500)) },
@@ -38,6 +39,7 @@ fn a_deployment_is_found_again_as_it_was() {
         assert!(deployment.record(&path(id), &Decision::finished(), at(1301)));
     }
     assert!(deployment.advance(at(1400)) && deployment.record(&path("/a"), &waiting, at(1500)));
+    deployment.limit_old(&path("/a"), 2);
     let (plan, progress) = (deployment.stored_plan(), deployment.stored_progress());
     let kept = Kept(vec![original, target.clone()]);
     let found = recover(deployment.id.clone(), &plan, &progress, &target, &kept).unwrap();
@@ -81,7 +83,7 @@ fn the_plan_has_no_apps_in_it() {
     );
     assert_eq!(
         String::from_utf8(deployment.stored_progress()).unwrap(),
-        r#"{"currentStep":0,"open":[{"canaryGoodSince":null,"canaryStep":0,"id":"/a","leastRemaining":null,"progressedAt":1000,"roomMade":null}]}"#
+        r#"{"currentStep":0,"open":[{"canaryGoodSince":null,"canaryStep":0,"id":"/a","leastRemaining":null,"oldMax":null,"progressedAt":1000,"roomMade":null}]}"#
     );
 }
 

@@ -78,7 +78,8 @@ pub struct Volumes<'a>(pub &'a ReservationId, pub &'a Instance);
 impl Serialize for Volumes<'_> {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let Self(reservation, instance) = self;
-        serializer.collect_seq(instance.volumes.iter().enumerate().map(|(index, path)| {
+        let mounted = instance.volumes.iter().enumerate().filter(|(_, path)| !path.is_empty());
+        serializer.collect_seq(mounted.map(|(index, path)| {
             json!({
                 "runSpecId": instance.app.as_str(),
                 "containerPath": path,

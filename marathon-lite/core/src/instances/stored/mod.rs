@@ -8,7 +8,7 @@ mod read;
 mod write;
 
 pub(crate) use read::read_instance;
-pub(crate) use write::write_instance;
+pub(crate) use write::{instance_fields, write_instance};
 
 use super::Condition;
 use proto_types::{TaskId, TaskState};

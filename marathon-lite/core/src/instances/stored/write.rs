@@ -12,6 +12,10 @@ use serde_json::{Map, Value, json};
 
 /// An instance as bytes. The last answer of its readiness check is left out: it may be long, and is asked for again.
 pub(crate) fn write_instance(instance: &Instance) -> Vec<u8> {
+    bytes(&Value::Object(instance_fields(instance)))
+}
+
+pub(crate) fn instance_fields(instance: &Instance) -> Map<String, Value> {
     let mut out = Map::new();
     let mut put = |key: &str, value: Value| out.insert(key.to_owned(), value);
     put("format", FORMAT.into());
@@ -35,7 +39,7 @@ pub(crate) fn write_instance(instance: &Instance) -> Vec<u8> {
     put_some(&mut out, "home", instance.reservation.as_ref().map(ToString::to_string));
     put_list(&mut out, "volumes", instance.volumes.iter().map(|path| path.clone().into()));
     put_list(&mut out, "containers", instance.containers.iter().map(container));
-    bytes(&Value::Object(out))
+    out
 }
 
 /// A list of name, kind and value: an attribute of text may look like a number.

@@ -98,7 +98,7 @@ proptest! {
         let checks = checks(&[HealthProtocol::Command]);
         let rules = Rules { health_checks: &checks, ..Rules::default() };
         let mut table = running(&rules);
-        let mut bytes = write_instance(table.get(&id(1)).unwrap());
+        let mut bytes = stored::write_instance(table.get(&id(1)).unwrap());
         for (second, healthy) in reports.into_iter().enumerate() {
             let report = TaskStatus { healthy, timestamp: Wall((second as u64 + 5) * 1000), ..status(1, TaskState::Running) };
             if let Some(value) = table.update(&report, &rules, at(1000)).object().and_then(|object| object.value) {

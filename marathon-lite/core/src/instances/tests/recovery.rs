@@ -4,7 +4,7 @@ use super::*;
 
 fn recovered(table: &Instances, rules: &Rules<'static>, second: u64) -> Instances {
     let all: Vec<Instance> =
-        table.of_app(&web()).map(|one| read_instance(&one.id, &write_instance(one)).unwrap()).collect();
+        table.of_app(&web()).map(|one| read_instance(&one.id, &stored::write_instance(one)).unwrap()).collect();
     Instances::recover(all, |_| *rules, at(second))
 }
 

@@ -12,7 +12,7 @@ use crate::{
 };
 use imbl::OrdMap;
 use proto_types::{
-    AgentId, Resources, Role, TaskId,
+    AgentId, ResourceName, Resources, Role, TaskId,
     demand::{DEMAND_ID_BYTES_MAX, DEMANDS_MAX, Demand},
 };
 use scope::Scope;
@@ -109,13 +109,13 @@ impl LaunchQueue {
     fn demand(&self, id: &PathId, input: &MatchInput<'_>) -> Option<Demand> {
         let (item, state) = self.items.get(id).zip(self.states.get(id))?;
         let scope = state.demand.scope.clone().unwrap_or_else(Scope::only_places);
-        // An instance with a reservation has its room already.
-        let reserved = match state.needs.reservation {
-            true => vacant(input, id, input.instances.get(id).unwrap_or(&OrdMap::new())).len(),
-            false => 0,
+        // An instance with a reservation has its room already, unless only the disk was kept.
+        let vacant = match state.needs.reservation {
+            true => vacant(input, id, input.instances.get(id).unwrap_or(&OrdMap::new())),
+            false => Vec::new(),
         };
         let mut demand =
-            Demand::new(id.as_str(), &Resources::default(), (item.count as usize).saturating_sub(reserved));
+            Demand::new(id.as_str(), &Resources::default(), (item.count as usize).saturating_sub(vacant.len()));
         demand.role = Some(self.settings.role_of(&item.spec));
         demand.resources = state.needs.size();
         demand.constraints.extend(Some(scope.conditions).filter(|group| !group.is_empty()));
@@ -125,8 +125,20 @@ impl LaunchQueue {
         demand.delayed = scope.wants_only_places
             || !item.delay(input.now).is_zero()
             || state.awaits_better(self.settings.preference_timeout, input.now);
+        if let Some(reduced) = vacant.iter().find(|one| one.is_reduced && one.presence.is_reachable()) {
+            return Some(beside_volumes(demand, &item.spec, reduced.agent()));
+        }
         (!scope.is_empty).then_some(demand)
     }
+}
+
+/// Narrows a demand to one instance on the agent that has its disk.
+fn beside_volumes(mut demand: Demand, spec: &RunSpec, agent: &AgentId) -> Demand {
+    demand.resources = amounts_of(spec).into_iter().filter(|(name, _)| *name != ResourceName::Disk).collect();
+    (demand.count, demand.agents) = (1, [agent.clone()].into());
+    demand.constraints.clear();
+    demand.excluded_agents.clear();
+    demand
 }
 
 /// One invalid demand would make the master refuse the whole list.

@@ -120,6 +120,7 @@ impl Ranking {
         if needs.reservation {
             // A reservation is made only of offers with which nothing else is done.
             candidates &= batch.column(Measure::Untouched).at_least(1);
+            candidates &= batch.column(Measure::NoPilot).at_least(1);
         }
         let unranked = if needs.needs_no_gpus {
             [split_off(&mut candidates, &batch.column(Measure::WithoutGpus).at_least(1)), candidates]

@@ -12,7 +12,7 @@ use crate::{
         queue::{instance_counts::InstanceCounts, match_state::MatchState},
         tasks::{self, LaunchContext},
     },
-    reservations::{Claim, Reservation, port_ranges},
+    reservations::{Claim, Reservation, Status, names, port_ranges},
     run_spec::RunSpec,
 };
 use imbl::OrdMap;
@@ -23,6 +23,7 @@ use std::{collections::BTreeSet, sync::Arc};
 struct Resident<'a> {
     spec: &'a RunSpec,
     role: &'a Role,
+    framework: &'a str,
     state: &'a MatchState,
 }
 
@@ -42,14 +43,15 @@ impl LaunchQueue {
             return;
         }
         let mut item = Arc::clone(item);
-        let mut blocked = tasks::blocked(&item.spec, input.secrets);
+        let mut blocked =
+            tasks::blocked(&item.spec, input.secrets).or_else(|| input.reservations.blocked(id).map(str::to_owned));
         let none = OrdMap::new();
         let instances = input.instances.get(id).unwrap_or(&none);
         let mut tally = InstanceCounts::new(&item.spec);
         tally.update(instances);
         let mut placing = Placing::new(tally);
         let context = LaunchContext { now: input.now, settings: &self.settings, secrets: input.secrets };
-        let resident = Resident { spec: &item.spec, role: &role, state };
+        let resident = Resident { spec: &item.spec, role: &role, framework: &self.settings.framework_name, state };
         let (mut missing, mut others) = (item.count, Vec::new());
         for reservation in vacant(input, id, instances) {
             let index = batch
@@ -68,7 +70,8 @@ impl LaunchQueue {
             }
         }
         // Those that are not offered are waited for, and as many as are needed changed if the app needs more or less now.
-        let unreserved = if blocked.is_some() { 0 } else { (missing as usize).saturating_sub(others.len()) };
+        let must_wait = blocked.is_some() || input.reservations.awaits_agents;
+        let unreserved = if must_wait { 0 } else { (missing as usize).saturating_sub(others.len()) };
         resident.change(&others, missing, batch, &mut placing);
         let mut ranking = Ranking::new(batch, &state.needs, &placing.tally, || seed(&item, input.now));
         for _ in 0..unreserved {
@@ -117,10 +120,13 @@ impl Resident<'_> {
                 break;
             }
             if let Some(index) = batch.candidate_of(&reservation.id)
-                && let Some(reservation) = self.with_ports(reservation, &batch.candidates()[index])
+                && let Some(changed) = self.with_ports(reservation, &batch.candidates()[index])
             {
-                let claim = self.claim(&reservation);
-                let is_other = batch.candidates()[index].reservation(&reservation.id) != Some(&claim.info.makes());
+                let claim = self.claim(&changed);
+                // The master may still hold ports that are not stored. The claim stores them again.
+                let has_other_ports = changed.placeholder.host_ports != reservation.placeholder.host_ports;
+                let is_other = has_other_ports
+                    || batch.candidates()[index].reservation(&reservation.id) != Some(&claim.info.makes());
                 changing += u32::from(is_other && batch.change(index, |candidate| candidate.reserve(claim)));
             }
         }
@@ -140,6 +146,7 @@ impl Resident<'_> {
 
     /// Claims a new reservation in a candidate. Returns none if there is no room for it.
     fn reserve_new(&self, id: TaskId, candidate: &mut OfferedResources, input: &MatchInput<'_>) -> Option<Reservation> {
+        let id = names::marked(&id, self.framework)?;
         let reservation = Reservation::new(tasks::instance(self.spec, candidate, id, input.now))?;
         candidate
             .with_ports(&reservation, &self.state.needs)
@@ -155,9 +162,5 @@ pub(crate) fn vacant<'a>(
 ) -> Vec<&'a Reservation> {
     let taken: BTreeSet<&ReservationId> =
         instances.values().filter_map(|instance| instance.reservation.as_ref()).collect();
-    input
-        .reservations
-        .of_app(id)
-        .filter(|reservation| !reservation.is_given_up() && !taken.contains(&reservation.id))
-        .collect()
+    input.reservations.having(id, Status::Attached).filter(|reservation| !taken.contains(&reservation.id)).collect()
 }

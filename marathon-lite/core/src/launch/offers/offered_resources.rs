@@ -21,6 +21,9 @@ use proto_types::{
 };
 use std::{collections::BTreeMap, sync::Arc};
 
+/// The attribute that only pilots have.
+const PILOT_ENDS: &str = "pilot_ends";
+
 /// A candidate for placement: all offers of one agent for one role, as one: what two of them hold together is enough
 /// for an instance too.
 #[derive(Debug)]
@@ -66,6 +69,8 @@ pub(crate) enum Measure {
     InService,
     WithoutGpus,
     Untouched,
+    /// Whether the agent's files outlast its job.
+    NoPilot,
     /// The free amount, in thousandths.
     Free(ResourceName, Accepted),
     Ports(Accepted),
@@ -287,6 +292,7 @@ impl OfferedResources {
             Measure::Offered(accepted) => self.has_offered(*accepted).into(),
             Measure::InService => self.maintenance.is_none().into(),
             Measure::WithoutGpus => (!self.has_gpus).into(),
+            Measure::NoPilot => self.offer().agent_info.attributes.named(PILOT_ENDS).next().is_none().into(),
             Measure::Untouched => self.is_untouched().into(),
             Measure::Free(name, accepted) => self.free(name, *accepted).milli(),
             Measure::Ports(accepted) => self.port_count(*accepted),

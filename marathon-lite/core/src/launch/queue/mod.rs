@@ -53,6 +53,8 @@ pub struct LaunchQueue {
     /// Their instances, counted; also of those that want nothing now.
     pub(super) tallies: BTreeMap<PathId, InstanceCounts>,
     backoffs: Backoffs,
+    /// The last good configuration of apps with an unfinished release. It has delays of its own, which are not stored.
+    fallbacks: BTreeMap<PathId, (Timestamp, Backoffs)>,
     /// The ends of delays of items.
     delays: BTreeSet<(Timestamp, PathId)>,
     pub(super) agents: KnownAgents,
@@ -84,6 +86,7 @@ impl LaunchQueue {
             by_urgency: BTreeSet::new(),
             tallies: BTreeMap::new(),
             backoffs: Backoffs::new(delays),
+            fallbacks: BTreeMap::new(),
             delays: BTreeSet::new(),
             agents: KnownAgents::default(),
             agent_list: AgentList::default(),
@@ -112,7 +115,7 @@ impl LaunchQueue {
     /// An app or a pod wants so many instances more than it has; 0: none any more.
     pub fn want(&mut self, spec: &RunSpec, count: u32, now: Timestamp) {
         let id = spec.id();
-        self.backoffs.configured(id, spec.config_version());
+        self.backoffs_of(id, spec.config_version()).configured(id, spec.config_version());
         let Some(item) = self.items.get_mut(id).filter(|_| count > 0) else {
             if count == 0 {
                 return self.remove(id);
@@ -145,6 +148,33 @@ impl LaunchQueue {
         self.delay(id, now);
     }
 
+    pub(crate) fn set_fallback(&mut self, id: &PathId, config_version: Option<Timestamp>) {
+        self.fallbacks.remove(id);
+        self.fallbacks.extend(config_version.map(|version| (id.clone(), (version, Backoffs::default()))));
+    }
+
+    /// Whether instances of this configuration are queued.
+    pub(crate) fn holds(&self, spec: &RunSpec) -> bool {
+        self.items.get(spec.id()).is_some_and(|item| item.spec.config_version() == spec.config_version())
+    }
+
+    /// Whether this configuration waits after failures, queued or not.
+    pub(crate) fn is_delayed(&mut self, spec: &RunSpec, now: Timestamp) -> bool {
+        self.backoffs_of(spec.id(), spec.config_version()).until(spec.id(), now).is_some()
+    }
+
+    /// Whether an app has found no place for this long, although it is not delayed.
+    pub(crate) fn is_unplaced_for(&self, id: &PathId, time: Duration, now: Timestamp) -> bool {
+        self.items.get(id).is_some_and(|item| item.delayed_until.is_none()) && self.search_time(id, now) >= time
+    }
+
+    fn backoffs_of(&mut self, id: &PathId, config_version: Timestamp) -> &mut Backoffs {
+        match self.fallbacks.get_mut(id) {
+            Some((good, backoffs)) if *good == config_version => backoffs,
+            _ => &mut self.backoffs,
+        }
+    }
+
     /// Limits the wanted instances of an app or pod to one agent, or lifts that limit.
     pub(crate) fn pin(&mut self, id: &PathId, agent: Option<&AgentId>) {
         if let Some(state) = self.states.get_mut(id).filter(|state| state.needs.only_on.as_ref() != agent) {
@@ -172,13 +202,14 @@ impl LaunchQueue {
 
     /// An instance failed after it ran for `ran`: the next launch of this configuration waits.
     pub fn failed(&mut self, id: &PathId, config_version: Timestamp, backoff: &Backoff, ran: Duration, now: Timestamp) {
-        self.backoffs.failed(id, config_version, backoff, ran, now);
+        self.backoffs_of(id, config_version).failed(id, config_version, backoff, ran, now);
         self.delay(id, now);
     }
 
     /// What failed before does not count any more: launch at once.
     pub fn reset_delay(&mut self, id: &PathId, now: Timestamp) {
         self.backoffs.reset(id);
+        self.fallbacks.get_mut(id).into_iter().for_each(|(_, backoffs)| backoffs.reset(id));
         self.delay(id, now);
     }
 
@@ -188,9 +219,12 @@ impl LaunchQueue {
         self.backoffs.take_changed()
     }
 
-    /// Data of an app is gone, for which it waited: it may be anywhere now.
-    pub fn reservation_gone(&mut self, id: &PathId) {
-        self.news |= self.items.contains_key(id);
+    /// An app may be able to use offers that it has declined.
+    pub(crate) fn reservations_changed(&mut self, id: &PathId) {
+        if let Some(item) = self.items.get_mut(id) {
+            Arc::make_mut(item).blocked = None;
+            self.news = true;
+        }
     }
 
     /// An instance is gone: where its app could not be before, it may be now.
@@ -312,7 +346,8 @@ impl LaunchQueue {
 
     /// Brings an item's delay to what the failures say.
     fn delay(&mut self, id: &PathId, now: Timestamp) {
-        let until = self.backoffs.until(id, now);
+        let Some(config_version) = self.items.get(id).map(|item| item.spec.config_version()) else { return };
+        let until = self.backoffs_of(id, config_version).until(id, now);
         let Some(item) = self.items.get_mut(id).filter(|item| item.delayed_until != until) else { return };
         let before = std::mem::replace(&mut Arc::make_mut(item).delayed_until, until);
         self.news |= until.is_none();

@@ -69,6 +69,7 @@ pub(super) fn launch(
         });
     };
     instance.reservation = Some(reservation.id.clone());
+    instance.volumes = reservation.mounts(spec);
     let mut left = candidate.take_reservation(&reservation.id).ok_or(LaunchError::ResourcesTaken)?;
     with_tasks(spec, instance, &ports, context, |amounts, ports| take::take_of_reservation(&mut left, amounts, ports))
 }
@@ -81,7 +82,6 @@ fn with_tasks(
     context: &LaunchContext<'_>,
     mut take: impl FnMut(&AppResources, &[u16]) -> Option<Resources>,
 ) -> Result<NewInstance, LaunchError> {
-    instance.volumes = spec.persistent_volumes().into_iter().map(|(name, _)| name.to_owned()).collect();
     match spec {
         RunSpec::App(app) => {
             let resources = take(&app.resources, &instance.host_ports).ok_or(LaunchError::ResourcesTaken)?;

@@ -14,8 +14,9 @@ pub(crate) fn sample_tasks(spec: &RunSpec) -> Result<Vec<Arc<TaskInfo>>, LaunchE
     let id = instance_id(spec.id(), SOME_UUID)?;
     let agent = AgentId::new(SOME_UUID)?;
     let reservation = ReservationId::new(id.as_str()).ok();
+    let volumes = spec.persistent_volumes().into_iter().map(|(name, _)| name.to_owned()).collect();
     let instance =
-        Instance { reservation, ..Instance::new(id, spec.id().clone(), agent, String::new(), spec.version()) };
+        Instance { reservation, volumes, ..Instance::new(id, spec.id().clone(), agent, String::new(), spec.version()) };
     let ports = vec![Some(u16::MAX); ports::requests(spec).len()];
     let context =
         LaunchContext { now: spec.version(), settings: &Settings::default(), secrets: &|_| Ok(Arc::default()) };

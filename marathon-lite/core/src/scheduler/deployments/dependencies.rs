@@ -61,7 +61,13 @@ impl Marathon {
     /// Ends a deployment, and sets these apps and pods back. Returns false, and changes nothing, if later changes are in
     /// the way of that.
     pub(crate) fn fail(&mut self, deployment: &Deployment, reason: &str, set_back: &BTreeSet<PathId>) -> bool {
-        let root = deployment.set_back(&self.view.root, set_back, self.next_version());
+        let mut set_back = set_back.clone();
+        // The new value of a secret is reverted for all services or for none.
+        if !set_back.is_empty() && self.view.secrets.is_rollout(&deployment.id) {
+            let is_service = |id: &&PathId| deployment.original.app(id).is_none_or(|app| app.run_once.is_none());
+            set_back.extend(deployment.affected().into_iter().filter(is_service).cloned());
+        }
+        let root = deployment.set_back(&self.view.root, &set_back, self.next_version());
         if check_rollback(&self.view.root, &root).is_err() {
             return false;
         }
@@ -70,6 +76,7 @@ impl Marathon {
             && let Ok(rollback) = self.deploy(None, root, true, true)
         {
             self.remember_rollback(&deployment.id, rollback);
+            self.take_back_secrets(deployment);
         }
         self.record_end(&deployment.id);
         true

@@ -2,7 +2,7 @@
 
 use crate::{
     app::PathId,
-    deployment::{ActionKind, Deployment, DeploymentId, Successor, plan, revert},
+    deployment::{ActionKind, Deployment, DeploymentId, Successor, plan},
     events::{self, Record},
     group::{Root, check_rollback},
     run_spec::RunSpec,
@@ -27,9 +27,21 @@ impl Marathon {
         force: bool,
         is_rollback: bool,
     ) -> Result<DeploymentId, Refused> {
+        self.deploy_with_retries(caller, target, &BTreeSet::new(), force, is_rollback)
+    }
+
+    /// The same, and tries the failed releases of the apps and pods in `retried` again.
+    pub(crate) fn deploy_with_retries(
+        &mut self,
+        caller: Option<&Identity>,
+        target: Root,
+        retried: &BTreeSet<PathId>,
+        force: bool,
+        is_rollback: bool,
+    ) -> Result<DeploymentId, Refused> {
         let id = DeploymentId(self.ids.uuid());
         let version = self.next_version();
-        let mut deployment = plan(&self.view.root, &target, &BTreeSet::new(), id.clone(), version);
+        let mut deployment = plan(&self.view.root, &target, retried, id.clone(), version);
         let in_the_way: BTreeSet<DeploymentId> = deployment
             .actions()
             .filter_map(|action| Some(self.view.locks.get(&action.id)?.deployment.clone()))
@@ -40,7 +52,7 @@ impl Marathon {
         if !in_the_way.is_empty() {
             let (original, restarts) =
                 (self.without_held_back(&in_the_way, &target), self.unfinished_restarts(&in_the_way));
-            deployment = plan(&original, &target, &restarts, id.clone(), version);
+            deployment = plan(&original, &target, &(&restarts | retried), id.clone(), version);
         }
         deployment.is_rollback = is_rollback;
         deployment.principal = caller.map(|caller| caller.principal.to_string());
@@ -50,11 +62,11 @@ impl Marathon {
             self.cancel(other, reason, Some(successor));
             self.record_end(other);
         }
+        self.begin_releases(&deployment);
+        retried.iter().for_each(|id| self.retry_release(id));
         let changes = Changes::between(&self.view.root, &target);
         self.publish_check_events(&changes);
-        if !is_rollback {
-            self.give_up_reservations_of_others(&changes);
-        }
+        self.follow_renames(&changes, &target);
         self.put_root(target, &changes);
         if deployment.is_over() {
             self.publish(events::deployment_success(self.wall(), &deployment));
@@ -94,6 +106,7 @@ impl Marathon {
             let now = self.wall();
             self.publish(events::deployment_step_failure(now, &deployment, deployment.current_step));
             self.publish(events::deployment_failed(now, &deployment, Some(reason)));
+            self.fail_releases(&deployment, reason);
             self.remember_end(&deployment, Some(reason), successor);
         }
     }
@@ -104,11 +117,18 @@ impl Marathon {
         caller: Option<&Identity>,
         deployment: &Deployment,
     ) -> Result<DeploymentId, Refused> {
-        let root = revert(&self.view.root, deployment, self.next_version());
+        let root = self.view.without(deployment, self.next_version());
         // Apps come back with their versions, so that those of their instances that are left are not replaced.
         check_rollback(&self.view.root, &root).map_err(Refused::Request)?;
+        let before = self.view.root.clone();
         let rollback = self.deploy(caller, root, true, true)?;
-        self.take_back_secret(&deployment.id);
+        // A deployment that only retries a release may have no change to revert.
+        if self.view.deployments.contains_key(&deployment.id) {
+            self.cancel(&deployment.id, "it was cancelled", None);
+            self.record_end(&deployment.id);
+        }
+        self.forget_undone_releases(&before);
+        self.take_back_secrets(deployment);
         Ok(rollback)
     }
 
@@ -139,6 +159,7 @@ impl Marathon {
             return;
         }
         self.watched = self.now.monotonic;
+        self.dirty.extend(self.fallbacks.take_watched());
         let all: Vec<Arc<Deployment>> = self.view.deployments.values().cloned().collect();
         for deployment in all {
             let careful = |id: &PathId| {

@@ -11,7 +11,7 @@ use crate::{
 use durable_core::Outbox;
 use imbl::OrdMap;
 use proto_types::Role;
-use std::sync::Arc;
+use std::{collections::BTreeSet, sync::Arc};
 
 /// The versions of each app, or of each pod.
 type Versions<T> = OrdMap<PathId, OrdMap<Timestamp, Arc<T>>>;
@@ -44,7 +44,9 @@ impl Marathon {
             info: |app| app.version_info,
             bytes: stored::app,
         };
-        changes.apps.iter().for_each(|change| apps.put(change, &mut self.view.app_versions, kept, outbox));
+        for change in &changes.apps {
+            apps.put(change, self.view.good_versions(&change.id), &mut self.view.app_versions, kept, outbox);
+        }
         let pods = Kind {
             key: Key::Pod,
             key_of_version: Key::PodVersion,
@@ -52,7 +54,9 @@ impl Marathon {
             info: |pod| pod.version_info,
             bytes: stored::pod,
         };
-        changes.pods.iter().for_each(|change| pods.put(change, &mut self.view.pod_versions, kept, outbox));
+        for change in &changes.pods {
+            pods.put(change, self.view.good_versions(&change.id), &mut self.view.pod_versions, kept, outbox);
+        }
         for change in &changes.groups {
             let key = Key::Group(change.id.clone());
             match &change.after {
@@ -79,7 +83,8 @@ impl Marathon {
         let own = self.config.launch.role.as_str();
         // No task runs in the alias `*`.
         let is_unused = |role: &str| self.config.launch.has_role_aliases && role == "*";
-        let named = self.view.root.roles().filter(|role| *role != own && !is_unused(role));
+        let named: BTreeSet<&str> = self.view.root.roles().chain(self.fallbacks.roles()).collect();
+        let named = named.into_iter().filter(|role| *role != own && !is_unused(role));
         // Accepted names are valid roles. Invalid names from an old store are skipped.
         std::iter::once(own).chain(named).filter_map(|role| Role::new(role).ok()).collect()
     }
@@ -92,7 +97,14 @@ impl Marathon {
 }
 
 impl<T> Kind<T> {
-    fn put(&self, change: &Changed<T>, all: &mut Versions<T>, kept: usize, outbox: &mut Outbox<Body>) {
+    fn put(
+        &self,
+        change: &Changed<T>,
+        mut needed: Vec<Timestamp>,
+        all: &mut Versions<T>,
+        kept: usize,
+        outbox: &mut Outbox<Body>,
+    ) {
         let (id, key) = (&change.id, (self.key)(change.id.clone()));
         let Some(after) = &change.after else {
             outbox.remove(&key);
@@ -103,7 +115,6 @@ impl<T> Kind<T> {
         };
         let bytes = (self.bytes)(after);
         let versions = all.entry(id.clone()).or_default();
-        let mut needed = Vec::new();
         for one in change.before.iter().chain([after]) {
             let version = (self.version)(one);
             needed.push(version);

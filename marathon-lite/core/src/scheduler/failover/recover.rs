@@ -8,7 +8,7 @@ use crate::{
     launch::{Delay, LaunchQueue},
     pods::PodDefinition,
     problems::Restore,
-    reservations::{Reservation, Reservations},
+    reservations::{self, Reservations},
     run_spec::RunSpec,
     scheduler::{
         Config, Marathon, View,
@@ -97,8 +97,13 @@ impl Found {
                 runs: OrdMap::new(),
                 awaited: OrdMap::new(),
                 scaling: OrdMap::new(),
+                dropped_since: OrdMap::new(),
+                at_maximum: OrdMap::new(),
+                traffic: OrdMap::new(),
                 rebalancing: OrdMap::new(),
                 failed_moves: OrdMap::new(),
+                releases: OrdMap::new(),
+                images: OrdMap::new(),
                 app_versions: OrdMap::new(),
                 pod_versions: OrdMap::new(),
                 root_versions: OrdMap::new(),
@@ -156,9 +161,8 @@ impl Found {
             Key::Instance(id) => {
                 self.instances.push(read_instance(&id, bytes)?);
             }
-            Key::Reservation(id) => {
-                let reservation = Reservation::new(read_instance(&id, bytes)?);
-                self.reservations.put(reservation.ok_or(Malformed::Invalid("its name is not a valid reservation"))?);
+            Key::Reservation(id) | Key::KeptReservation(id) => {
+                self.reservations.put(reservations::stored::read(&id, bytes)?);
             }
             Key::Failure(id) => {
                 self.view.failures.insert(id, stored::read_failure(bytes)?);
@@ -178,6 +182,11 @@ impl Found {
             Key::Rebalancing(path) => {
                 drop(self.view.rebalancing.insert(path, crate::scheduler::Rebalancing::read(bytes)?))
             }
+            Key::Releases(id) => drop(self.view.releases.insert(id, stored::read_releases(bytes)?)),
+            Key::SecretHolds(framework) => {
+                self.view.secrets.holds.insert(framework, serde_json::from_slice(bytes).map_err(Malformed::Json)?);
+            }
+            Key::Images(id) => drop(self.view.images.insert(id, Arc::new(stored::read_images(bytes)?))),
             Key::Runs(id) => {
                 self.view.runs.insert(id, RunProgress::read(bytes)?);
             }

@@ -125,7 +125,7 @@ impl Marathon {
         let is_settled = counts.stopping == 0 && starting == 0;
         if spec.is_exclusive() || spec.is_every_agent() {
             counts.leaving
-        } else if spare > 0 || !is_settled || !self.has_no_room(spec.id()) {
+        } else if spare > 0 || !is_settled || self.is_fallback_untried(spec.id()) || !self.has_no_room(spec.id()) {
             spare
         } else if counts.wanted() >= wanted {
             // The instance itself may be in the way, through a constraint on its rack or the limit of its role.

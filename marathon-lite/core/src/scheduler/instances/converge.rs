@@ -21,6 +21,7 @@ impl Marathon {
     /// Looks at one app or pod, and does what is missing to what it is to be.
     pub(crate) fn converge(&mut self, id: &PathId) {
         self.follow_scaling(id);
+        self.follow_release(id);
         let Some(deployment) = self.view.deployment_of(id).cloned() else {
             return self.keep(id, RunSpec::find(&self.view.root, id));
         };
@@ -50,17 +51,31 @@ impl Marathon {
         let spec = RunSpec::find(&deployment.target, id);
         let ended = spec.as_ref().map_or(0, |spec| self.view.runs_over(spec));
         spec.iter().for_each(|spec| self.stop_leaving(spec));
-        let Some(mut decision) = deployment.decide(id, self.instances.of_app(id), ended, now) else { return };
+        let fallback = spec.as_ref().and_then(|spec| self.fallback_for(spec));
+        let Some(mut decision) = deployment.decide(id, self.instances.of_app(id), ended, fallback, now) else { return };
         if let Some(spec) = spec.as_ref().filter(|_| open.kind == ActionKind::ScaleApplication) {
             decision.launch = decision.launch.min(self.launch_limit(spec));
         }
         let decision = if self.may_have_too_few(id, spec.as_ref()) { decision.without_kills() } else { decision };
-        let decision = self.make_room(id, deployment, decision);
-        self.carry_out(id, spec.as_ref(), &decision);
+        let is_upgrade = open.kind == ActionKind::RestartApplication;
+        let good = spec.as_ref().filter(|_| is_upgrade).and_then(|spec| self.fallback_in_turn(spec, &decision));
+        let is_queued = good.is_none() && spec.as_ref().is_some_and(|spec| self.queue.holds(spec));
+        let decision = if is_queued { self.make_room(id, deployment, decision) } else { decision };
+        match (&good, &spec) {
+            (Some(good), _) => self.want(good, decision.launch_old),
+            (None, Some(spec)) if is_upgrade => self.want(spec, decision.launch),
+            (None, Some(spec)) => self.want_good(spec, decision.launch),
+            (None, None) => self.queue.clear_demand(id),
+        }
+        let has_killed = self.kill_as_decided(spec.as_ref(), &decision);
         let mut next = Deployment::clone(deployment);
-        if next.record(id, &decision, now) {
-            let after = next.progress.open(id);
-            if after.is_some_and(|after| (after.canary, after.room_made) != (open.canary, open.room_made)) {
+        let gives_places = matches!(decision.room, Room::Made(_))
+            || (is_upgrade && has_killed && spec.as_ref().is_some_and(RunSpec::is_resident));
+        if gives_places {
+            next.limit_old(id, deployment.old_instances(id, self.instances.of_app(id)).len() as u32);
+        }
+        if next.record(id, &decision, now) || gives_places {
+            if next.progress.open(id).is_some_and(|after| gives_places || after.canary != open.canary) {
                 self.put_step(next);
             } else {
                 // Found out again from the instances, so it is not worth storing.
@@ -68,6 +83,9 @@ impl Marathon {
             }
         }
         if decision.is_finished() {
+            if is_upgrade {
+                self.finish_rollout(id);
+            }
             if open.kind == ActionKind::StopApplication {
                 self.publish(events::app_terminated(now, id));
                 self.clean_up(id);
@@ -102,18 +120,15 @@ impl Marathon {
         decision.making_room(in_the_way)
     }
 
-    fn carry_out(&mut self, id: &PathId, spec: Option<&RunSpec>, decision: &Decision) {
+    /// Returns whether any instance is killed.
+    fn kill_as_decided(&mut self, spec: Option<&RunSpec>, decision: &Decision) -> bool {
         let kill = match (&decision.kill, spec) {
             (Kill::These(these), _) => these.clone(),
             (Kill::Any(count), Some(spec)) => self.surplus(spec, *count as usize),
             (Kill::Any(_), None) => Vec::new(),
         };
-        match spec {
-            Some(spec) => {
-                self.want(spec, decision.launch);
-                self.demand_room_of(spec, &kill);
-            }
-            None => self.queue.clear_demand(id),
+        if let Some(spec) = spec {
+            self.demand_room_of(spec, &kill);
         }
         if matches!(decision.room, Room::Made(_)) {
             // The cluster is full, so the master must know before the kills who gets the room.
@@ -122,6 +137,7 @@ impl Marathon {
         for instance in &kill {
             self.stop(instance);
         }
+        !kill.is_empty()
     }
 
     /// Keeps an app or pod at its number of instances, whatever version those are of that are there. What nobody wants
@@ -145,7 +161,13 @@ impl Marathon {
         if extra > 0 && !self.may_have_too_few(id, Some(&spec)) {
             self.surplus(&spec, extra).iter().for_each(|instance| self.stop(instance));
         }
-        self.want(&spec, missing);
+        self.want_good(&spec, missing);
+    }
+
+    /// Queues instances outside the steps of an upgrade.
+    fn want_good(&mut self, spec: &RunSpec, count: u32) {
+        let good = self.fallbacks.of(spec.id()).filter(|good| good.config_version() != spec.config_version()).cloned();
+        self.want(good.as_ref().unwrap_or(spec), count);
     }
 
     fn want(&mut self, spec: &RunSpec, count: u32) {
@@ -183,10 +205,7 @@ impl Marathon {
     /// Nothing is left of it but what was remembered.
     fn clean_up(&mut self, id: &PathId) {
         self.queue.forget(id);
-        // The end of the deployment comes here again; until then it may be taken back.
-        if !self.view.locks.contains_key(id) {
-            self.give_up_reservations(id);
-        }
+        self.view.dropped_since.remove(id);
         if self.view.failures.remove(id).is_some() {
             self.outbox.remove(&Key::Failure(id.clone()));
         }
@@ -194,6 +213,7 @@ impl Marathon {
             self.outbox.remove(&Key::Restarts(id.clone()));
         }
         self.forget_runs(id);
+        self.forget_images(id);
     }
 }
 

@@ -2,7 +2,7 @@
 
 pub(crate) mod agent_drain;
 pub(crate) mod converge;
-pub(crate) mod reservations;
+pub(crate) mod images;
 pub(crate) mod run_once;
 pub(crate) mod status_updates;
 pub(crate) mod transitions;

@@ -16,6 +16,7 @@ use std::time::Duration;
 impl Marathon {
     pub(crate) fn on_update(&mut self, status: TaskStatus) {
         if self.instances.of_task(&status.task).is_some() || !self.spare(&status) {
+            self.check_image(&status);
             self.take_update(&status);
         }
         // What reconciliation answers has no number, and nobody waits for its acknowledgement.

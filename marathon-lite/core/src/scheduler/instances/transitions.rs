@@ -10,7 +10,7 @@ use crate::{
         stored::{self, Key},
     },
 };
-use proto_types::{AgentId, AgentInfo, KillPolicy, TaskId};
+use proto_types::{AgentId, AgentInfo, KillPolicy, TaskId, TaskState};
 use std::time::Duration;
 
 impl Marathon {
@@ -40,6 +40,11 @@ impl Marathon {
         if let Some(failure) = &transition.failure {
             self.outbox.put(&Key::Failure(instance.app.clone()), stored::failure(failure));
             self.view.failures.insert(instance.app.clone(), failure.clone());
+        }
+        if let Some(dropped) = transition.failure.as_ref().filter(|failure| failure.state == TaskState::Dropped) {
+            self.view.dropped_since.entry(instance.app.clone()).or_insert(dropped.timestamp);
+        } else if transition.started_running() {
+            self.view.dropped_since.remove(&instance.app);
         }
         if let Some(end) = &transition.restart {
             self.restarted(instance, end.clone());

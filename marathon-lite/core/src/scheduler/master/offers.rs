@@ -17,7 +17,7 @@ impl Marathon {
         let now = crate::app::Timestamp::from_millis(self.now.wall.0);
         let input = MatchInput { now, instances: instances.by_app(), reservations, secrets: &secrets };
         let uses = queue.use_offers(offers, &kept, &input, &mut |app| ids.instance(app));
-        for one in uses {
+        for mut one in uses {
             if let Some(claim) = one.claim {
                 self.claim(claim, one.offers);
                 continue;
@@ -36,6 +36,7 @@ impl Marathon {
                     self.run_began(instance, spec);
                 }
             }
+            one.launched.iter_mut().for_each(|new| self.add_pinned_images(new));
             self.outbox.push(Body::Accept(one.acceptance()));
         }
     }

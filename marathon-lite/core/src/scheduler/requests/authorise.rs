@@ -10,7 +10,7 @@ use crate::{
     group::{Changed, Group, Root},
     launch::sample_tasks,
     run_spec::RunSpec,
-    scheduler::{Command, Marathon, Refused},
+    scheduler::{Command, Marathon, Refused, VolumeCommand},
 };
 use access::{Forbidden, Identity, Kind, Permission};
 use proto_types::{
@@ -24,6 +24,10 @@ use std::{collections::BTreeSet, sync::Arc};
 pub(crate) enum Intent<'a> {
     /// Send this command. This is judged before the command is read, so that its errors tell nothing about others' apps.
     Send(&'a Command),
+    /// Deploy these apps and pods again, although they don't change.
+    Retry(&'a BTreeSet<PathId>),
+    /// Attach, detach, keep or remove a volume that belongs to this app or pod.
+    ChangeVolumesOf(&'a PathId),
     /// Make this tree what is wanted.
     Deploy {
         target: &'a Root,
@@ -38,6 +42,11 @@ impl Marathon {
         let Some(caller) = caller.filter(|caller| !caller.permissions.are_all()) else { return Ok(()) };
         match intent {
             Intent::Send(command) => Ok(self.may_send(caller, command)?),
+            Intent::Retry(ids) => Ok(ids.iter().try_for_each(|id| {
+                deploys(caller, id)?;
+                self.view.locks.get(id).map_or(Ok(()), |lock| self.may_cancel(caller, &lock.deployment))
+            })?),
+            Intent::ChangeVolumesOf(app) => Ok(deploys(caller, app)?),
             Intent::Deploy { target, force } => self.may_deploy(caller, target, force),
         }
     }
@@ -59,10 +68,19 @@ impl Marathon {
                 let mut actions = self.view.deployments.get(id).into_iter().flat_map(|deployment| deployment.actions());
                 actions.try_for_each(|action| deploys(caller, &action.id))?;
             }
+            Command::HoldSecrets { .. } if caller.kind == Kind::Service && caller.permissions.include_a_framework() => {
+                return Ok(());
+            }
+            Command::HoldSecrets { .. } => return caller.require(&Permission::Operate),
             Command::Secret { name, .. } => deploys(caller, &name.path)?,
             Command::ReportTraffic { .. } if is_balancer(caller) => return Ok(()),
             Command::ReportTraffic { .. } => caller.require(&Permission::Operate)?,
             Command::Rebalance { path, .. } => deploys(caller, path)?,
+            Command::Volume(VolumeCommand::Create { app, .. } | VolumeCommand::Attach { app, .. }) => {
+                deploys(caller, app)?
+            }
+            // The volume's present app is checked when the command runs.
+            Command::Volume(_) => {}
             Command::ResetDelay(id) => deploys(caller, id)?,
         }
         deploys_within(caller, &PathId::root())

@@ -4,7 +4,7 @@ use super::{authorise::Intent, edit::Editor};
 use crate::{
     app::PathId,
     capabilities::Capabilities,
-    deployment::{DeploymentId, plan, revert},
+    deployment::{DeploymentId, plan},
     events,
     group::STABLE_ADDRESSES_LABEL,
     instances::Instance,
@@ -21,13 +21,11 @@ use std::{
 impl Marathon {
     /// `caller` is none if the client needs no credential.
     pub(crate) fn command(&mut self, caller: Option<&Identity>, request: RequestId, command: Command) {
-        let answer = self.answer(caller, command);
-        self.outbox.push(Body::Reply(request, answer));
-    }
-
-    fn answer(&mut self, caller: Option<&Identity>, command: Command) -> Result<Answer, Refused> {
-        self.authorise(caller, Intent::Send(&command))?;
-        match command {
+        if let Err(refused) = self.authorise(caller, Intent::Send(&command)) {
+            return self.outbox.push(Body::Reply(request, Err(refused)));
+        }
+        let answer = match command {
+            Command::Volume(command) => return self.queue_volume_command(caller, request, command),
             Command::Edit { edit, force, dry_run } => self.edit(caller, &edit, force, dry_run),
             Command::KillInstances { instances, scale, wipe, force } => {
                 self.kill_instances(caller, &instances, scale, wipe, force)
@@ -35,11 +33,13 @@ impl Marathon {
             Command::TakenOut { task, balancer, balancers } => self.taken_out(&task, &balancer, balancers),
             Command::EndDeployment { id, revert } => self.end_deployment(caller, &id, revert),
             Command::Promote(id) => self.promote(&id),
+            Command::HoldSecrets { framework, holds } => Ok(self.hold_secrets(framework, holds)),
             Command::Secret { name, change, force } => self.change_secret(caller, &name, change, force),
             Command::ReportTraffic { balancer, apps } => Ok(self.on_traffic(&balancer, apps)),
             Command::Rebalance { path, max_per_hour } => self.rebalance(&path, max_per_hour),
             Command::ResetDelay(app) => self.reset_delay(&app),
-        }
+        };
+        self.outbox.push(Body::Reply(request, answer));
     }
 
     fn edit(&mut self, caller: Option<&Identity>, edit: &Edit, force: bool, dry_run: bool) -> Result<Answer, Refused> {
@@ -55,17 +55,29 @@ impl Marathon {
         };
         let editor = Editor { view: &self.view, capabilities: &capabilities, version };
         let edited = editor.edit(edit)?;
+        let undone = if let Edit::RollBack { id, .. } = edit { Some(id) } else { None };
+        let force = force || undone.is_some_and(|id| self.view.only_releases(id));
+        let named =
+            if matches!(edit, Edit::Apply(_) | Edit::RollBack { .. }) { edit.named().specs } else { Vec::new() };
+        let retried = self.retried_releases(caller, named, &edited.root)?;
         self.authorise(caller, Intent::Deploy { target: &edited.root, force })?;
         // Only now, so that a refusal does not tell which secrets others have.
         crate::secrets::check(&self.view.root, &edited.root, &self.view.secrets).map_err(Refused::Request)?;
         if dry_run {
             let none = DeploymentId(String::new());
-            let plan = plan(&self.view.root, &edited.root, &BTreeSet::new(), none, version);
+            let plan = plan(&self.view.root, &edited.root, &retried, none, version);
             return Ok(Answer::Planned(Box::new(plan)));
         }
         let (group, created) = (edited.group.unwrap_or_else(|| group_of(edit)), edited.created);
-        match self.deploy(caller, edited.root, force, false) {
+        let before = self.view.clone();
+        // The rollback of a group may run a migration, and then has to wait for it.
+        let is_rollback = undone.is_some_and(|id| RunSpec::find(&before.root, id).is_some());
+        match self.deploy_with_retries(caller, edited.root, &retried, force, is_rollback) {
             Ok(deployment) => {
+                if let Edit::RollBack { id, version } = edit {
+                    self.forget_undone_releases(&before.root);
+                    self.restore_images(&before, id, *version);
+                }
                 self.publish(events::group_change_success(self.wall(), &group, version));
                 Ok(Answer::Deployed { deployment, version, created })
             }
@@ -75,6 +87,20 @@ impl Marathon {
                 Err(refused)
             }
         }
+    }
+
+    /// Those of these apps and pods whose failed release is asked for again.
+    pub(super) fn retried_releases(
+        &self,
+        caller: Option<&Identity>,
+        ids: Vec<PathId>,
+        target: &crate::group::Root,
+    ) -> Result<BTreeSet<PathId>, Refused> {
+        let has_failed =
+            |id: &PathId| RunSpec::find(target, id).is_some_and(|spec| self.view.failed_release(&spec).is_some());
+        let retried: BTreeSet<PathId> = ids.into_iter().filter(has_failed).collect();
+        self.authorise(caller, Intent::Retry(&retried))?;
+        Ok(retried)
     }
 
     /// Kills instances, and with `scale` has their apps want so many fewer.
@@ -149,7 +175,7 @@ impl Marathon {
             return Ok(Answer::Done);
         }
         let version = self.next_version();
-        let target = revert(&self.view.root, &deployment, version);
+        let target = self.view.without(&deployment, version);
         self.authorise(caller, Intent::Deploy { target: &target, force: true })?;
         Ok(Answer::Deployed { deployment: self.take_back(caller, &deployment)?, version, created: None })
     }
@@ -175,6 +201,7 @@ fn group_of(edit: &Edit) -> PathId {
         Edit::UpdateApp { id, .. }
         | Edit::DeleteApp(id)
         | Edit::RestartApp(id)
+        | Edit::RollBack { id, .. }
         | Edit::UpdatePod { id, .. }
         | Edit::DeletePod(id) => id.parent().unwrap_or_else(PathId::root),
         Edit::CreateApp(_) | Edit::UpdateApps { .. } | Edit::CreatePod(_) | Edit::Apply(_) => PathId::root(),

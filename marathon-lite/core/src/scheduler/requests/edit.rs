@@ -71,6 +71,7 @@ impl Editor<'_> {
                 root.remove_pod(id, self.version);
                 self.finalized(root)
             }
+            Edit::RollBack { id, version } => self.roll_back(id, *version),
             Edit::Apply(body) => self.apply(body),
         }
     }
@@ -199,8 +200,12 @@ impl Editor<'_> {
         }
     }
 
-    /// The tree with one group, and all that is in it, as it was.
     fn group_back(&self, id: &PathId, version: Timestamp) -> Result<Edited, Refused> {
+        Ok(Edited { group: Some(id.clone()), ..self.finalized(self.with_group_of(id, version)?)? })
+    }
+
+    /// The tree with one group, and all that is in it, as it was.
+    pub(crate) fn with_group_of(&self, id: &PathId, version: Timestamp) -> Result<Root, Refused> {
         let missing = || Refused::Argument(format!("Group {id} not available in version {version}"));
         let was = self.view.root_versions.get(&version).ok_or_else(missing)?;
         let group = was.group(id).ok_or_else(missing)?;
@@ -215,7 +220,7 @@ impl Editor<'_> {
         for one in was.groups_below(id).chain([group]) {
             root.put_group(group::Group { version: self.version, ..group::Group::clone(one) });
         }
-        Ok(Edited { group: Some(id.clone()), ..self.finalized(root)? })
+        Ok(root)
     }
 }
 

@@ -3,13 +3,13 @@
 use super::{authorise::Intent, edit::Editor};
 use crate::{
     app::PathId,
-    deployment::DeploymentId,
+    deployment::Deployment,
     run_spec::RunSpec,
     scheduler::{
         Answer, Marathon, Refused,
         stored::{self, Key},
     },
-    secrets::{self, Content, Entry, Name, Rollout, Use, Version},
+    secrets::{self, Content, Entry, Holds, Name, Rollout, Use, Version},
 };
 use access::Identity;
 use std::{collections::BTreeSet, sync::Arc};
@@ -37,7 +37,7 @@ impl Marathon {
         match change {
             SecretChange::Set(content) => self.set_secret(caller, name, content, force),
             SecretChange::RollBack(to) => self.roll_back_secret(caller, name, to, force),
-            SecretChange::Remove => self.remove_secret(name),
+            SecretChange::Remove => self.remove_secret(name, force),
         }
     }
 
@@ -61,12 +61,13 @@ impl Marathon {
             let why = format!("{user} uses {} as a variable, so it must be UTF-8 without zero bytes", name.in_words());
             return Err(Refused::Argument(why));
         }
-        let (number, replaced) = (entry.last + 1, current.map(|(number, _)| number));
+        let (number, replaced) = (entry.last + 1, current.map(|_| self.working_version(name, &entry)));
         let principal = caller.map(|caller| caller.principal.to_string());
         entry.last = number;
         entry.versions.insert(number, Version { created: self.wall(), principal, replaced });
         let mut needed: BTreeSet<u32> = self.uses_of(name).into_iter().map(|(_, version)| version).collect();
         needed.extend(replaced.into_iter().chain([number]));
+        needed.extend(self.view.secrets.holds_on(name).map(|(version, ..)| version));
         let surplus = entry.versions.len().saturating_sub(self.config.versions_kept);
         let gone: Vec<u32> = entry.versions.keys().copied().filter(|one| !needed.contains(one)).take(surplus).collect();
         entry.versions.retain(|one, _| !gone.contains(one));
@@ -114,9 +115,12 @@ impl Marathon {
         let root = editor.finalized(secrets::move_users(&self.view.root, name, to, version))?.root;
         // A value can decide what a program does, so this needs the same permissions as any other change of the apps.
         self.authorise(caller, Intent::Deploy { target: &root, force })?;
-        let deployment = self.deploy(caller, root, force, false)?;
+        let from = Some(self.working_version(name, &entry)).filter(|from| entry.versions.contains_key(from));
+        let lacking =
+            self.view.specs().filter(|spec| self.version_of_fallback(spec, name).is_some_and(|old| old != to));
+        let retried = self.retried_releases(caller, lacking.map(|spec| spec.id().clone()).collect(), &root)?;
+        let deployment = self.deploy_with_retries(caller, root, &retried, force, false)?;
         if entry.current != to {
-            let from = Some(entry.current).filter(|from| entry.versions.contains_key(from));
             entry.rollout = from.map(|from| Rollout { deployment: deployment.clone(), from });
             entry.current = to;
             self.put_secret(name, entry);
@@ -124,18 +128,51 @@ impl Marathon {
         Ok(Answer::Deployed { deployment, version, created: None })
     }
 
-    /// After the rollback of a deployment, the value that it rolled out is no longer the current one.
-    pub(crate) fn take_back_secret(&mut self, deployment: &DeploymentId) {
-        let found = self.view.secrets.entries.iter().find_map(|(name, entry)| {
-            let rollout = entry.rollout.as_ref().filter(|rollout| rollout.deployment == *deployment)?;
-            Some((name.clone(), Entry { current: rollout.from, rollout: None, ..Entry::clone(entry) }))
-        });
-        if let Some((name, entry)) = found {
-            self.put_secret(&name, entry);
+    /// The current version, or the one before it while the rollout is unfinished.
+    fn working_version(&self, name: &Name, entry: &Entry) -> u32 {
+        let is_in_use = |from: &u32| self.view.specs().any(|spec| self.version_of_fallback(&spec, name) == Some(*from));
+        entry.rollout.as_ref().map(|rollout| rollout.from).filter(is_in_use).unwrap_or(entry.current)
+    }
+
+    /// The version that the old instances of an unfinished release use.
+    fn version_of_fallback(&self, spec: &RunSpec, name: &Name) -> Option<u32> {
+        Use::all_of(&self.view.fallback(spec)?).into_iter().find(|one| one.name == *name).map(|one| one.version)
+    }
+
+    /// After the rollback of a deployment, the values that it rolled out are no longer the current ones. It may have
+    /// taken their rollout over from another deployment.
+    pub(crate) fn take_back_secrets(&mut self, deployment: &Deployment) {
+        let targets = deployment.affected().into_iter().filter_map(|id| RunSpec::find(&deployment.target, id));
+        let uses: BTreeSet<Use> = secrets::uses(&self.view.root).collect();
+        for used in targets.flat_map(|spec| Use::all_of(&spec)) {
+            let Ok(entry) = self.view.secrets.entry(&used.name) else { continue };
+            let Some(rollout) = entry.rollout.as_ref().filter(|_| entry.current == used.version) else { continue };
+            let is_reverted = uses.contains(&Use { version: rollout.from, ..used.clone() })
+                && !uses.iter().any(|one| one.name == used.name && one.version == used.version);
+            // An app that only catches up with a finished rollout does not decide for other users, such as jobs.
+            let has_taken_over = self.view.ended.get(&rollout.deployment).is_some_and(|one| one.failure.is_some())
+                || RunSpec::find(&deployment.original, &used.user).is_some_and(|one| Use::all_of(&one).contains(&used));
+            if rollout.deployment == deployment.id || (has_taken_over && is_reverted) {
+                let entry = Entry { current: rollout.from, rollout: None, ..entry.clone() };
+                self.put_secret(&used.name, entry);
+            }
         }
     }
 
-    fn remove_secret(&mut self, name: &Name) -> Result<Answer, Refused> {
+    pub(super) fn hold_secrets(&mut self, framework: String, holds: Holds) -> Answer {
+        let key = Key::SecretHolds(framework.clone());
+        if holds.is_empty() {
+            if self.view.secrets.holds.remove(&framework).is_some() {
+                self.outbox.remove(&key);
+            }
+        } else if self.view.secrets.holds.get(&framework) != Some(&holds) {
+            self.outbox.put(&key, crate::stored::bytes(&serde_json::json!(holds)));
+            self.view.secrets.holds.insert(framework, holds);
+        }
+        Answer::Done
+    }
+
+    fn remove_secret(&mut self, name: &Name, force: bool) -> Result<Answer, Refused> {
         let entry = self.view.secrets.entry(name).map_err(Refused::NotFound)?.clone();
         let users: BTreeSet<PathId> = self.uses_of(name).into_iter().map(|(user, _)| user).collect();
         if !users.is_empty() {
@@ -148,14 +185,22 @@ impl Marathon {
                 named.join(", ")
             )));
         }
+        if let Some((version, framework, job)) = self.view.secrets.holds_on(name).next().filter(|_| !force) {
+            return Err(Refused::Conflict(format!(
+                "job {job} of the framework {framework} needs version {version} of {}; wait until the job has ended, \
+                 cancel it, or add --force",
+                name.in_words()
+            )));
+        }
         self.put_secret(name, Entry { last: entry.last, ..Entry::default() });
         self.drop_contents(name, entry.versions.into_keys());
         Ok(Answer::Done)
     }
 
-    /// The users and their versions, also those that the rollback of a running deployment would bring back.
+    /// The users and their versions, also of last good versions and of what a rollback would bring back.
     fn uses_of(&self, name: &Name) -> Vec<(PathId, u32)> {
         let before = self.view.locks.keys().filter_map(|id| RunSpec::find(&self.view.deployment_of(id)?.original, id));
+        let before = before.chain(self.view.specs().filter_map(|spec| self.view.fallback(&spec)));
         let uses = secrets::uses(&self.view.root).chain(before.flat_map(|spec| Use::all_of(&spec)));
         uses.filter(|one| one.name == *name).map(|one| (one.user, one.version)).collect()
     }

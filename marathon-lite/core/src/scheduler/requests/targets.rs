@@ -20,6 +20,7 @@ impl Edit {
             Self::UpdateApp { id, .. }
             | Self::DeleteApp(id)
             | Self::RestartApp(id)
+            | Self::RollBack { id, .. }
             | Self::UpdatePod { id, .. }
             | Self::DeletePod(id) => named.specs.push(id.clone()),
             Self::CreateApp(body) | Self::CreatePod(body) => named.specs.extend(id_in(body, &root)),

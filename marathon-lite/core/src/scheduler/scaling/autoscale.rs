@@ -6,7 +6,8 @@
 use crate::{
     app::{AppDefinition, Autoscale, Metric, PathId, Timestamp},
     events::Record,
-    scheduler::{Answer, Body, Marathon},
+    scheduler::{Body, Marathon},
+    traffic::Traffic,
 };
 use proto_types::{
     TaskId,
@@ -30,21 +31,50 @@ const WARM_UP: Duration = Duration::from_secs(20);
 /// The most load balancers whose reports are kept for one app.
 const BALANCERS_MAX: usize = 10_000;
 
-/// What one load balancer sends to one app.
-#[derive(Debug, Clone, Copy, Default, PartialEq)]
-pub struct Traffic {
-    pub requests_per_second: f64,
-    pub connections: f64,
-}
+/// A silent load balancer may still serve. Its last report counts for this long, and while the master misses any.
+const SILENT_FOR_MAX: Duration = Duration::from_secs(3600);
+
+/// This long after the first report, a new leader has heard of all load balancers, from them or from the master.
+const ALL_KNOWN_AFTER: Duration = Duration::from_secs(15);
 
 /// What is known about the load of one app.
 #[derive(Debug, Default)]
 pub(super) struct Load {
     balancers: BTreeMap<String, (Monotonic, Traffic)>,
+    first_report: Option<Monotonic>,
     /// Since when it needs fewer instances than it has, and the most that it needed in that time.
     low: Option<(Monotonic, u32)>,
     /// When it was last scaled, from and to which number.
     last_change: Option<(Timestamp, u32, u32)>,
+}
+
+impl Load {
+    pub(super) fn note(&mut self, balancer: &str, traffic: Traffic, now: Monotonic) {
+        self.first_report.get_or_insert(now);
+        if self.balancers.len() < BALANCERS_MAX || self.balancers.contains_key(balancer) {
+            self.balancers.insert(balancer.to_owned(), (now, traffic));
+        }
+    }
+}
+
+/// What the master says about load balancers.
+#[derive(Debug, Default)]
+pub(super) struct Balancers {
+    /// Whether each of them can report.
+    listed: BTreeMap<String, bool>,
+    last_removal: Option<Monotonic>,
+}
+
+impl Balancers {
+    fn is_any_missing(&self) -> bool {
+        self.listed.values().any(|can_report| !can_report)
+    }
+
+    /// How long a report counts. The master knows load balancers by other names, so a removal applies to all that have
+    /// not reported since.
+    fn report_lifetime(&self, received: Monotonic) -> Duration {
+        if self.last_removal.is_some_and(|removal| received <= removal) { VALID_FOR } else { SILENT_FOR_MAX }
+    }
 }
 
 /// The latest CPU use of all tasks.
@@ -68,15 +98,12 @@ impl Marathon {
         self.autoscale();
     }
 
-    pub(crate) fn on_traffic(&mut self, balancer: &str, apps: BTreeMap<PathId, Traffic>) -> Answer {
-        for (id, traffic) in apps {
-            if let Some(Load { balancers, .. }) = self.scaling.autoscaled.get_mut(&id)
-                && (balancers.len() < BALANCERS_MAX || balancers.contains_key(balancer))
-            {
-                balancers.insert(balancer.to_owned(), (self.now.monotonic, traffic));
-            }
+    pub(crate) fn on_balancers(&mut self, listed: BTreeMap<String, bool>) {
+        let balancers = &mut self.scaling.balancers;
+        if balancers.listed.keys().any(|name| !listed.contains_key(name)) {
+            balancers.last_removal = Some(self.now.monotonic);
         }
-        Answer::Done
+        balancers.listed = listed;
     }
 
     pub(super) fn autoscale(&mut self) {
@@ -89,7 +116,10 @@ impl Marathon {
             let Some(app) = self.view.root.app(id).cloned() else { continue };
             let Some(autoscale) = &app.autoscale else { continue };
             needs_cpu |= autoscale.targets.contains_key(&Metric::CpuPercent);
-            load.balancers.retain(|_, (received, _)| now.since(*received) < VALID_FOR);
+            let balancers = &self.scaling.balancers;
+            if !balancers.is_any_missing() {
+                load.balancers.retain(|_, (received, _)| now.since(*received) < balancers.report_lifetime(*received));
+            }
             let lines = self.scale_by_load(&app, autoscale, load);
             self.view.scaling.insert(id.clone(), lines);
         }
@@ -110,10 +140,11 @@ impl Marathon {
             lines.push(describe(*metric, total.as_ref(), target.as_f64()));
         }
         let (wanted, low) = (autoscale.bound(needed), load.low.take());
+        self.note_shortage(&app.id, Some(needed).filter(|_| needed > wanted && current == wanted));
         let mut next = current;
         let state = if current == 0 {
             "suspended; scale the app to 1 or more to resume".to_owned()
-        } else if self.view.locks.contains_key(&app.id) {
+        } else if self.is_paused(&app.id) {
             "paused until the deployment has ended".to_owned()
         } else if wanted >= current {
             next = wanted;
@@ -146,27 +177,58 @@ impl Marathon {
         lines
     }
 
+    /// Whether a deployment is changing this app right now, or has yet to start it or to turn its autoscaling on.
+    fn is_paused(&self, id: &PathId) -> bool {
+        let Some(deployment) = self.view.deployment_of(id) else { return false };
+        match self.awaits_its_step(deployment, id) {
+            true => deployment.original.app(id).is_none_or(|app| app.autoscale.is_none() || app.instances == 0),
+            false => deployment.progress.open(id).is_some(),
+        }
+    }
+
+    /// Remembers since when the maximum has been too low, and the most that the load has needed since.
+    fn note_shortage(&mut self, id: &PathId, needed: Option<u32>) {
+        let (since, most) = self.view.at_maximum.remove(id).unwrap_or((self.wall(), 0));
+        if let Some(needed) = needed {
+            self.view.at_maximum.insert(id.clone(), (since, most.max(needed)));
+        }
+    }
+
     /// None: nothing is measured.
     fn total(&self, app: &AppDefinition, metric: Metric, load: &Load) -> Option<Total> {
-        let of_balancers = |part: fn(&Traffic) -> f64| {
-            let value = load.balancers.values().map(|(_, traffic)| part(traffic)).sum();
-            (!load.balancers.is_empty()).then_some(Total { value, is_complete: true })
-        };
         match metric {
-            Metric::RequestsPerSecond => of_balancers(|traffic| traffic.requests_per_second),
-            Metric::Connections => of_balancers(|traffic| traffic.connections),
-            Metric::CpuPercent => {
-                let (mut milli, mut is_complete) = (None::<f64>, true);
-                for one in self.instances.of_app(&app.id).filter(|one| one.is_wanted()) {
-                    let is_warm = one.serves() && one.started_at.is_some_and(|at| self.wall().since(at) >= WARM_UP);
-                    match self.scaling.cpu.milli.get(&one.id).filter(|_| is_warm) {
-                        Some(used) => *milli.get_or_insert(0.0) += *used as f64,
-                        None => is_complete = false,
-                    }
-                }
-                Some(Total { value: 100.0 * milli? / app.resources.cpus.milli().max(1) as f64, is_complete })
-            }
+            Metric::RequestsPerSecond => self.traffic_total(load, |traffic| traffic.requests_per_second),
+            Metric::Connections => self.traffic_total(load, |traffic| traffic.connections),
+            Metric::CpuPercent => self.cpu_total(app),
         }
+    }
+
+    fn traffic_total(&self, load: &Load, part: fn(&Traffic) -> f64) -> Option<Total> {
+        let now = self.now.monotonic;
+        let current = load.balancers.values().filter(|(received, _)| now.since(*received) < VALID_FOR).count();
+        let is_complete = current == load.balancers.len()
+            && !self.scaling.balancers.is_any_missing()
+            && now.since(load.first_report?) >= ALL_KNOWN_AFTER;
+        let value = load.balancers.values().map(|(_, traffic)| part(traffic)).sum();
+        (current > 0).then_some(Total { value, is_complete })
+    }
+
+    /// An instance that fails its health check counts, because overload may be the reason. One whose agent does not
+    /// report counts with the average of the others.
+    fn cpu_total(&self, app: &AppDefinition) -> Option<Total> {
+        let (mut milli, mut warm, mut measured, mut is_complete) = (0.0, 0_u32, 0_u32, true);
+        for one in self.instances.of_app(&app.id).filter(|one| one.is_wanted()) {
+            let is_failing = one.runs() && one.health.iter().any(|check| check.consecutive_failures > 0);
+            let is_warm =
+                (one.serves() || is_failing) && one.started_at.is_some_and(|at| self.wall().since(at) >= WARM_UP);
+            let used = self.scaling.cpu.milli.get(&one.id).filter(|_| is_warm);
+            milli += used.map_or(0.0, |used| *used as f64);
+            warm += u32::from(is_warm);
+            measured += u32::from(used.is_some());
+            is_complete &= used.is_some() && one.serves();
+        }
+        let percent = 100.0 * milli / app.resources.cpus.milli().max(1) as f64;
+        (measured > 0).then(|| Total { value: percent * (f64::from(warm) / f64::from(measured)), is_complete })
     }
 }
 
@@ -184,12 +246,16 @@ fn needed_for(total: Option<&Total>, target: f64, current: u32) -> u32 {
 
 fn describe(metric: Metric, total: Option<&Total>, target: f64) -> String {
     let (name, unit, missing) = match metric {
-        Metric::CpuPercent => ("CPU use", "%", "no instance that has served for 20 s is measured"),
+        Metric::CpuPercent => ("CPU use", "%", "no instance that has run for 20 s is measured"),
         Metric::RequestsPerSecond => ("requests per second", "", "no load balancer reports this app"),
         Metric::Connections => ("connections", "", "no load balancer reports this app"),
     };
     let Some(Total { value, is_complete }) = total else { return format!("{name}: unknown, because {missing}") };
     let (shown, needed) = ((value * 10.0).round() / 10.0, count(instances_for(*value, target).into(), "instance"));
-    let rest = if *is_complete { "" } else { "; some instances are not measured yet" };
+    let rest = match metric {
+        _ if *is_complete => "",
+        Metric::CpuPercent => "; some instances are unhealthy or not measured yet",
+        Metric::RequestsPerSecond | Metric::Connections => "; reports of some load balancers may be missing",
+    };
     format!("{name}: {shown}{unit} in total, which needs {needed} at {target}{unit} each{rest}")
 }

@@ -6,8 +6,9 @@ mod autoscale;
 pub(crate) mod every_agent;
 mod moves;
 mod rebalance;
+mod traffic;
 
-pub use autoscale::Traffic;
+pub use crate::traffic::Traffic;
 pub use moves::{MOVES_MAX, Move, Moves};
 pub use rebalance::Rebalancing;
 
@@ -42,6 +43,7 @@ const OPEN_QUESTIONS_MAX: usize = 16;
 pub(crate) struct Scaling {
     autoscaled: BTreeMap<PathId, autoscale::Load>,
     cpu: autoscale::CpuUsage,
+    balancers: autoscale::Balancers,
     /// The apps that run on every agent. None: the agents are not counted yet.
     every_agent: BTreeMap<PathId, Option<every_agent::Matching>>,
     moving: BTreeMap<PathId, rebalance::Moving>,
@@ -55,9 +57,13 @@ impl Marathon {
     /// Notes how an app is scaled now, and brings its number of instances and its move up to date.
     pub(crate) fn follow_scaling(&mut self, id: &PathId) {
         let app = self.view.root.app(id).cloned();
+        if app.is_none() {
+            self.view.traffic.remove(id);
+        }
         if app.as_ref().is_some_and(|app| app.autoscale.is_some()) {
             self.scaling.autoscaled.entry(id.clone()).or_default();
         } else if self.scaling.autoscaled.remove(id).is_some() {
+            self.view.at_maximum.remove(id);
             self.view.scaling.remove(id);
         }
         if let Some(app) = app.filter(|app| app.every_agent) {
@@ -78,6 +84,7 @@ impl Marathon {
         }
         self.scaling.checked = now;
         self.autoscale();
+        self.judge_responses();
         self.dirty.extend(self.scaling.moving.keys().cloned());
         let needs_agents = !self.scaling.every_agent.is_empty() || self.is_rebalancing_due();
         if needs_agents && now >= self.scaling.agents_due {
@@ -103,18 +110,35 @@ impl Marathon {
     /// Changes an app's number of instances within its current version, also for the deployment that leads to it.
     fn set_instances(&mut self, app: &AppDefinition, instances: u32) {
         let (id, version) = (&app.id, app.version);
-        let app = Arc::new(AppDefinition { instances, ..app.clone() });
-        let bytes = stored::app(&app);
-        self.view.app_versions.entry(id.clone()).or_default().insert(version, Arc::clone(&app));
-        self.outbox.put(&Key::AppVersion(id.clone(), version), bytes.clone());
-        self.outbox.put(&Key::App(id.clone()), bytes);
+        let app = self.put_scaled_version(app, instances);
+        self.outbox.put(&Key::App(id.clone()), stored::app(&app));
         let leads_to_it = |one: &&Arc<Deployment>| one.target.app(id).is_some_and(|target| target.version == version);
         if let Some(mut deployment) = self.view.deployment_of(id).filter(leads_to_it).map(|one| Deployment::clone(one))
         {
             deployment.target.put_scaled_app(Arc::clone(&app));
+            let running = deployment.original.app(id).filter(|_| self.awaits_its_step(&deployment, id));
+            if let Some(running) = running.filter(|running| running.version != version)
+                && let Some(autoscale) = running.autoscale.as_ref().filter(|_| app.autoscale.is_some())
+            {
+                let running = self.put_scaled_version(running, autoscale.bound(instances));
+                deployment.original.put_scaled_app(running);
+            }
             self.view.deployments.insert(deployment.id.clone(), Arc::new(deployment));
         }
         self.view.root.put_scaled_app(app);
+    }
+
+    fn put_scaled_version(&mut self, app: &AppDefinition, instances: u32) -> Arc<AppDefinition> {
+        let app = Arc::new(AppDefinition { instances, ..app.clone() });
+        self.view.app_versions.entry(app.id.clone()).or_default().insert(app.version, Arc::clone(&app));
+        self.outbox.put(&Key::AppVersion(app.id.clone(), app.version), stored::app(&app));
+        app
+    }
+
+    /// Whether an app still runs as before its deployment, because that waits for other apps.
+    fn awaits_its_step(&self, deployment: &Deployment, id: &PathId) -> bool {
+        let is_later = self.view.locks.get(id).is_some_and(|lock| lock.last_step > deployment.current_step);
+        self.view.awaited.contains_key(id) || is_later && deployment.progress.open(id).is_none()
     }
 }
 

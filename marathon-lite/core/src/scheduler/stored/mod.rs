@@ -11,11 +11,15 @@
 //! | `ended-deployments/<id>` | what became of it |
 //! | `instances/<task id>` | an instance |
 //! | `homes/<reservation id>` | a reservation, stored as the instance for which it was made |
+//! | `kept-volumes/<reservation id>` | the same, if no app has it |
 //! | `failures/a/b` | the last failure of an app |
 //! | `delays/a/b` | how long an app waits after failures |
 //! | `restarts/a/b` | how often instances of an app had to be started again, and why last |
 //! | `secrets/secret:/a/b`, `secrets/config:/a/b` | the versions of a secret or configuration file |
 //! | `secret-values/secret:/a/b@3` | the bytes of one version, not as JSON |
+//! | `secret-holds/batch` | the versions of secrets that the jobs of a framework need |
+//! | `releases/a/b` | the good releases of an app, and the failure of its current one |
+//! | `images/a/b` | the exact images of its versions |
 //! | `runs/a/b` | how far an app that runs to its end is |
 
 mod changes;
@@ -23,7 +27,9 @@ mod definition;
 mod delay;
 mod ended;
 mod failure;
+mod images;
 mod key;
+mod releases;
 mod restarts;
 mod secret;
 
@@ -32,6 +38,8 @@ pub(super) use definition::{app, group, pod, read_app, read_group, read_pod};
 pub(super) use delay::{delay, read_delay};
 pub(super) use ended::{ended, read_ended};
 pub(super) use failure::{failure, read_failure};
+pub(super) use images::{images, read_images};
 pub(super) use key::Key;
+pub(super) use releases::{read_releases, releases};
 pub(super) use restarts::{read_restarts, restarts};
 pub(super) use secret::{read_secret, secret};

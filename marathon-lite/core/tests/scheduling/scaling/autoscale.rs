@@ -1,9 +1,12 @@
 //! The number of instances follows the load.
 
-use super::{SIZE, apply, caller, change, instances, refusal, serve, web, why};
+use super::{SIZE, apply, caller, change, instances, problems, refusal, serve, web, why};
 use crate::world::{World, path};
 use access::Kind;
-use marathon_lite_core::scheduler::{Answer, Command, Edit, Refused, Traffic};
+use marathon_lite_core::{
+    health::ProbeResult,
+    scheduler::{Answer, Command, Edit, Input, Refused, Traffic},
+};
 use serde_json::{Value, json};
 
 fn app() -> Value {
@@ -19,7 +22,7 @@ fn world(app: &Value) -> World {
 }
 
 fn report(balancer: &str, requests_per_second: f64, connections: f64) -> Command {
-    let apps = [(path("/web"), Traffic { requests_per_second, connections })].into();
+    let apps = [(path("/web"), Traffic { requests_per_second, connections, ..Traffic::default() })].into();
     Command::ReportTraffic { balancer: balancer.to_owned(), apps }
 }
 
@@ -34,6 +37,7 @@ fn load(world: &mut World, requests: f64, seconds: u64) {
 #[test]
 fn it_grows_at_once_and_shrinks_after_the_delay_within_its_bounds() {
     let mut world = world(&app());
+    load(&mut world, 20.0, 15);
     load(&mut world, 95.0, 3);
     assert_eq!(world.running().len(), 10);
     assert_eq!(
@@ -103,7 +107,7 @@ fn cpu_use_counts_after_the_start_and_old_measurements_add_nothing() {
     assert_eq!(instances(&world), 4, "the new instances are busy too, but do not count yet");
     assert_eq!(
         why(&world)[1],
-        "CPU use: 100% in total, which needs 4 instances at 25% each; some instances are not measured yet"
+        "CPU use: 100% in total, which needs 4 instances at 25% each; some instances are unhealthy or not measured yet"
     );
     world.cluster.cpu_milli = None;
     serve(&mut world, 60);
@@ -178,4 +182,100 @@ fn only_services_and_operators_report_traffic() {
     assert_eq!(instances(&world), 2);
     world.caller = caller(Kind::Service, "view");
     assert_eq!(world.command(report("lb", 100.0, 0.0)), Ok(Answer::Done));
+}
+
+#[test]
+fn an_instance_that_fails_its_health_check_makes_it_grow_but_never_shrink() {
+    let autoscale = json!({"maxInstances": 3, "cpuPercent": 50, "scaleDownDelaySeconds": 5});
+    let checks = json!([{"protocol": "HTTP", "path": "/", "maxConsecutiveFailures": 0, "gracePeriodSeconds": 0}]);
+    let mut world = world(&web(json!({"autoscale": autoscale, "healthChecks": checks})));
+    for (cpu_milli, expected) in [(None, 1), (Some(1500), 3), (Some(0), 3)] {
+        world.cluster.cpu_milli = cpu_milli;
+        for _ in 0..70 {
+            world.pass(1);
+            world.answer_health(|_| ProbeResult::Failed("timeout".to_owned()));
+        }
+        assert!(!world.instances().iter().any(|one| one.serves()));
+        assert_eq!(instances(&world), expected);
+    }
+}
+
+#[test]
+fn an_instance_without_a_measurement_counts_like_the_others() {
+    let mut world = world(&web(json!({"instances": 2, "autoscale": {"maxInstances": 9, "cpuPercent": 50}})));
+    serve(&mut world, 30);
+    let measured = [(world.instances()[0].id.clone(), 1000)].into();
+    world.input(Input::CpuUsage(measured));
+    world.settle();
+    assert_eq!(instances(&world), 4);
+}
+
+#[test]
+fn a_silent_load_balancer_neither_shrinks_it_nor_stops_its_growth() {
+    let autoscale = json!({"maxInstances": 12, "requestsPerSecond": 10, "scaleDownDelaySeconds": 1});
+    let mut world = world(&web(json!({"autoscale": autoscale})));
+    world.command(report("silent", 30.0, 0.0)).unwrap();
+    for (requests, seconds, expected) in [(30.0, 60, 6), (50.0, 5, 8), (30.0, 60, 8), (30.0, 3600, 3)] {
+        load(&mut world, requests, seconds);
+        assert_eq!(instances(&world), expected, "{requests} for {seconds} s");
+    }
+    world.crash();
+    load(&mut world, 10.0, 10);
+    for (are_missing, expected) in [(true, 3), (false, 1)] {
+        world.input(Input::Balancers([("silent".to_owned(), !are_missing)].into()));
+        load(&mut world, 10.0, 60);
+        assert_eq!(instances(&world), expected, "a new leader learns it from the master");
+    }
+}
+
+#[test]
+fn it_shrinks_once_all_missing_load_balancers_are_removed() {
+    let autoscale = json!({"maxInstances": 12, "requestsPerSecond": 10, "scaleDownDelaySeconds": 1});
+    let mut world = world(&web(json!({"autoscale": autoscale})));
+    world.command(report("a", 30.0, 0.0)).unwrap();
+    world.command(report("b", 30.0, 0.0)).unwrap();
+    for (missing, expected) in [(vec!["a", "b"], 9), (vec!["b"], 9), (vec![], 3)] {
+        world.input(Input::Balancers(missing.iter().map(|&name| (name.to_owned(), false)).collect()));
+        load(&mut world, 30.0, 30);
+        assert_eq!(instances(&world), expected, "{missing:?}");
+    }
+    world.command(report("c", 30.0, 0.0)).unwrap();
+    load(&mut world, 30.0, 60);
+    assert_eq!(instances(&world), 6, "one that falls silent later still counts");
+}
+
+#[test]
+fn it_goes_on_while_its_deployment_is_stuck_at_another_app() {
+    let too_large = json!({"id": "/other", "cmd": "other", "cpus": 100});
+    let migration = json!({"id": "/other", "cmd": "other", "mem": 10, "runOnce": true});
+    for (other, dependencies, running) in
+        [(&too_large, json!([]), "two"), (&too_large, json!(["/other"]), "one"), (&migration, json!(["/other"]), "one")]
+    {
+        let (mut world, mut next) = (world(&app()), app());
+        next["cmd"] = json!("two");
+        next["dependencies"] = dependencies;
+        world.deploy(Edit::Apply(json!({"apps": [other, next]})));
+        serve(&mut world, 10);
+        load(&mut world, 50.0, 5);
+        world.crash();
+        serve(&mut world, 30);
+        let own: Vec<String> = world.running().into_iter().filter(|command| command != "other").collect();
+        assert_eq!(own, [running; 5], "{other}");
+        assert_eq!(world.deployments(), 1);
+    }
+}
+
+#[test]
+fn a_lasting_load_above_the_maximum_is_a_problem_until_its_remedy_is_applied() {
+    let mut world = world(&app());
+    load(&mut world, 120.0, 60);
+    load(&mut world, 200.0, 25);
+    assert_eq!(problems(&world), []);
+    load(&mut world, 200.0, 10);
+    let [problem] = problems(&world).try_into().unwrap();
+    assert_eq!(problem.title, "/web needs more than its maximum of 12 instances");
+    let raised = problem.remedy.strip_prefix("proffer app update /web 'autoscale=").unwrap().trim_end_matches('\'');
+    world.update("/web", json!({"autoscale": raised.parse::<Value>().unwrap()}));
+    load(&mut world, 200.0, 5);
+    assert_eq!((instances(&world), problems(&world)), (20, Vec::new()));
 }

@@ -3,6 +3,7 @@
 mod autoscale;
 mod every_agent;
 mod rebalance;
+mod responses;
 
 use crate::world::{World, path};
 use access::{Identity, Kind};
@@ -11,7 +12,7 @@ use marathon_lite_core::{
     health::ProbeResult,
     scheduler::{Edit, Refused},
 };
-use proto_types::TaskState;
+use proto_types::{TaskState, problem::Problem};
 use serde_json::{Value, json};
 
 const SIZE: &str = "cpus:32;mem:800;ports:[31000-31100]";
@@ -46,6 +47,10 @@ fn instances(world: &World) -> u32 {
 
 fn why(world: &World) -> Vec<String> {
     world.view().explain(&path("/web"), Timestamp::from_millis(world.now.wall.0)).unwrap().scaling
+}
+
+fn problems(world: &World) -> Vec<Problem> {
+    world.view().problems(Timestamp::from_millis(world.now.wall.0))
 }
 
 fn apply(world: &mut World, app: &Value) {

@@ -323,8 +323,14 @@ fn a_framework_that_raises_a_limit_in_lent_room_gets_no_more_of_it() {
     cluster.add("short", 100, "cpus:1", 3).demand.time_limit = Some(secs(3));
     cluster.until_running("short", 3);
     let TaskKey { framework, task } = cluster.tasks[1].key.clone();
-    let control =
-        TaskControl { task, number: 1, time_limit_seconds: Some(3600), is_suspended: false, preemption: None };
+    let control = TaskControl {
+        task,
+        number: 1,
+        time_limit_seconds: Some(3600),
+        is_suspended: false,
+        preemption: None,
+        drops_successors: false,
+    };
     cluster.world.master.on_control_task(&framework, &cluster.agents[0].id, control);
     cluster.until_running("large", 1);
     assert_eq!(cluster.get("short").started, 3);

@@ -89,7 +89,7 @@ fn run_once(tasks: usize) -> Result<Cost> {
     Ok(Cost::Bytes(world.stored_bytes as f64))
 }
 
-/// The check each minute for vacant reservations of an app with persistent volumes. One of them is vacant.
+/// The check each minute of the reservations of an app with persistent volumes. One of them is vacant.
 fn check_reservations(instances: usize) -> Result<Cost> {
     let container =
         json!({"type": "MESOS", "volumes": [{"containerPath": "data", "mode": "RW", "persistent": {"size": 10}}]});
@@ -102,7 +102,8 @@ fn check_reservations(instances: usize) -> Result<Cost> {
     world.handle(Input::Scheduler(SchedulerEvent::Offers(offers.split_off(1))));
     ensure!(world.launched.len() == instances - 1, "only {} instances were launched", world.launched.len());
     world.report(TaskState::Running);
+    world.lists = 0;
     let cost = Cost::time(|| world.pass_a_minute());
-    ensure!(world.reserved.len() == 1, "{} reservations were found vacant", world.reserved.len());
+    ensure!(world.lists == 1, "the volumes were listed {} times", world.lists);
     Ok(cost)
 }

@@ -5,7 +5,7 @@ use durable_core::{Effect, Machine};
 use marathon_lite_core::{
     capabilities::Capabilities,
     launch::Settings,
-    reservations::ReservationOutcome,
+    reservations::{ListedVolume, Presence, ReservationOutcome, VolumeList},
     scheduler::{Body, Command, Config, Edit, Input, Marathon, RequestId, View},
 };
 use proto_types::{
@@ -28,6 +28,9 @@ pub(super) struct World {
     pub(super) launched: Vec<TaskId>,
     /// The last reservation that was asked for on each agent.
     pub(super) reserved: BTreeMap<AgentId, Resources>,
+    volumes: VolumeList,
+    /// How often the volumes were listed.
+    pub(super) lists: usize,
     pub(super) stored_bytes: usize,
     pub(super) event_bytes: usize,
 }
@@ -45,6 +48,8 @@ impl World {
             refusal: None,
             launched: Vec::new(),
             reserved: BTreeMap::new(),
+            volumes: VolumeList::default(),
+            lists: 0,
             stored_bytes: 0,
             event_bytes: 0,
         };
@@ -89,7 +94,19 @@ impl World {
                 let tasks = acceptance.launches.iter().flat_map(|launch| &launch.tasks);
                 self.launched.extend(tasks.map(|task| task.id.clone()));
             }
+            Body::ListVolumes => {
+                self.lists += 1;
+                self.handle(Input::Volumes(Some(self.volumes.clone())));
+            }
             Body::Reserve(agent, reservation) => {
+                self.volumes.volumes.extend(reservation.volumes.iter().map(|(name, size)| ListedVolume {
+                    name: name.clone(),
+                    agent: agent.clone(),
+                    host: String::new(),
+                    size: *size,
+                    app: None,
+                    presence: Presence::Reserved,
+                }));
                 self.reserved.insert(agent.clone(), reservation.makes());
                 self.handle(Input::Reservation {
                     agent,

@@ -139,6 +139,7 @@ impl Cluster {
             task_format: TASK_FORMAT,
             capabilities: Default::default(),
             places: Vec::new(),
+            volumes: Vec::new(),
         };
         self.say(index, FromAgent::Register(Box::new(registration)));
         self.agents.get(index).map(drop).context("the master refused an agent")

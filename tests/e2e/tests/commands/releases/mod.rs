@@ -47,6 +47,17 @@ fn have_roles(cluster: &LocalCluster, marathon: &str, batch: &str) {
     block_for(WAIT_TIMEOUT, check).unwrap();
 }
 
+/// Waits until exactly these volumes are listed, each with its name, app and state.
+fn have_volumes(cluster: &LocalCluster, expected: &serde_json::Value) {
+    let check = || {
+        let all = cluster.json(&["volume", "list", "--json"]);
+        let listed = all.as_array().unwrap().iter().map(|one| json!([one["name"], one["app"], one["state"]]));
+        anyhow::ensure!(serde_json::Value::from_iter(listed) == *expected, "{all}");
+        Ok(())
+    };
+    block_for(WAIT_TIMEOUT, check).unwrap();
+}
+
 #[harness::test]
 fn a_new_cluster_has_roles_for_services_and_jobs() {
     let cluster = LocalCluster::up(1);

@@ -23,11 +23,15 @@ fn shows(address: &str, path: &str, is_so: impl Fn(&Value) -> bool) -> Value {
 }
 
 fn get(address: &str, path: &str) -> Option<Value> {
+    serde_json::from_str(&body(address, path)?).ok()
+}
+
+fn body(address: &str, path: &str) -> Option<String> {
     let mut stream = TcpStream::connect(address).ok()?;
     write!(stream, "GET {path} HTTP/1.0\r\n\r\n").ok()?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer).ok()?;
-    serde_json::from_str(answer.split_once("\r\n\r\n")?.1).ok()
+    Some(answer.split_once("\r\n\r\n")?.1.to_owned())
 }
 
 #[harness::test]
@@ -41,6 +45,7 @@ fn the_state_of_the_release_of_2026_12_23_opens() {
     services(&cluster.marathon, &state);
     jobs(&cluster);
     roles(&cluster);
+    volumes(&cluster);
 }
 
 fn services(marathon: &str, state: &Path) {
@@ -91,4 +96,16 @@ fn roles(cluster: &LocalCluster) {
     // 2030-12-01T02:00Z, two hours.
     let planned = json!({"start_ms": 1_922_320_800_000_u64, "end_ms": 1_922_328_000_000_u64});
     assert_eq!(other[0]["unavailability"], planned);
+}
+
+fn volumes(cluster: &LocalCluster) {
+    let name = "db.ce40e72c-3c12-4403-8bb2-8be1bbf74593.0";
+    super::have_volumes(cluster, &json!([["data", null, "idle"], [name, "/db", "in use"]]));
+    // Only marathon-lite knows that the filter fits.
+    let check = || {
+        let page = body(&cluster.address, "/ui/volumes?q=/db").unwrap();
+        anyhow::ensure!(page.contains(name) && !page.contains("research"), "{page}");
+        Ok(())
+    };
+    block_for(WAIT_TIMEOUT, check).unwrap();
 }

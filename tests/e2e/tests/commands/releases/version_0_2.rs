@@ -41,6 +41,7 @@ fn apps(cluster: &LocalCluster, state: &Path) {
     let logs = || files(&state.join("agent1/volume-files"), "log");
     block_until("/db has written its line", || app("/db")["tasksRunning"] == 1 && logs().concat().lines().count() > 1);
     assert_eq!(logs(), ["start\nstart\n"], "a line for each start");
+    super::have_volumes(cluster, &json!([["db.896c1345-4b27-45bd-a2a3-f6f6e3747da7.0", "/db", "in use"]]));
 }
 
 fn jobs(cluster: &LocalCluster, state: &Path) {

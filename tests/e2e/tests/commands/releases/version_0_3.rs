@@ -38,6 +38,8 @@ fn the_backup_of_the_release_of_2026_12_28_is_restored() {
     let restore = ["backup", "restore", "cluster.backup", "--dir", "new"];
     assert_cmd::Command::new(program()).args(restore).current_dir(&home).assert().success();
     let cluster = up_at(DAY_AFTER, home.path(), "new");
+    // The backup has no volume, and the list does not wait for its agent.
+    super::have_volumes(&cluster, &json!([]));
     cluster.proffer(&["agent", "gone", "A1-1"]).success();
     check(&cluster, home.path());
 }

@@ -83,6 +83,10 @@ fn of_monitoring(method: &str, task: &Task) -> Vec<u8> {
         "RehearseWithout" => message!(RehearseWithoutRequest { agent_ids: [task.agent.clone()] }),
         "Exec" => start(Action::Command(v1::ExecCommand { arguments: vec!["true".into()], ..Default::default() })),
         "Copy" => start(Action::CopyOut("stdout".into())),
+        "ExportVolume" | "ImportVolume" => {
+            let volume = v1::VolumeTransfer { agent_id: NO_AGENT.into(), volume_id: "v".into(), import_options: None };
+            message!(ExecInput { input: v1::exec_input::Input::Volume(volume) })
+        }
         _ => Vec::new(),
     }
 }

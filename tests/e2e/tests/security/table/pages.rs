@@ -49,10 +49,11 @@ fn marathon_path(objects: &Objects, method: &str, pattern: &str) -> String {
         ("GET", _) | (_, "/v2/deployments/{id}") => String::new(),
         // A real request would show in the rows of other routes.
         ("POST", "/v2/rebalance/**") => "?dryRun=true".to_owned(),
+        ("POST", "/v2/rollback/**") => format!("?dryRun=true&version={version}"),
         // The group always has a deployment under way.
         _ => "?force=true".to_owned(),
     };
-    path.replace("{id}", &group.deployment) + &query
+    path.replace("{id}", &group.deployment).replace("{volume}", "nothing") + &query
 }
 
 /// Changes only scale, because anything else also needs the permission to run as the app's user.
@@ -70,6 +71,8 @@ fn marathon_body(group: &Group, case: &Case) -> Value {
         ("PATCH", "/v2/groups/**") => json!({"enforceRole": false}),
         ("PUT", "/v2/pods/**") => pod(&id("pod")),
         ("DELETE", "/v2/pods/**/::instances") => json!([group.instance]),
+        ("PUT", "/v2/secret-holds") => json!({"framework": "any", "holds": {}}),
+        ("POST", "/v2/volumes" | "/v2/volumes/{volume}/attach") => json!({"app": id("app"), "agentId": "any"}),
         ("POST", "/v2/acme") => json!({"hosts": {}}),
         ("POST", "/v2/load") => json!({"balancer": "any", "apps": {}}),
         ("POST", "/v2/tasks/delete") => json!({"ids": [group.running.id]}),

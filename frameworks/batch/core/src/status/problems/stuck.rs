@@ -6,6 +6,7 @@ use imbl::OrdMap;
 use proto_types::{
     Now,
     problem::{Problem, ProblemKind, Severity},
+    subject::{Subject, SubjectKind},
     time::Wall,
     wording::{count, span},
 };
@@ -23,6 +24,7 @@ pub(crate) struct UnknownTasks {
     since: Wall,
     tasks: u64,
     /// The agent of one of them.
+    agent: String,
     host: String,
 }
 
@@ -49,7 +51,9 @@ impl Batch {
                     let began = Wall(self.now.wall.0.saturating_sub(u64::try_from(lasted.as_millis()).unwrap_or(0)));
                     let place = self.element(*id).and_then(|element| element.ranks.get(number));
                     let since = self.view.unknown_tasks.get(&id.job).map_or(began, |earlier| earlier.since);
-                    UnknownTasks { since, tasks: 0, host: place.map(|place| place.host.clone()).unwrap_or_default() }
+                    let (agent, host) =
+                        place.map(|place| (place.agent.clone(), place.host.clone())).unwrap_or_default();
+                    UnknownTasks { since, tasks: 0, agent, host }
                 };
                 unknown_tasks.entry(id.job).or_insert_with(first).tasks += 1;
             }
@@ -120,11 +124,12 @@ fn unknown_tasks_problem(view: &View) -> Option<Problem> {
         more => format!("{} and {} may no longer be running", job.display_name(), count(more, "other job")),
     };
     let jobs = view.unknown_tasks.keys().filter_map(|id| view.jobs.get(id));
+    let agent = Subject::new(SubjectKind::Agent, &oldest.agent).named(&oldest.host);
     Some(Problem {
         kind: ProblemKind::JobStuck,
         severity: Severity::Warning,
         since: oldest.since,
-        subjects: jobs.take(NAMED_MAX).map(|job| view.subject(job)).collect(),
+        subjects: jobs.take(NAMED_MAX - 1).map(|job| view.subject(job)).chain([agent]).collect(),
         title,
         reason: format!(
             "The state of {} has been unknown for more than {}, for example on {}. Start the agent again, or mark it \

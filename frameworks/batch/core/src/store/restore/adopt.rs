@@ -58,14 +58,16 @@ impl Batch {
             return false;
         }
         let slots = if job.spec.has_launcher() { job.spec.tasks().div_ceil(ranks.len() as u32) } else { 1 };
+        // The last update of a running task is its start. Only the accounting may know when an ended task started.
+        let first_ms = ranks.values().map(|task| task.status.timestamp.0).min().unwrap_or(u64::MAX);
         let element = Element {
             phase: Phase::Active { ending: None },
             ranks: ranks.values().map(|task| rank(task, slots)).collect(),
             // The real key is lost. The tasks still know it, so only steps from outside the job fail.
             key: self.key_for(job.id),
-            ..before.next_attempt(number, self.now.wall.0)
+            ..before.next_attempt(number, first_ms.max(job.submitted_ms).min(self.now.wall.0))
         };
-        let attempt = Attempt::of(&element, &job.spec);
+        let attempt = Attempt { is_taken_over: true, ..Attempt::of(&element, &job.spec) };
         self.attempts.insert(id, attempt);
         self.put_element(id, element);
         self.count_begin(id, None);
@@ -99,5 +101,15 @@ fn is_whole(job: &Job, ranks: &Ranks) -> bool {
 
 fn rank(task: &SeenTask, slots: u32) -> Rank {
     let agent = task.status.agent.as_ref().map(ToString::to_string).unwrap_or_default();
-    Rank { agent, host: task.host.clone(), launch_host: None, slots, port: None, cpus: 0, mem: 0, gpus: 0 }
+    Rank {
+        agent,
+        host: task.host.clone(),
+        launch_host: None,
+        slots,
+        port: None,
+        cpus: 0,
+        mem: 0,
+        gpus: 0,
+        clock_offset_ms: None,
+    }
 }

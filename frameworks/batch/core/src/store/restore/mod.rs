@@ -119,6 +119,17 @@ impl Restore {
         self.subscriptions
     }
 
+    /// Whether this job has come back from a backup.
+    #[must_use]
+    pub fn has_restored(&self, job: JobId) -> bool {
+        job.0 <= self.record.last_kept
+    }
+
+    /// Whether the last restore came after the start of this attempt.
+    pub(crate) fn came_after(&self, job: JobId, attempt: u32) -> bool {
+        self.has_restored(job) && attempt <= self.record.attempts_skipped
+    }
+
     pub(crate) fn stops_queue(&self) -> bool {
         self.is_checking || self.is_held()
     }

@@ -243,13 +243,18 @@ class StoreIdentity:
 
 
 @dataclass(frozen=True)
+class Warn:
+    message: str
+
+
+@dataclass(frozen=True)
 class Stopped:
     """The session has ended. No effects follow."""
 
     error: Exception | None
 
 
-Effect = OpenStream | CloseStream | SendCall | Deliver | Answered | StoreIdentity | Stopped
+Effect = OpenStream | CloseStream | SendCall | Deliver | Answered | StoreIdentity | Warn | Stopped
 
 
 @dataclass

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import NamedTuple
 
 from proffer.scheduler.core.calls import ITEMS_MAX, Call, Calls
-from proffer.scheduler.core.messages import MILLISECOND, SECOND, Step
+from proffer.scheduler.core.messages import MILLISECOND, SECOND, Step, Warn
 from proffer.scheduler.core.tasks import Phase, Tasks
 from proffer.scheduler.core.updates import Updates
 from proffer.types import Rejection, RejectionKind, TaskState, TaskStatus
@@ -18,6 +18,9 @@ _IN_FLIGHT_MAX = 2
 _UNANSWERED_RETRY = SECOND
 # Agents come back after minutes, if at all.
 _UNREACHABLE_RETRY = 30 * SECOND
+# Agents return within seconds of a failover. After this long without the answer RECOVERING, a wait has ended.
+_WARN_AFTER = 60 * SECOND
+_WARN_EVERY = 600 * SECOND
 _ABSENT = (TaskState.UNKNOWN, TaskState.GONE, TaskState.GONE_BY_OPERATOR)
 # An answer with one of these states is older than the task's last report.
 _EARLIER_STATES = {
@@ -72,6 +75,8 @@ class Reconciler:
         self._by_task: dict[str, _Query] = {}
         self._by_time: list[tuple[int, str]] = []
         self._all: _AllTasks | None = None
+        self._last_recovering: int | None = None
+        self._next_warning = 0
 
     def ask_all(self, is_wanted: bool, after: str = "") -> None:
         waiting = self._all or _AllTasks(after, is_wanted)
@@ -146,6 +151,7 @@ class Reconciler:
         if isinstance(answer, Recovering):
             # Without the agent, the master could only answer after all other agents have returned too.
             self.ask(answer.task_id, query.agent_id if query else None, answer.retry_after, is_wanted)
+            self._warn_of_long_wait(answer.task_id)
             return
         if answer.state is TaskState.UNREACHABLE:
             # A master that does not know the task says nothing when its agent returns without it.
@@ -171,6 +177,19 @@ class Reconciler:
             self._deliver(answer)
         else:
             self._updates.kill_if_wanted(answer)
+
+    def _warn_of_long_wait(self, task_id: str) -> None:
+        now = self._step.now
+        if self._last_recovering is None or now >= self._last_recovering + _WARN_AFTER:
+            self._next_warning = now + _WARN_AFTER
+        self._last_recovering = now
+        if now < self._next_warning:
+            return
+        self._next_warning = now + _WARN_EVERY
+        why = "any missing agent may have it; name the task's agent when you reconcile it"
+        if agent_id := self._by_task[task_id].agent_id:
+            why = f"its agent {agent_id} has not reached the leader; see `proffer agents`"
+        self._step.effects.append(Warn(f"still waiting for the state of task {task_id}, because {why}"))
 
     def _deliver(self, status: TaskStatus) -> None:
         if status.state is TaskState.UNKNOWN:

@@ -17,6 +17,10 @@
 //! port, the memory), Marathon waits forever. Here as many old ones as necessary end first, and a new one follows them: see
 //! [`Room`].
 
+mod fallback;
+
+pub use fallback::Fallback;
+
 use crate::{
     app::{KillSelection, Timestamp, UpgradeStrategy},
     deployment::{Canary, Decision, InstanceView, Kill, Outcome, Room},
@@ -42,11 +46,19 @@ pub struct Replace<'a> {
     pub canary: Canary,
     /// How many new ones were in service when old ones last ended to make room for others.
     pub room_made: Option<u32>,
+    /// None: new instances replace the old ones that end by themselves.
+    pub fallback: Option<Fallback>,
+    /// See [`crate::deployment::OpenAction::old_max`].
+    pub old_max: Option<u32>,
     pub now: Timestamp,
 }
 
 #[must_use]
 pub fn replace(input: &Replace<'_>) -> Decision {
+    input.fallback.map_or_else(|| replace_old(input), |good| fallback::replace(input, good))
+}
+
+fn replace_old(input: &Replace<'_>) -> Decision {
     let counts = Counts::of(input);
     let steps = &input.strategy.canary_steps;
     let canary = input.canary.observed(steps, input.instances, counts.taken_over, input.now);
@@ -74,7 +86,7 @@ pub fn replace(input: &Replace<'_>) -> Decision {
     } else {
         Outcome::Waiting(describe(input, &counts, &bounds, canary, launch))
     };
-    Decision { kill: Kill::These(kill), launch, outcome, remaining, canary, room }
+    Decision { kill: Kill::These(kill), launch, launch_old: 0, outcome, remaining, canary, room }
 }
 
 /// What there is.
@@ -138,17 +150,16 @@ impl Bounds {
         let minimum = (instances * input.strategy.minimum_health_capacity).ceil() as u32;
         let mut maximum = (instances * (1.0 + input.strategy.maximum_over_capacity)) as u32;
         let mut spare = counts.healthy().saturating_sub(minimum);
-        if minimum == maximum && maximum <= counts.healthy() {
-            if input.resident {
-                spare += 1;
-            } else {
-                maximum += 1;
-            }
+        let is_full = maximum <= counts.healthy();
+        if minimum == maximum && input.resident {
+            spare += u32::from(is_full);
+        } else if minimum == maximum && (is_full || input.fallback.is_some()) {
+            maximum += 1;
         }
         let before = input.instances_before.min(input.instances);
         let limit = canary.unwrap_or(input.instances);
-        // Old ones that died are replaced by new ones, even in a careful step: nobody launches old ones any more.
-        let new_limit = limit.max(before.saturating_sub(counts.old_staying)).min(input.instances);
+        let lost = if input.fallback.is_some() { 0 } else { before.saturating_sub(counts.old_staying) };
+        let new_limit = limit.max(lost).min(input.instances);
         Self { minimum, maximum, spare, new_limit, old_kept: before.saturating_sub(limit) }
     }
 

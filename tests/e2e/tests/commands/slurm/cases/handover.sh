@@ -29,6 +29,7 @@ grep -c "JOB $id ON .* CANCELLED" term.txt
 id=$(sbatch --parsable -W --mem=99 -o /dev/null --wrap 'kill -USR1 $$'); sacct -X -n -P -j "$id" -o ExitCode
 submit -o "$PWD/group.txt" -- sh -c "trap 'echo trapped' USR1; kill -USR1 0; $taken; echo survived"; echo "exit $?"
 xargs <group.txt
+run -o warned.txt --wrap "for name in USR1 USR2 HUP INT; do kill -\$name \$PPID; done; $taken; echo supervised"; cat warned.txt
 
 # Failures of the command itself.
 submit -o "$PWD/missing.txt" -- no-such-program; grep -c 'no-such-program.*not found' missing.txt

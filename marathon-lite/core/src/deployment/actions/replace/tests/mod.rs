@@ -27,6 +27,7 @@ fn view(letter: char, index: usize) -> InstanceView {
         ready: !matches!(letter, 'w' | 'n'),
         goal_stopped: matches!(letter, 'k' | 'K'),
         leaving: false,
+        config_version: Default::default(),
         condition,
         started_at: Some(Timestamp::from_millis(index as u64)),
     }
@@ -43,6 +44,8 @@ fn input<'a>(strategy: &'a UpgradeStrategy, instances: u32, views: &'a [Instance
         views,
         canary: Canary::default(),
         room_made: None,
+        fallback: None,
+        old_max: None,
         now: Timestamp::from_millis(1000),
     }
 }
@@ -161,7 +164,7 @@ fn instances_from_before_a_change_that_is_taken_back_live_on() {
 }
 
 #[test]
-fn old_ones_that_die_are_replaced_by_new_ones() {
+fn without_a_good_version_new_ones_replace_old_ones_that_die() {
     assert_eq!(step(1.0, 0.5, 4, "HHHH"), "kill [] launch 2");
     assert_eq!(step(1.0, 0.5, 4, "HHHnn"), "kill [] launch 1");
     assert_eq!(step(1.0, 0.5, 4, "nnnn"), "kill [] launch 0");

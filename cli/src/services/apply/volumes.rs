@@ -1,0 +1,101 @@
+//! Says what planned changes mean for the data in persistent volumes.
+
+use crate::volume::apps::{AppVolume, AppVolumes};
+use proto_types::wording::span;
+use serde_json::Value;
+use std::time::Duration;
+
+/// The apps and pods that a plan gives persistent volumes, and those from which it takes them.
+pub(crate) struct VolumePlan<'a> {
+    new: Vec<&'a str>,
+    removed: Vec<&'a str>,
+}
+
+impl<'a> VolumePlan<'a> {
+    pub(crate) fn new(planned: &'a Value) -> Self {
+        let only_in = |has: &str, lacks: &str| {
+            let all = planned.as_array().into_iter().flatten();
+            let changed = all.filter(|one| has_volumes(&one[has]) && !has_volumes(&one[lacks]));
+            changed.filter_map(|one| one["app"].as_str().or(one["pod"].as_str())).collect()
+        };
+        Self { new: only_in("after", "before"), removed: only_in("before", "after") }
+    }
+
+    pub(crate) const fn is_empty(&self) -> bool {
+        self.new.is_empty() && self.removed.is_empty()
+    }
+
+    /// `known` is none if the server is older than 0.4.
+    pub(crate) fn describe(&self, id: &str, known: Option<&AppVolumes>) -> Option<String> {
+        let Some(known) = known else {
+            return self.removed.contains(&id).then(|| "deletes all data in its persistent volumes".to_owned());
+        };
+        let mut usable: Vec<&AppVolume> = known.volumes.iter().filter(|one| one.is_usable()).collect();
+        // One command attaches all volumes of an instance.
+        usable.dedup_by(|one, other| one.reservation == other.reservation);
+        if self.new.contains(&id) {
+            return Some(self.describe_new(id, usable));
+        }
+        let first = usable.iter().find(|one| one.app == id && self.removed.contains(&id))?;
+        Some(match self.next_app(first) {
+            Some(next) => format!("its volumes go to {next}"),
+            None => format!("its volumes are kept for {}", span(Duration::from_secs(known.retention_seconds))),
+        })
+    }
+
+    fn describe_new(&self, id: &str, mut usable: Vec<&AppVolume>) -> String {
+        if usable.iter().any(|one| one.app == id || self.next_app(one) == Some(id)) {
+            return "it gets its earlier volumes back, with their data".to_owned();
+        }
+        usable.retain(|one| self.removed.contains(&one.app.as_str()) && self.next_app(one).is_none());
+        // A renamed group keeps the names of its apps.
+        let has_same_name = |one: &&AppVolume| one.app.rsplit('/').next() == id.rsplit('/').next();
+        if usable.iter().any(has_same_name) {
+            usable.retain(has_same_name);
+        }
+        let hint = |one: &&AppVolume| {
+            format!("; for the data of {}, then run `proffer volume attach {} {id}`", one.app, one.name)
+        };
+        let hints = match usable.is_empty() {
+            true => format!("; `proffer volume attach NAME {id}` gives it existing data"),
+            false => usable.iter().map(hint).collect(),
+        };
+        format!("it starts with empty volumes{hints}")
+    }
+
+    /// The earlier id to which the plan renames a volume's app.
+    fn next_app<'v>(&self, volume: &'v AppVolume) -> Option<&'v str> {
+        let earlier = volume.earlier_apps.iter().map(String::as_str).find(|id| self.new.contains(id));
+        earlier.filter(|_| self.removed.contains(&volume.app.as_str()))
+    }
+}
+
+fn has_volumes(definition: &Value) -> bool {
+    let volumes = definition["container"]["volumes"].as_array().or(definition["volumes"].as_array());
+    volumes.into_iter().flatten().any(|volume| volume["persistent"].is_object())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    #[test]
+    fn a_rename_says_where_the_data_is() {
+        let volumes = json!({"volumes": [{"persistent": {"size": 100}}]});
+        let planned = json!([{"app": "/db", "before": {"container": volumes}}, {"pod": "/pg", "after": volumes}]);
+        let plan = VolumePlan::new(&planned);
+        let lines = |earlier_apps| {
+            let volume = AppVolume { name: "db.1.0".into(), app: "/db".into(), earlier_apps, ..AppVolume::default() };
+            let known = AppVolumes { retention_seconds: 7 * 86_400, volumes: vec![volume] };
+            ["/db", "/pg"].map(|id| plan.describe(id, Some(&known)).unwrap())
+        };
+        let empty = "it starts with empty volumes; for the data of /db, then run `proffer volume attach db.1.0 /pg`";
+        assert_eq!(lines(Vec::new()), ["its volumes are kept for 7 days", empty]);
+        assert_eq!(
+            lines(vec!["/pg".into()]),
+            ["its volumes go to /pg", "it gets its earlier volumes back, with their data"]
+        );
+        assert_eq!(plan.describe("/db", None).unwrap(), "deletes all data in its persistent volumes");
+    }
+}

@@ -1,0 +1,52 @@
+//! Checks that apps and pods run as they are defined. A request that changes nothing says nothing about that.
+
+use crate::services::{client::Marathon, explanations};
+use anyhow::{Result, bail};
+use serde_json::Value;
+use std::time::Duration;
+use tokio::time::{Instant, sleep};
+
+/// Without health checks, an instance counts as soon as its process exists, and most that fail do so within this time.
+const RECHECK_DELAY: Duration = Duration::from_millis(500);
+
+/// An app may be replacing or moving an instance just now.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The running deployments that change any of these apps and pods.
+pub(super) async fn deployments_of(marathon: &Marathon, apps: &[String]) -> Result<Vec<String>> {
+    if apps.is_empty() {
+        return Ok(Vec::new());
+    }
+    let is_concerned = |one: &&Value| {
+        let affected = ["affectedApps", "affectedPods"].into_iter().filter_map(|key| one[key].as_array());
+        affected.flatten().any(|id| apps.iter().any(|app| id == app))
+    };
+    let all = marathon.get("deployments").await?;
+    let concerned = all.as_array().into_iter().flatten().filter(is_concerned);
+    Ok(concerned.filter_map(|one| one["id"].as_str().map(str::to_owned)).collect())
+}
+
+/// An error if any of these apps and pods does not run.
+pub(super) async fn check(marathon: &Marathon, apps: &[String]) -> Result<()> {
+    let (start, mut open) = (Instant::now(), apps.iter().map(|app| (app, false)).collect::<Vec<_>>());
+    while !open.is_empty() {
+        sleep(RECHECK_DELAY).await;
+        for (app, was_well) in std::mem::take(&mut open) {
+            let one = marathon.get(format!("explain/{app}")).await?;
+            let is_well = one["reasons"].as_array().is_none_or(Vec::is_empty);
+            let summary = one["summary"].as_str().unwrap_or_default();
+            if one["failedRelease"].is_string() {
+                bail!("{app} does not run as it is defined: {summary}");
+            }
+            let has_failed = explanations::is_loop(&one) || one["runs"]["failed"].as_u64() > Some(0);
+            if !is_well && (has_failed || start.elapsed() >= TIMEOUT) {
+                bail!("{app} was deployed, but did not keep running: {summary}");
+            }
+            // The successor of a failed instance may have started only a moment ago.
+            if !(is_well && (was_well || one["restarts"].is_null())) {
+                open.push((app, is_well));
+            }
+        }
+    }
+    Ok(())
+}

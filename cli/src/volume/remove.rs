@@ -1,0 +1,99 @@
+//! `proffer volume rm`.
+
+use super::{
+    apps,
+    confirm::Confirmation,
+    find::Named,
+    list::{Volume, is_named_for_app, with_apps},
+};
+use crate::services::client::{Marathon, MarathonOption};
+use anyhow::{Result, bail, ensure};
+use clap::Args;
+use proffer_framework::operator::{Operator, v1};
+use std::{process::ExitCode, time::Duration};
+use tokio::time::{Instant, sleep};
+
+const POLL_INTERVAL: Duration = Duration::from_millis(300);
+
+/// How long the command waits for the agent to remove the files.
+const REMOVAL_TIMEOUT: Duration = Duration::from_secs(300);
+
+/// What `volume rm` takes.
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    #[command(flatten)]
+    cluster: MarathonOption,
+    #[command(flatten)]
+    named: Named,
+    #[command(flatten)]
+    confirmation: Confirmation,
+    /// Also destroy an app's volume that marathon-lite does not list, for example because it is down.
+    #[arg(long)]
+    force: bool,
+}
+
+pub(crate) async fn run(options: Options) -> Result<ExitCode> {
+    let (mut operator, marathon) = (options.cluster.operator()?, options.cluster.client()?);
+    let volume = options.named.choose(with_apps(operator.volumes().await?, &marathon).await)?;
+    check(&options, &volume)?;
+    let record = &volume.record;
+    let is_lost = record.state() == v1::VolumeState::Lost;
+    options.confirmation.before_destroying(std::slice::from_ref(record))?;
+    match volume.of_app {
+        Some(_) => apps::remove(&marathon, &record.id).await?,
+        None => operator.remove_volume(&record.agent_id, &record.id).await?,
+    }
+    if is_lost {
+        eprintln!("volume {} is forgotten; its agent is gone, so its files may still be on that machine", record.id);
+    } else {
+        wait(&mut operator, &marathon, record).await?;
+        eprintln!("volume {} is removed with its data", record.id);
+    }
+    Ok(ExitCode::SUCCESS)
+}
+
+fn check(options: &Options, volume: &Volume) -> Result<()> {
+    let (record, named) = (&volume.record, &options.named);
+    let name = &record.id;
+    // Otherwise a second `volume rm data` would destroy `data2`.
+    ensure!(
+        *name == named.name || named.is_app_of(volume) || options.confirmation.is_asked(),
+        "{} is only the start of the name {name}; give the full name to destroy that volume",
+        named.name
+    );
+    ensure!(
+        options.force || volume.of_app.is_some() || !is_named_for_app(record),
+        "an app may still need volume {name}, and marathon-lite does not list it; try again when its marathon-lite \
+         answers, or add --force"
+    );
+    ensure!(!is_unreachable(record), "the agent of volume {name} is not connected; try again when it is back");
+    Ok(())
+}
+
+fn is_unreachable(volume: &v1::VolumeRecord) -> bool {
+    use v1::AgentState::{Disconnected, Recovered, Unreachable};
+    matches!(volume.agent_state(), Disconnected | Recovered | Unreachable)
+}
+
+/// Waits until the data is gone.
+async fn wait(operator: &mut Operator, marathon: &Marathon, volume: &v1::VolumeRecord) -> Result<()> {
+    let (name, deadline) = (&volume.id, Instant::now() + REMOVAL_TIMEOUT);
+    while Instant::now() < deadline {
+        let listed = operator.volumes().await?;
+        match listed.iter().find(|one| one.id == *name && one.agent_id == volume.agent_id) {
+            Some(left) if matches!(left.agent_state(), v1::AgentState::Unreachable | v1::AgentState::Gone) => {
+                bail!("the agent of volume {name} stopped answering before it had removed the data");
+            }
+            Some(_) => {}
+            // The master does not show the volume to this user.
+            None if volume.state() == v1::VolumeState::Unspecified => {
+                if apps::list(marathon).await?.iter().all(|one| one.name != *name) {
+                    return Ok(());
+                }
+            }
+            None => return Ok(()),
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+    bail!("the data of volume {name} is not removed yet; the agent keeps trying, and its log has the reason")
+}

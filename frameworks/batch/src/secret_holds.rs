@@ -1,0 +1,68 @@
+//! Tells marathon-lite which versions of secrets and configuration files jobs and schedules need, so that it keeps them.
+
+use crate::term::Term;
+use batch_core::{Job, spec::Source};
+use serde_json::json;
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, sleep},
+};
+
+/// Poll interval for jobs that have ended.
+const POLL: Duration = Duration::from_millis(500);
+
+/// The list is repeated this often, because marathon-lite may have been away or restored from a backup.
+const REPEAT: Duration = Duration::from_secs(30);
+
+pub(crate) struct SecretHolds {
+    framework: String,
+    /// The latest list, with the newest job that needed each source. The lock keeps the requests in order.
+    sent: Mutex<BTreeMap<Source, batch_core::JobId>>,
+}
+
+impl SecretHolds {
+    pub(crate) fn new(framework: String) -> Self {
+        Self { framework, sent: Mutex::default() }
+    }
+
+    /// Holds the sources of a new job, before its submitter gets the answer.
+    pub(crate) async fn add(&self, term: &Term, job: &Job) {
+        for source in job.spec.sources() {
+            let is_held = self.sent.lock().await.contains_key(source);
+            if !is_held {
+                return self.send(term).await;
+            }
+        }
+    }
+
+    async fn has_ended_job(&self, term: &Term) -> bool {
+        let sent = self.sent.lock().await;
+        let view = term.view();
+        sent.values().any(|id| view.jobs.get(id).is_none_or(|job| job.is_over()))
+    }
+
+    async fn send(&self, term: &Term) {
+        let mut sent = self.sent.lock().await;
+        *sent =
+            term.view().unended().flat_map(|job| job.spec.sources().map(move |one| (one.clone(), job.id))).collect();
+        let body = json!({"framework": self.framework, "holds": *sent});
+        if let Err(why) = Box::pin(term.secrets.hold(&body)).await
+            && !sent.is_empty()
+        {
+            tracing::warn!(%why, "cannot tell marathon-lite which secrets jobs need");
+        }
+    }
+}
+
+/// Keeps the list up to date until the term ends.
+pub(crate) async fn keep_sending(term: Arc<Term>) {
+    loop {
+        term.secrets.holds.send(&term).await;
+        let due = Instant::now() + REPEAT;
+        while Instant::now() < due && !term.secrets.holds.has_ended_job(&term).await {
+            sleep(POLL).await;
+        }
+        sleep(POLL).await;
+    }
+}

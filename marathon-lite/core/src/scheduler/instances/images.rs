@@ -1,0 +1,96 @@
+//! Makes all instances of one version run the same images. The first container that runs decides what its tag means.
+
+use crate::{
+    app::{PathId, Timestamp},
+    instances::Instance,
+    launch::NewInstance,
+    run_spec::RunSpec,
+    scheduler::{
+        Marathon, View,
+        stored::{self, Key},
+    },
+};
+use proto_types::{ResolvedImage, TaskId, TaskStatus};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+/// The images of an app or pod, by configuration version and container. An app's container has an empty name.
+pub(crate) type PinnedImages = BTreeMap<(Timestamp, String), ResolvedImage>;
+
+impl View {
+    /// Whether two versions of an app or pod are known to run different images, even if they name the same tags.
+    pub(crate) fn have_different_images(&self, one: &RunSpec, other: &RunSpec) -> bool {
+        let others: BTreeMap<_, _> = self.images_of(other.id(), other.config_version()).collect();
+        let mut own = self.images_of(one.id(), one.config_version());
+        own.any(|(container, image)| others.get(container).is_some_and(|other| !other.is_same(image)))
+    }
+
+    /// The images of one configuration, by container.
+    fn images_of(&self, id: &PathId, config_version: Timestamp) -> impl Iterator<Item = (&str, &ResolvedImage)> {
+        let all = self.images.get(id).into_iter().flat_map(|all| all.iter());
+        all.filter(move |((version, _), _)| *version == config_version).map(|((_, name), image)| (name.as_str(), image))
+    }
+}
+
+impl Marathon {
+    pub(crate) fn add_pinned_images(&self, new: &mut NewInstance) {
+        for task in &mut new.tasks {
+            if let Some(image) = self.pinned_image(&new.instance, &task.id) {
+                Arc::make_mut(task).options.pinned_image = Some(Box::new(image.clone()));
+            }
+        }
+    }
+
+    /// Pins the image in an update. An instance that started at the same time with another image is replaced.
+    pub(crate) fn check_image(&mut self, status: &TaskStatus) {
+        let Some(image) = status.image() else { return };
+        let Some(instance) = self.instances.of_task(&status.task).filter(|one| one.is_wanted()).cloned() else {
+            return;
+        };
+        match self.pinned_image(&instance, &status.task) {
+            None => self.pin_images(&instance.app, [(key(&instance, &status.task), image)].into()),
+            Some(pinned) if pinned.is_same(&image) => {}
+            // One that serves already was started by an earlier release, and a migration must not stop halfway.
+            Some(_) if instance.runs() || self.spec_of(&instance).is_some_and(|spec| spec.run_once().is_some()) => {}
+            Some(_) => self.stop_undrained(&instance.id),
+        }
+    }
+
+    /// Gives a configuration the images of an earlier one.
+    pub(crate) fn copy_images(&mut self, id: &PathId, from: Timestamp, to: Timestamp) {
+        let earlier = self.view.images_of(id, from);
+        let copies: PinnedImages = earlier.map(|(name, image)| ((to, name.to_owned()), image.clone())).collect();
+        if !copies.is_empty() {
+            self.pin_images(id, copies);
+        }
+    }
+
+    pub(crate) fn forget_images(&mut self, id: &PathId) {
+        if self.view.images.remove(id).is_some() {
+            self.outbox.remove(&Key::Images(id.clone()));
+        }
+    }
+
+    fn pinned_image(&self, instance: &Instance, task: &TaskId) -> Option<&ResolvedImage> {
+        self.view.images.get(&instance.app)?.get(&key(instance, task))
+    }
+
+    /// Stores these images, and drops those of versions that cannot run again.
+    fn pin_images(&mut self, id: &PathId, new: PinnedImages) {
+        let apps = self.view.app_versions.get(id).into_iter().flat_map(|all| all.values()).map(|app| app.version_info);
+        let pods = self.view.pod_versions.get(id).into_iter().flat_map(|all| all.values()).map(|pod| pod.version_info);
+        let running = self.instances.of_app(id).map(|instance| instance.config_version);
+        let kept: BTreeSet<_> = apps.chain(pods).map(|info| info.last_config_change_at).chain(running).collect();
+        let images = Arc::make_mut(self.view.images.entry(id.clone()).or_default());
+        images.retain(|(version, _), _| kept.contains(version));
+        images.extend(new);
+        self.outbox.put(&Key::Images(id.clone()), stored::images(images));
+    }
+}
+
+fn key(instance: &Instance, task: &TaskId) -> (Timestamp, String) {
+    let container = instance.containers.iter().find(|container| container.task == *task);
+    (instance.config_version, container.map(|container| container.name.clone()).unwrap_or_default())
+}

@@ -1,0 +1,91 @@
+//! The last good version of each app and pod.
+//!
+//! A release is a change of more than the number of instances, and is named by its `lastConfigChangeAt`. It is accepted
+//! when it has replaced the old instances and keeps running.
+
+mod accept;
+pub(crate) mod fallback;
+mod recover;
+mod rollback;
+
+use super::View;
+use crate::{
+    app::{PathId, Timestamp},
+    run_spec::RunSpec,
+    secrets::Use,
+};
+
+/// The releases of one app or pod.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Releases {
+    pub(crate) last_good: Option<Timestamp>,
+    /// The accepted releases that were not rolled back, in the order of their acceptance.
+    pub(crate) accepted: Vec<Timestamp>,
+    pub(crate) failure: Option<ReleaseFailure>,
+    /// Whether a deployment has yet to replace the instances. A new leader reads this from the deployments.
+    pub(crate) is_rolling_out: bool,
+}
+
+/// Why a release was given up, although its definition is still the current one.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ReleaseFailure {
+    pub(crate) config_version: Timestamp,
+    pub at: Timestamp,
+    pub reason: String,
+}
+
+impl View {
+    /// The first kept version of a release.
+    #[must_use]
+    pub fn release(&self, id: &PathId, config_version: Timestamp) -> Option<RunSpec> {
+        let apps = self.app_versions.get(id).into_iter().flat_map(|all| all.range(config_version..));
+        let pods = self.pod_versions.get(id).into_iter().flat_map(|all| all.range(config_version..));
+        let apps = apps.map(|(_, app)| RunSpec::App(app.clone()));
+        apps.chain(pods.map(|(_, pod)| RunSpec::Pod(pod.clone()))).find(|one| one.config_version() == config_version)
+    }
+
+    /// The failure of this release, if no deployment tries it any more.
+    #[must_use]
+    pub fn failed_release(&self, spec: &RunSpec) -> Option<&ReleaseFailure> {
+        let failure = self.releases.get(spec.id())?.failure.as_ref();
+        failure.filter(|failure| failure.config_version == spec.config_version())
+    }
+
+    /// The last good version, while it replaces instances instead of this current one.
+    #[must_use]
+    pub fn fallback(&self, spec: &RunSpec) -> Option<RunSpec> {
+        self.is_unfinished(spec).then(|| self.last_good(spec)).flatten()
+    }
+
+    /// Whether the current release is being rolled out, or has failed.
+    pub(crate) fn is_unfinished(&self, spec: &RunSpec) -> bool {
+        self.releases.get(spec.id()).is_some_and(|all| all.is_rolling_out) || self.failed_release(spec).is_some()
+    }
+
+    /// The last good version, if it is another release and can run in the place of this one.
+    fn last_good(&self, spec: &RunSpec) -> Option<RunSpec> {
+        let config_version = self.releases.get(spec.id())?.last_good.filter(|good| *good != spec.config_version())?;
+        let good = self.release(spec.id(), config_version)?;
+        let can_run = good.is_pod() == spec.is_pod()
+            && good.run_once().or(spec.run_once()).is_none()
+            && (!good.is_resident() || good.persistent_volumes() == spec.persistent_volumes())
+            && Use::all_of(&good).iter().all(|one| self.secrets.content(&one.name, Some(one.version)).is_ok());
+        can_run.then_some(good)
+    }
+
+    /// The versions that replacements and the next rollback need.
+    pub(crate) fn good_versions(&self, id: &PathId) -> Vec<Timestamp> {
+        let needed =
+            self.releases.get(id).into_iter().flat_map(|all| all.accepted.iter().rev().take(2).chain(&all.last_good));
+        needed.filter_map(|config_version| Some(self.release(id, *config_version)?.version())).collect()
+    }
+
+    pub(crate) fn explain_failed_release(&self, spec: &RunSpec) -> Option<String> {
+        let (id, reason) = (spec.id(), &self.failed_release(spec)?.reason);
+        let remedy = self.fallback(spec).map(|good| {
+            let (version, kind) = (good.version(), if spec.is_pod() { "pod" } else { "app" });
+            format!("; instances start from the last good version {version}, to which `proffer {kind} rollback {id}` returns")
+        });
+        Some(format!("its release has failed: {reason}{}", remedy.unwrap_or_default()))
+    }
+}

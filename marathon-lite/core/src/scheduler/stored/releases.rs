@@ -1,0 +1,36 @@
+//! The good releases of an app or pod, and the failure of its current one.
+
+use crate::{
+    app::Timestamp,
+    scheduler::{ReleaseFailure, Releases},
+    stored::{Read, Stored, bytes, moment, or_malformed, parse, text},
+};
+use serde_json::{Value, json};
+
+pub(crate) fn releases(releases: &Releases) -> Vec<u8> {
+    let failure = releases.failure.as_ref().map(|ReleaseFailure { config_version, at, reason }| {
+        json!({"configVersion": config_version.millis(), "at": at.millis(), "reason": reason})
+    });
+    let accepted: Vec<u64> = releases.accepted.iter().map(|one| one.millis()).collect();
+    bytes(&json!({"lastGood": releases.last_good.map(Timestamp::millis), "accepted": accepted, "failure": failure}))
+}
+
+pub(crate) fn read_releases(bytes: &[u8]) -> Read<Releases> {
+    let value = parse(bytes)?;
+    let stored = Stored::of(&value)?;
+    Ok(Releases {
+        last_good: stored.may("lastGood", moment)?,
+        accepted: stored.each("accepted", |value| or_malformed(value, moment))?,
+        failure: stored.get("failure").map(failure_of).transpose()?,
+        is_rolling_out: false,
+    })
+}
+
+fn failure_of(value: &Value) -> Read<ReleaseFailure> {
+    let stored = Stored::of(value)?;
+    Ok(ReleaseFailure {
+        config_version: stored.need("configVersion", moment)?,
+        at: stored.need("at", moment)?,
+        reason: stored.need("reason", text)?,
+    })
+}

@@ -1,0 +1,39 @@
+//! `/v2/rollback`, which Marathon does not have: undoes a release, and keeps the number of instances and the secrets.
+
+use super::{
+    Term,
+    apply::changes,
+    request::{
+        call::{Answered, Call, deployment_result, ok, timestamp},
+        errors::Failure,
+        path::path_id,
+    },
+    unexpected,
+};
+use crate::leader::driver::Notice;
+use axum::http::StatusCode;
+use marathon_lite_core::{
+    events::pod_updated,
+    run_spec::RunSpec,
+    scheduler::{Answer, Command, Edit},
+};
+use serde_json::json;
+
+/// Answers `POST /v2/rollback/{path}`.
+pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
+    if call.method != "POST" {
+        return Err(Failure::method("POST"));
+    }
+    let id = call.changeable(path_id(&call.parts()[2..])?)?;
+    let version = call.query.first("version").map(timestamp).transpose()?;
+    let spec = RunSpec::find(&term.view().root, &id);
+    let target = version.or_else(|| Some(term.view().rollback_target(spec.as_ref()?)?.version()));
+    let notice =
+        spec.map(|spec| if spec.is_pod() { Notice::pod(call, pod_updated) } else { Notice::of_app(call, &id) });
+    let (edit, dry_run) = (Edit::RollBack { id, version }, call.query.flag("dryRun", false));
+    match call.ask(term, Command::Edit { edit, force: call.force(), dry_run }, notice).await? {
+        Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
+        Answer::Planned(plan) => ok(&json!({"version": target.map(|one| one.to_string()), "changes": changes(&plan)})),
+        _ => Err(unexpected()),
+    }
+}

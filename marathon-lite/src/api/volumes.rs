@@ -1,0 +1,94 @@
+//! `/v2/volumes`, which Marathon does not have.
+
+use super::{
+    Term,
+    request::{
+        call::{Answered, Call, ok},
+        errors::Failure,
+    },
+    unexpected,
+};
+use marathon_lite_core::{
+    app::PathId,
+    scheduler::{Answer, Command, Replaced, View, VolumeCommand, VolumeRow},
+};
+use proto_types::AgentId;
+use serde_json::{Value, json};
+
+pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
+    let command = match (call.method.as_str(), &call.parts()[2..]) {
+        ("GET", []) => return ok(&render(&call.view(term), |_| true)),
+        ("POST", []) => {
+            let body = call.json()?;
+            VolumeCommand::Create { app: app(&body)?, agent: agent(&body)?.ok_or_else(|| required("agentId"))? }
+        }
+        ("POST", &[name, "attach"]) => {
+            let body = call.json()?;
+            VolumeCommand::Attach {
+                name: name.to_owned(),
+                app: app(&body)?,
+                replaced: replaced(&body)?,
+                agent: agent(&body)?,
+            }
+        }
+        ("POST", &[name, "detach"]) => VolumeCommand::Detach(name.to_owned()),
+        ("POST", &[name, "keep"]) => VolumeCommand::Keep(name.to_owned()),
+        ("DELETE", &[name]) => VolumeCommand::Remove(name.to_owned()),
+        (_, []) => return Err(Failure::method("GET, POST")),
+        (_, [_]) => return Err(Failure::method("DELETE")),
+        (_, [_, "attach" | "detach" | "keep"]) => return Err(Failure::method("POST")),
+        _ => return Err(Failure::no_such_address()),
+    };
+    let Answer::Volumes(changed) = call.ask(term, Command::Volume(command), None).await? else {
+        return Err(unexpected());
+    };
+    ok(&render(&call.view(term), |row| changed.contains(&row.name)))
+}
+
+fn required(field: &str) -> Failure {
+    Failure::argument(format!("{field}: is required"))
+}
+
+fn text<'a>(body: &'a Value, field: &str) -> Result<Option<&'a str>, Failure> {
+    match &body[field] {
+        Value::Null => Ok(None),
+        Value::String(text) => Ok(Some(text)),
+        _ => Err(Failure::argument(format!("{field}: must be a string"))),
+    }
+}
+
+fn app(body: &Value) -> Result<PathId, Failure> {
+    let id = text(body, "app")?.ok_or_else(|| required("app"))?;
+    PathId::parse(id).map_err(|error| Failure::argument(format!("app: {error}")))
+}
+
+fn agent(body: &Value) -> Result<Option<AgentId>, Failure> {
+    text(body, "agentId")?.map(AgentId::new).transpose().map_err(|error| Failure::argument(format!("agentId: {error}")))
+}
+
+fn replaced(body: &Value) -> Result<Replaced, Failure> {
+    Ok(match text(body, "replace")? {
+        None => Replaced::Obvious,
+        Some("none") => Replaced::Nothing,
+        Some(name) => Replaced::Named(name.to_owned()),
+    })
+}
+
+fn render(view: &View, is_shown: impl Fn(&VolumeRow<'_>) -> bool) -> Value {
+    let rows = view.reservations.apps().flat_map(|app| view.volumes_of(app)).filter(is_shown);
+    let volume = |VolumeRow { name, reservation, slot, state, expires_in }: VolumeRow<'_>| {
+        json!({
+            "name": name.as_str(),
+            "reservation": reservation.id.as_str(),
+            "agentId": reservation.agent().as_str(),
+            "host": reservation.placeholder.host,
+            "app": reservation.app().as_str(),
+            "earlierApps": reservation.earlier_apps.iter().map(PathId::as_str).collect::<Vec<_>>(),
+            "path": slot.path,
+            "sizeMib": slot.size.milli() / 1000,
+            "state": state,
+            "expiresInSeconds": expires_in.map(|time| time.as_secs()),
+        })
+    };
+    json!({"retentionSeconds": view.settings.volume_retention.as_secs(), "volumes": rows.map(volume).collect::<Vec<_>>()})
+}

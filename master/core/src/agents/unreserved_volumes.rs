@@ -1,0 +1,151 @@
+//! Persistent volumes that have data but no reservation.
+//!
+//! Agents report their volumes when they register. The registry lacks some of them after a restore, and all of them if
+//! the agent has a new id. Their data stays until somebody reserves the same id, or an operator removes it.
+
+use crate::{LogIndex, Master, agents::Agent, effect::AgentState};
+use proto_types::{
+    AgentId, FrameworkId, Principal, ReservationId, ReservationInfo, Resources, VolumeId, VolumeInfo, registry::Fact,
+    scheduling::Refusal,
+};
+use std::{collections::BTreeMap, sync::Arc};
+
+impl Agent {
+    /// Ends the reservations of an agent that is gone, and remembers their volumes.
+    pub(super) fn lose_volumes(&mut self) {
+        let reservations = std::mem::take(&mut self.reservations);
+        let volumes = reservations.values().flat_map(|reserved| VolumeInfo::of_reservation(&reserved.info));
+        self.unreserved = volumes.map(|info| (info.id.clone(), Arc::new(info))).collect();
+        self.discarded.clear();
+    }
+
+    /// The reservations from which [`Agent::lose_volumes`] rebuilds the volumes of an agent that is gone.
+    pub(crate) fn lost_reservations(&self) -> Vec<ReservationInfo> {
+        let mut all = BTreeMap::new();
+        for volume in self.unreserved.values() {
+            let (Some(id), Some(role), Some(size)) = (&volume.reservation, &volume.role, volume.size) else { continue };
+            let reservation = all.entry(id).or_insert_with(|| ReservationInfo {
+                id: id.clone(),
+                role: role.clone(),
+                resources: Resources::default(),
+                volumes: BTreeMap::new(),
+            });
+            reservation.volumes.insert(volume.id.clone(), size);
+        }
+        all.into_values().collect()
+    }
+
+    pub(super) fn uses_volume(&self, volume: &VolumeId) -> bool {
+        let owned = self.used.iter().filter_map(|resource| resource.kind.volume.as_ref());
+        owned.chain(self.borrowed.ids()).any(|used| used == volume)
+    }
+}
+
+impl Master {
+    /// Compares the volumes on an agent's disk with the registry.
+    pub(super) fn take_volumes(&mut self, id: &AgentId, reported: Vec<VolumeInfo>) {
+        let Some(agent) = self.agents.change(id) else { return };
+        agent.unreserved = reported.into_iter().map(|info| (info.id.clone(), Arc::new(info))).collect();
+        for known in agent.reservations.values().flat_map(|one| one.info.volumes.keys()).chain(&agent.discarded) {
+            agent.unreserved.remove(known);
+        }
+    }
+
+    /// The volumes that a new agent brings are no longer lost.
+    pub(super) fn find_lost_volumes(&mut self, id: &AgentId, principal: &Principal) {
+        let Some(agent) = self.agents.get(id).filter(|agent| !agent.unreserved.is_empty()) else { return };
+        let gone = self.agents.gone.iter().rev().filter_map(|(_, id)| Some((id, self.agents.get(id)?)));
+        let gone: Vec<(&AgentId, &Agent)> = gone.filter(|(_, former)| !former.unreserved.is_empty()).collect();
+        let mut found = Vec::new();
+        for volume in agent.unreserved.keys() {
+            let mut owners: Vec<_> = gone.iter().filter(|(_, former)| former.unreserved.contains_key(volume)).collect();
+            // Ids are only unique on one agent, but a machine may also return under another name.
+            if owners.len() > 1 {
+                owners.retain(|(_, former)| former.info.hostname == agent.info.hostname);
+            }
+            found.extend(owners.first().map(|(former, _)| (AgentId::clone(former), volume.clone())));
+        }
+        for (former, volume) in found {
+            self.forget_lost_volume(principal, &former, &volume);
+        }
+    }
+
+    /// Stops listing the volumes of a reservation if its agent is gone.
+    pub(super) fn forget_lost_reservation(
+        &mut self,
+        framework: Option<&FrameworkId>,
+        principal: &Principal,
+        id: &AgentId,
+        reservation: &ReservationId,
+    ) {
+        let Some(agent) = self.agents.get(id).filter(|agent| agent.state == AgentState::Gone) else { return };
+        let is_meant = |lost: &ReservationInfo| lost.id == *reservation && self.may_reserve_for(framework, &lost.role);
+        let Some(lost) = agent.lost_reservations().into_iter().find(is_meant) else { return };
+        for volume in lost.volumes.keys() {
+            self.forget_lost_volume(principal, id, volume);
+        }
+    }
+
+    pub(super) fn forget_lost_volume(
+        &mut self,
+        principal: &Principal,
+        id: &AgentId,
+        volume: &VolumeId,
+    ) -> Option<LogIndex> {
+        let agent = self.agents.change(id)?;
+        if agent.unreserved.remove(volume).is_some() {
+            let fact = Fact::AgentVolumesWiped { agent: id.clone(), volumes: vec![volume.clone()] };
+            agent.written = Some(self.out.append(principal, fact));
+        }
+        agent.written
+    }
+
+    pub(super) fn discard_unreserved_volume(
+        &mut self,
+        principal: &Principal,
+        id: &AgentId,
+        volume: &VolumeId,
+    ) -> Option<LogIndex> {
+        let agent = self.agents.change(id)?;
+        if agent.unreserved.remove(volume).is_none() {
+            return agent.written;
+        }
+        agent.discarded.insert(volume.clone());
+        let fact = Fact::AgentVolumesDiscarded { agent: id.clone(), volumes: vec![volume.clone()] };
+        let written = self.out.append(principal, fact);
+        agent.written = Some(written);
+        self.wipe_volumes(id);
+        Some(written)
+    }
+
+    /// Checks that a reservation may have the data of the unreserved volumes that it names.
+    pub(super) fn check_unreserved_volumes(
+        &self,
+        framework: Option<&FrameworkId>,
+        agent: &Agent,
+        info: &ReservationInfo,
+    ) -> Result<(), Refusal> {
+        for (index, id) in info.volumes.keys().enumerate() {
+            let Some(volume) = agent.unreserved.get(id) else { continue };
+            if volume.role.as_ref().is_some_and(|role| !self.may_reserve_for(framework, role)) {
+                let message = format!("the agent has a volume {id} with data of another role; use another id");
+                return Err(Refusal::Invalid { field: format!("reservation.volumes[{index}].id"), message });
+            }
+            // Under another reservation it would look free, and a second task could get it.
+            let is_same = volume.reservation.as_ref() == Some(&info.id) && volume.role.as_ref() == Some(&info.role);
+            if !is_same && agent.uses_volume(id) {
+                let message = format!("a task uses volume {id} with another reservation or role; stop it first");
+                return Err(Refusal::Conflict(message));
+            }
+        }
+        Ok(())
+    }
+
+    /// A restored registry must not repeat its unconfirmed removals, because newer volumes may have those ids by now.
+    pub(crate) fn cancel_volume_removals(&mut self) {
+        let pending = self.agents.iter().filter(|(_, agent)| !agent.discarded.is_empty());
+        for id in pending.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
+            self.agents.change(&id).into_iter().for_each(|agent| agent.discarded.clear());
+        }
+    }
+}

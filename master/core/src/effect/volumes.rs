@@ -1,0 +1,49 @@
+//! The persistent volumes in the view of an agent.
+
+use super::{AgentState, AgentView};
+use proto_types::{VolumeId, VolumeInfo};
+use std::{collections::BTreeSet, sync::Arc};
+
+/// The facts about an agent's volumes that its reservations and resources don't show.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct VolumeDetails {
+    pub unreserved: Vec<Arc<VolumeInfo>>,
+    pub removing: Vec<VolumeId>,
+    /// Mounted by tasks that don't have them among their resources.
+    pub borrowed: Vec<VolumeId>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum VolumeState {
+    Reserved,
+    /// It is on the agent's disk, but the registry lacks it.
+    Unreserved,
+    /// Its agent is gone.
+    Lost,
+    /// The agent has not yet confirmed that its data is gone.
+    Removing,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VolumeView {
+    pub info: VolumeInfo,
+    pub state: VolumeState,
+    pub in_use: bool,
+}
+
+impl AgentView {
+    /// All its volumes, by id.
+    pub fn volumes(&self) -> impl Iterator<Item = VolumeView> + use<> {
+        let VolumeDetails { unreserved, removing, borrowed } = &self.volume_details;
+        let used: BTreeSet<&VolumeId> =
+            self.used.iter().filter_map(|resource| resource.kind.volume.as_ref()).chain(borrowed).collect();
+        let view = |info: VolumeInfo, state| VolumeView { in_use: used.contains(&info.id), info, state };
+        let reserved = self.reservations.iter().flat_map(|info| VolumeInfo::of_reservation(info));
+        let mut all: Vec<VolumeView> = reserved.map(|info| view(info, VolumeState::Reserved)).collect();
+        let state = if self.state == AgentState::Gone { VolumeState::Lost } else { VolumeState::Unreserved };
+        all.extend(unreserved.iter().map(|info| view(VolumeInfo::clone(info), state)));
+        all.extend(removing.iter().map(|id| view(VolumeInfo::new(id.clone()), VolumeState::Removing)));
+        all.sort_by(|one, other| one.info.id.cmp(&other.info.id));
+        all.into_iter()
+    }
+}

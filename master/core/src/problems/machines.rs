@@ -1,0 +1,120 @@
+//! Machines on which several parts of the cluster are down, and none is up.
+
+use super::{Observations, ProblemDetector, SUBJECTS_MAX, ServerKey, names};
+use proto_types::{
+    AgentInfo,
+    problem::{Problem, ProblemKind, Severity},
+    subject::{Subject, SubjectKind},
+    time::Wall,
+    wording::shell_word,
+};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    net::IpAddr,
+};
+
+/// What tells machines apart. Only collected while [`ProblemDetector::hosts_to_locate`] returns any.
+#[derive(Debug, Clone, Default)]
+pub struct Machines {
+    /// The IP address of each host name that has one.
+    pub addresses: BTreeMap<String, String>,
+    /// The hosts of the leader and of the agents that answer.
+    pub live: BTreeSet<String>,
+}
+
+/// An agent, a server or a ZooKeeper server.
+struct Part<'a> {
+    host: &'a str,
+    role: &'a str,
+    /// Its subject, and since when it is down. None: it is up.
+    down: Option<(Subject, Wall)>,
+}
+
+impl ProblemDetector {
+    /// The hosts whose addresses show whether a whole machine is down. Empty while every server is up.
+    #[must_use]
+    pub fn hosts_to_locate(&self, observations: &Observations, now: Wall) -> BTreeSet<String> {
+        let servers = self.server_parts(observations, now);
+        if servers.iter().all(|part| part.down.is_none()) {
+            return BTreeSet::new();
+        }
+        servers.into_iter().chain(self.agent_parts(now)).map(|part| part.host.to_owned()).collect()
+    }
+
+    pub(super) fn dead_machines(&self, observations: &Observations, now: Wall) -> Vec<Problem> {
+        let Some(Machines { addresses, live }) = &observations.machines else { return Vec::new() };
+        let mut machines: BTreeMap<&str, Vec<Part<'_>>> = BTreeMap::new();
+        for part in self.agent_parts(now).into_iter().chain(self.server_parts(observations, now)) {
+            machines.entry(addresses.get(part.host).map_or(part.host, String::as_str)).or_default().push(part);
+        }
+        for host in live {
+            machines.remove(addresses.get(host).unwrap_or(host).as_str());
+        }
+        machines.iter().filter_map(|(address, parts)| machine_down(address, parts)).collect()
+    }
+
+    fn agent_parts(&self, now: Wall) -> Vec<Part<'_>> {
+        let parts = self.agents.unreachable(now).filter_map(|(id, view, since)| {
+            let down = Some((Subject::agent(id, &view.info.hostname), since));
+            Some(Part { host: agent_host(&view.info)?, role: "agent", down })
+        });
+        parts.collect()
+    }
+
+    fn server_parts<'a>(&'a self, observations: &'a Observations, now: Wall) -> Vec<Part<'a>> {
+        let servers = self.servers.iter().filter_map(|(key, server)| {
+            let down = server.down().map(|(_, since)| (self.servers.unique_subject(key), since));
+            Some(Part { host: server_host(key)?, role: &key.role, down })
+        });
+        let zookeeper = observations.zookeeper.iter().filter_map(|server| {
+            let down = server.fault.is_some().then(|| (Subject::new(SubjectKind::Server, &server.address), now));
+            Some(Part { host: specific(host_of(&server.address))?, role: "ZooKeeper", down })
+        });
+        servers.chain(zookeeper).collect()
+    }
+}
+
+fn machine_down(address: &str, parts: &[Part<'_>]) -> Option<Problem> {
+    let down: Vec<&(Subject, Wall)> = parts.iter().map(|part| part.down.as_ref()).collect::<Option<_>>()?;
+    // One process that has stopped says nothing about its machine.
+    let [(first, _), _, ..] = down[..] else { return None };
+    let has_name = first.kind == SubjectKind::Agent && first.name != address;
+    let name = if has_name { format!("{} ({address})", first.name) } else { address.to_owned() };
+    Some(Problem {
+        kind: ProblemKind::MachineDown,
+        severity: Severity::Warning,
+        since: down.iter().map(|(_, since)| *since).min()?,
+        subjects: down.iter().take(SUBJECTS_MAX).map(|(subject, _)| subject.clone()).collect(),
+        title: format!("Machine {name} is down or cut off"),
+        reason: format!(
+            "Nothing that ran there answers: {}. Check its power and network. If it will not return, remove its parts \
+             with their own remedies.",
+            names(parts.iter().map(|part| part.role))
+        ),
+        remedy: format!("ping -c 3 -- {}", shell_word(address)),
+    })
+}
+
+/// The name or address of an agent's machine.
+#[must_use]
+pub fn agent_host(info: &AgentInfo) -> Option<&str> {
+    specific(host_of(&info.address)).or_else(|| specific(&info.hostname))
+}
+
+fn server_host(key: &ServerKey) -> Option<&str> {
+    // Callers without a network connection are described in words.
+    specific(&key.machine)
+        .filter(|machine| machine.parse::<IpAddr>().is_ok())
+        .or_else(|| specific(host_of(&key.address)))
+}
+
+fn host_of(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host)
+}
+
+/// The host, unless every machine has that name or address.
+fn specific(host: &str) -> Option<&str> {
+    let host = host.trim_matches(['[', ']']);
+    let is_common = host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback() || address.is_unspecified());
+    (!is_common && !["", "localhost"].contains(&host)).then_some(host)
+}

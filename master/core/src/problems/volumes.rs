@@ -1,0 +1,44 @@
+//! Persistent volumes that the registry lacks, and those that are out of reach with their agent.
+
+use super::names;
+use crate::effect::{AgentView, VolumeState};
+use proto_types::{
+    VolumeInfo,
+    wording::{count, shell_word},
+};
+
+/// The sentence that names the volumes of agents that are away. None: they have no volumes.
+pub fn volumes_at_stake<'a>(agents: impl IntoIterator<Item = &'a AgentView>) -> Option<String> {
+    let all = agents.into_iter().flat_map(AgentView::volumes);
+    let volumes: Vec<_> = all.filter(|volume| volume.state != VolumeState::Removing).collect();
+    let named = names(volumes.iter().map(|volume| volume.info.id.as_str()));
+    (!volumes.is_empty())
+        .then(|| format!("The data of {} is only there: {named}.", count(volumes.len() as u64, "persistent volume")))
+}
+
+/// The reason and the remedy for an agent's unreserved volumes. `agent` names it in commands.
+pub(super) fn unreserved(view: &AgentView, agent: &str) -> (String, String) {
+    let volumes = &view.volume_details.unreserved;
+    let reason = format!(
+        "Its disk has the data of {}, which the registry lacks: a backup was restored, or the agent has a new id. The \
+         data stays until you reserve the volume again, attach it to an app, or destroy it with `proffer volume rm`.",
+        names(volumes.iter().map(|volume| volume.id.as_str()))
+    );
+    let remedy = volumes.iter().find_map(|volume| reserve_command(view, agent, volume));
+    (reason, remedy.unwrap_or_else(|| format!("proffer volume list --agent {agent}")))
+}
+
+/// The command that reserves a volume as it was. None: its details are unknown, or its reservation has another role now.
+fn reserve_command(view: &AgentView, agent: &str, volume: &VolumeInfo) -> Option<String> {
+    let (id, role) = (volume.reservation.as_ref()?, volume.role.as_ref()?);
+    let resources = match view.reservations.iter().find(|present| present.id == *id) {
+        Some(present) if present.role != *role => return None,
+        Some(present) if !present.resources.is_empty() => {
+            format!(" --resources {}", shell_word(&present.resources.to_string()))
+        }
+        _ => String::new(),
+    };
+    let sized = format!("{}:{}", volume.id, volume.size_mib()?);
+    let [id, role, sized] = [id.as_str(), role.as_str(), sized.as_str()].map(shell_word);
+    Some(format!("proffer agent reserve {agent} {id} --role {role}{resources} --volume {sized}"))
+}

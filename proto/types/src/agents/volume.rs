@@ -1,0 +1,61 @@
+//! The description of a persistent volume, which outlives its reservation.
+
+use crate::{ReservationId, ReservationInfo, Role, Scalar, TaskInfo, VolumeId, resources::Value};
+
+/// Longer ids of apps are left out, so that descriptions stay small.
+const APP_BYTES_MAX: usize = 1024;
+
+/// A persistent volume. Agents before 0.4 stored only its id.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct VolumeInfo {
+    /// Its id, unique on its agent.
+    pub id: VolumeId,
+    /// Its present or last reservation.
+    pub reservation: Option<ReservationId>,
+    /// The role of that reservation.
+    pub role: Option<Role>,
+    /// Its size in MiB.
+    pub size: Option<Scalar>,
+    /// The app of the last task that had it. Only agents know this.
+    pub app: Option<String>,
+}
+
+impl VolumeInfo {
+    /// A volume of which only the id is known.
+    #[must_use]
+    pub fn new(id: VolumeId) -> Self {
+        Self { id, reservation: None, role: None, size: None, app: None }
+    }
+
+    /// The volumes of a reservation.
+    pub fn of_reservation(info: &ReservationInfo) -> impl Iterator<Item = Self> {
+        info.volumes.iter().map(|(id, size)| Self {
+            id: id.clone(),
+            reservation: Some(info.id.clone()),
+            role: Some(info.role.clone()),
+            size: Some(*size),
+            app: None,
+        })
+    }
+
+    /// The volumes among a task's resources.
+    pub fn of_task(task: &TaskInfo) -> impl Iterator<Item = Self> {
+        task.resources.iter().filter_map(|resource| {
+            let (id, reservation) = (resource.kind.volume.clone()?, resource.kind.reservation.as_ref()?);
+            let Value::Scalar(size) = &resource.value else { return None };
+            Some(Self {
+                id,
+                reservation: reservation.id.clone(),
+                role: Some(reservation.role.clone()),
+                size: Some(*size),
+                app: task.options.app_id.clone().filter(|app| app.len() <= APP_BYTES_MAX),
+            })
+        })
+    }
+
+    /// Its size in whole MiB.
+    #[must_use]
+    pub fn size_mib(&self) -> Option<u64> {
+        self.size.map(|size| size.milli().div_ceil(1000))
+    }
+}
