@@ -95,6 +95,20 @@ fn elements_that_ran_since_the_backup_do_not_run_again() {
 }
 
 #[test]
+fn an_element_that_ends_while_the_evidence_is_on_its_way_is_completed() {
+    let mut world = world();
+    let array = world.submit("ann", ARRAY);
+    let backup = world.store.clone();
+    world.pass(1);
+    world.finish_all();
+    start(&mut world, Some(backup));
+    let outdated = evidence(&world);
+    world.finish_all();
+    tell(&mut world, outdated);
+    assert_eq!(world.job(array).tally.completed, 4);
+}
+
+#[test]
 fn lost_jobs_are_killed_and_reported_and_no_number_repeats() {
     let mut world = world();
     world.submit("ann", ONE);

@@ -97,6 +97,8 @@ pub(crate) struct Check {
     pub(crate) last_recovered: Option<JobId>,
     /// Answers that a task is not there. The evidence may tell how the task ended.
     absent: BTreeMap<TaskId, TaskStatus>,
+    /// Last updates of tasks that are not taken over yet. Evidence that is on its way may still list them as running.
+    ended: BTreeMap<TaskId, TaskStatus>,
     stored: Arc<Record>,
 }
 
@@ -169,7 +171,7 @@ impl Batch {
         }
     }
 
-    fn on_evidence(&mut self, Evidence { tasks, last_job, registry_restored }: Evidence) {
+    fn on_evidence(&mut self, Evidence { mut tasks, last_job, registry_restored }: Evidence) {
         if let Some(at) = registry_restored.filter(|at| at.0 > self.view.restore.record.registry_restored_ms) {
             // Only a leader that was there before the restore knows that its own state is current.
             if self.view.restore.is_checking && !self.check.has_evidence && !self.view.restore.is_held() {
@@ -179,6 +181,13 @@ impl Batch {
         }
         if let Some(job) = last_job.filter(|job| *job > self.last) {
             self.skip_past(job, 0);
+        }
+        for task in &mut tasks {
+            if let Some(last) = self.check.ended.remove(&task.status.task)
+                && !task.status.state.is_terminal()
+            {
+                task.status = TaskStatus { agent: task.status.agent.take(), ..last };
+            }
         }
         self.compare(tasks);
         self.check.has_evidence = true;
@@ -205,6 +214,9 @@ impl Batch {
         self.note_missing(id);
         let may_adopt = self.check.began.is_some() && self.backed_up_job(id.element).is_some();
         if may_adopt {
+            if status.state.is_terminal() {
+                self.check.ended.insert(status.task.clone(), status.clone());
+            }
             self.set_checking(true);
         } else {
             self.report_unadopted(id, status);
