@@ -1,6 +1,9 @@
 //! Checks that apps and pods run as they are defined. A request that changes nothing says nothing about that.
 
-use crate::services::{client::Marathon, explanations};
+use crate::{
+    output::polling::RetryableError,
+    services::{client::Marathon, explanations},
+};
 use anyhow::{Result, bail};
 use serde_json::Value;
 use std::time::Duration;
@@ -12,6 +15,20 @@ const RECHECK_DELAY: Duration = Duration::from_millis(500);
 /// An app may be replacing or moving an instance just now.
 const TIMEOUT: Duration = Duration::from_secs(10);
 
+/// A standby leads well within this time.
+const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Asks again while the leader changes.
+async fn get(marathon: &Marathon, path: &str) -> Result<Value> {
+    let start = Instant::now();
+    loop {
+        match marathon.get(path).await {
+            Err(error) if error.is_passing() && start.elapsed() < FAILOVER_TIMEOUT => sleep(RECHECK_DELAY).await,
+            answer => return Ok(answer?),
+        }
+    }
+}
+
 /// The running deployments that change any of these apps and pods.
 pub(super) async fn deployments_of(marathon: &Marathon, apps: &[String]) -> Result<Vec<String>> {
     if apps.is_empty() {
@@ -21,7 +38,7 @@ pub(super) async fn deployments_of(marathon: &Marathon, apps: &[String]) -> Resu
         let affected = ["affectedApps", "affectedPods"].into_iter().filter_map(|key| one[key].as_array());
         affected.flatten().any(|id| apps.iter().any(|app| id == app))
     };
-    let all = marathon.get("deployments").await?;
+    let all = get(marathon, "deployments").await?;
     let concerned = all.as_array().into_iter().flatten().filter(is_concerned);
     Ok(concerned.filter_map(|one| one["id"].as_str().map(str::to_owned)).collect())
 }
@@ -32,7 +49,7 @@ pub(super) async fn check(marathon: &Marathon, apps: &[String]) -> Result<()> {
     while !open.is_empty() {
         sleep(RECHECK_DELAY).await;
         for (app, was_well) in std::mem::take(&mut open) {
-            let one = marathon.get(format!("explain/{app}")).await?;
+            let one = get(marathon, &format!("explain/{app}")).await?;
             let is_well = one["reasons"].as_array().is_none_or(Vec::is_empty);
             let summary = one["summary"].as_str().unwrap_or_default();
             if one["failedRelease"].is_string() {

@@ -60,7 +60,8 @@ impl View {
         reasons.extend(unhealthy(&all));
         reasons.extend(unproven(&all));
         reasons.extend(starting(&all, now));
-        reasons.extend(unreachable(&all));
+        // Once they are replaced, the app runs as it is defined.
+        reasons.extend(unreachable(&all).filter(|_| serving < wanted));
         reasons.extend(leaving(&all));
         let runs = self.ended_runs(&spec);
         if let Some((_, failed @ 1..)) = runs {

@@ -196,6 +196,23 @@ fn the_cut_off_are_replaced_and_killed_when_they_return() {
 }
 
 #[test]
+fn an_app_is_well_once_its_unreachable_instance_is_replaced() {
+    let mut world = world();
+    let mut web = app("/web", "one", 1);
+    web["unreachableStrategy"] = json!({"inactiveAfterSeconds": 20, "expungeAfterSeconds": 600});
+    world.create(web);
+    world.pass(5);
+    let (agent, wall) = (world.instances()[0].agent.clone(), world.now.wall);
+    world.cluster.reach(agent.as_str(), false, wall);
+    for (seconds, is_well) in [(5, false), (60, true)] {
+        world.pass(seconds);
+        let why = world.view().explain(&path("/web"), Timestamp::from_millis(world.now.wall.0)).expect("it is there");
+        assert_eq!(why.reasons.is_empty(), is_well, "{why:?}");
+    }
+    assert_eq!(world.instances().len(), 2);
+}
+
+#[test]
 fn apps_with_a_timeout_wait_for_unreachable_instances() {
     let mut world = world();
     let mut body = app("/web", "one", 4);
