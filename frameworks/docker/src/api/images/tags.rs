@@ -89,8 +89,11 @@ pub(super) async fn update(call: &Call, agent: &AgentId, stored: &str) -> Result
     if !record(call, stored).is_some_and(|tag| tag.is_outdated_at(agent)) {
         return Ok(());
     }
-    if let Ok(Some(image)) = current {
-        return copy(call, &image, agent).await.map(drop);
+    // A failed copy must not fail a build that does not use this tag.
+    if let Ok(Some(image)) = current
+        && copy(call, &image, agent).await.is_ok()
+    {
+        return Ok(());
     }
     let url = format!("{}?force=1", call.path(&["images", stored]));
     let reply = call.term.engines.call(agent, Method::DELETE, &url, None).await?;
