@@ -38,6 +38,8 @@ pub(crate) struct Cluster {
     /// The number of instances that the site should have.
     pub(crate) instances: usize,
     pub(crate) has_extra_app: bool,
+    /// The number of rows that the database should have.
+    pub(crate) rows: usize,
 }
 
 /// Puts `proffer` and the suite's programs where tasks of every Unix user can read them.
@@ -54,7 +56,7 @@ fn install_programs(directory: &Path) -> Result<PathBuf> {
 }
 
 impl Cluster {
-    /// Sets it up in this directory, and deploys the site and the stream.
+    /// Sets it up in this directory, and deploys the site, the stream and the database.
     pub(crate) async fn start(directory: &Path) -> Result<Self> {
         let user = Shell { home: directory.join("user"), programs: install_programs(directory)?, machine: None };
         let evidence = directory.join("evidence");
@@ -71,6 +73,7 @@ impl Cluster {
             certificate: String::new(),
             instances: 2,
             has_extra_app: false,
+            rows: 0,
             machines,
             user,
             evidence,
@@ -85,6 +88,8 @@ impl Cluster {
         cluster.add_app("web", &fields).await?;
         // Its connection never ends by itself, so each stop takes the whole drain time.
         cluster.add_app("stream", "labels.PROFFER_DRAIN_SECONDS=1").await?;
+        cluster.add_database().await?;
+        cluster.add_row().await?;
         Ok(cluster)
     }
 
@@ -155,7 +160,10 @@ impl Cluster {
     async fn expect_full(&self) -> Result<()> {
         let agents = self.json("agents").await?;
         let used = agents.as_array().into_iter().flatten().filter_map(|agent| agent["used"].as_str());
-        let full = used.filter(|used| used.split(';').any(|amount| amount == AGENT_CPUS));
+        // The database's CPUs are reserved, and listed apart.
+        let cpus = |amount: &str| amount.strip_prefix("cpus")?.rsplit_once(':')?.1.parse::<f64>().ok();
+        let milli = |resources: &str| (resources.split(';').filter_map(cpus).sum::<f64>() * 1000.0).round();
+        let full = used.filter(|used| milli(used) >= milli(AGENT_CPUS));
         let started = self.machines.iter().filter(|machine| machine.runs("agent"));
         ensure!(full.count() == started.count(), "the cluster is not full: {agents}");
         Ok(())

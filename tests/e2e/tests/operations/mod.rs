@@ -6,6 +6,7 @@
 
 mod changes;
 mod cluster;
+mod database;
 mod faults;
 mod jobs;
 mod machine;
@@ -43,10 +44,12 @@ enum Operation {
     LoseMachine,
     FreezeMachine,
     ChangeAddress,
+    BadReleaseAndReboot,
+    LostDatabaseAndRestore,
 }
 
 impl Operation {
-    const ALL: [Self; 15] = [
+    const ALL: [Self; 17] = [
         Self::Deploy,
         Self::Scale,
         Self::Autoscale,
@@ -62,6 +65,8 @@ impl Operation {
         Self::LoseMachine,
         Self::FreezeMachine,
         Self::ChangeAddress,
+        Self::BadReleaseAndReboot,
+        Self::LostDatabaseAndRestore,
     ];
 
     async fn perform(self, cluster: &mut Cluster, random: &mut StdRng) -> Result<()> {
@@ -82,6 +87,8 @@ impl Operation {
             Self::LoseMachine => cluster.fail_machine(machine, Failure::Lost).await,
             Self::FreezeMachine => cluster.fail_machine(machine, Failure::Frozen).await,
             Self::ChangeAddress => cluster.change_address().await,
+            Self::BadReleaseAndReboot => cluster.release_badly_and_reboot().await,
+            Self::LostDatabaseAndRestore => cluster.lose_database_and_restore().await,
         }
     }
 }
@@ -120,6 +127,7 @@ async fn operate(cluster: &mut Cluster, seed: u64, duration: Duration) -> Result
             cluster.jobs.keep_busy().await?;
             operation.perform(cluster, &mut random).await.with_context(|| format!("{operation:?}"))?;
             cluster.wait_for_recovery().await.with_context(|| format!("after {operation:?}"))?;
+            cluster.add_row().await.with_context(|| format!("the database after {operation:?}"))?;
         }
     }
     Ok(())
@@ -155,6 +163,8 @@ async fn services_and_jobs_stay_safe_through_operations() -> Result<()> {
         NetworkNamespaces,
         Mounts,
         File("/usr/share/java/zookeeper.jar"),
+        File("/usr/lib/postgresql"),
+        Program("psql"),
         Program("haproxy"),
         Program("openssl"),
         Program("busybox"),

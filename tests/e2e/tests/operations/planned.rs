@@ -5,6 +5,7 @@ use anyhow::{Context, Result, ensure};
 use harness::wait::eventually;
 use proffer_client::datetime::now;
 use rand::{RngExt, rngs::StdRng, seq::IndexedRandom};
+use std::path::{Path, PathBuf};
 
 const CERTIFICATE_START: &str = "-----BEGIN CERTIFICATE";
 
@@ -98,11 +99,24 @@ impl Cluster {
 
     /// Takes a backup, lets work go on, and restores the backup as `docs/operate/backup-and-upgrades.md` says.
     pub(crate) async fn restore(&mut self) -> Result<()> {
-        let file = self.user.home.join(format!("backup-{}", now()));
-        self.user.run(&format!("proffer backup create {}", file.display())).await?;
+        let file = self.back_up().await?;
         self.jobs.submit("-- sleep 1000").await?;
         self.deploy().await?;
         self.jobs.wait_for_progress().await?;
+        self.restore_from(&file).await?;
+        self.wait_for_problem("proffer backup release").await?;
+        eventually(async || self.expect_all_servers().await).await?;
+        self.user.run("proffer backup release").await?;
+        self.jobs.submit("-- true").await
+    }
+
+    pub(crate) async fn back_up(&self) -> Result<PathBuf> {
+        let file = self.user.home.join(format!("backup-{}", now()));
+        self.user.run(&format!("proffer backup create {}", file.display())).await?;
+        Ok(file)
+    }
+
+    pub(crate) async fn restore_from(&self, file: &Path) -> Result<()> {
         let with_state = ["master", "marathon", "batch"];
         let of_role = |role| self.machines.iter().filter(move |machine| machine.runs(role)).map(move |one| (one, role));
         let servers: Vec<(&Machine, &str)> = with_state.into_iter().flat_map(of_role).collect();
@@ -111,15 +125,13 @@ impl Cluster {
         }
         let first = &self.machines[0];
         let [master, marathon, batch] = with_state.map(|role| first.zookeeper_address(role).unwrap_or_default());
-        let stores = format!("--zk {master} --marathon-zk {marathon} --batch-zk {batch}");
+        let stores =
+            format!("--zk {master} --marathon-zk {marathon} --batch-zk {batch} --batch-dir /var/lib/proffer/batch");
         let restore = format!("proffer backup restore {} --master-dir /var/lib/proffer/master", file.display());
         first.shell.run(&format!("{restore} {stores}")).await?;
         for (machine, role) in servers {
             machine.start(role)?;
         }
-        self.wait_for_problem("proffer backup release").await?;
-        eventually(async || self.expect_all_servers().await).await?;
-        self.user.run("proffer backup release").await?;
-        self.jobs.submit("-- true").await
+        Ok(())
     }
 }

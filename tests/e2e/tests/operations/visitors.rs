@@ -91,7 +91,8 @@ pub(crate) async fn problems(user: &Shell) -> Result<Vec<Value>> {
     let ran = user.attempt("proffer status --json").await?;
     let status: Value = serde_json::from_str(&ran.output).with_context(|| format!("proffer status: {ran:?}"))?;
     let problems = status["problems"].as_array().context("the status has no list of problems")?;
-    Ok(problems.iter().filter(|problem| problem["kind"] != "leader_changes").cloned().collect())
+    let consequences = problems.iter().filter_map(|problem| problem["consequences"].as_array()).flatten();
+    Ok(problems.iter().chain(consequences).filter(|problem| problem["kind"] != "leader_changes").cloned().collect())
 }
 
 pub(crate) async fn watch_status(user: &Shell, record: &RefCell<Record>) {
