@@ -123,7 +123,7 @@ impl World {
     pub(super) fn step_master(&mut self, index: MasterIndex, input: Input) {
         let host = self.master_mut(index);
         let skew = host.skew_ms;
-        let MasterState::Leading(mut term) = std::mem::replace(&mut host.state, MasterState::Standby) else { return };
+        let Some(mut term) = host.take_term() else { return };
         if matches!(input, Input::Tick) {
             term.ticked = self.kernel.now;
         } else if !matches!(input, Input::Allocate) {

@@ -117,6 +117,13 @@ impl MasterHost {
         }
     }
 
+    /// Takes the term out of a leader. A master that is down or reading stays so.
+    fn take_term(&mut self) -> Option<Box<Term>> {
+        self.term()?;
+        let MasterState::Leading(term) = std::mem::replace(&mut self.state, MasterState::Standby) else { return None };
+        Some(term)
+    }
+
     /// Its term, if it leads.
     #[must_use]
     pub fn term(&self) -> Option<&Term> {

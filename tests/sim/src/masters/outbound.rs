@@ -70,7 +70,7 @@ impl World {
 
     pub(super) fn release_master(&mut self, index: MasterIndex) {
         let host = self.master_mut(index);
-        let MasterState::Leading(mut term) = std::mem::replace(&mut host.state, MasterState::Standby) else { return };
+        let Some(mut term) = host.take_term() else { return };
         let safe = self.safe_of(&term);
         for effect in term.outbox.release(|_| safe) {
             self.emit_master_effect(index, &mut term, effect);
