@@ -384,10 +384,15 @@ impl Cluster {
 
     /// A task's state changes, and the scheduler hears of it until it says so.
     pub(crate) fn update(&mut self, id: &TaskId, state: TaskState, wall: Wall) {
+        self.update_because(id, state, None, wall);
+    }
+
+    pub(crate) fn update_because(&mut self, id: &TaskId, state: TaskState, reason: Option<Reason>, wall: Wall) {
         let Some(task) = self.tasks.get_mut(id) else { return };
         task.state = state;
         task.sequence += 1;
         let mut status = TaskStatus::new(id.clone(), state, Source::Executor, wall);
+        status.reason = reason;
         status.sequence = task.sequence;
         status.set_image(task.image.as_ref().filter(|_| state == TaskState::Running));
         status.agent = Some(task.agent.clone());

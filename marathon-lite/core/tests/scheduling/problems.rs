@@ -10,6 +10,7 @@ use marathon_lite_core::{
 use proto_types::{
     TaskState,
     problem::{Problem, ProblemKind, Severity},
+    status::Reason,
     subject::SubjectKind,
 };
 use serde_json::{Value, json};
@@ -109,6 +110,22 @@ fn instances_that_fail_together_once_are_no_loop() {
         world.settle();
         assert_eq!(problems(&world).len(), expected);
     }
+}
+
+#[test]
+fn reboots_are_no_crash_loop() {
+    let mut world = world();
+    world.create(app("one", 2));
+    for _ in 0..3 {
+        world.pass(40);
+        assert_eq!(world.running().len(), 2);
+        for instance in world.instances() {
+            world.cluster.update_because(&instance.id, TaskState::Failed, Some(Reason::AgentRestarted), world.now.wall);
+        }
+        world.settle();
+        assert_eq!(problems(&world), []);
+    }
+    assert_eq!(world.view().restarts[&path("/web")].count, 6);
 }
 
 #[test]

@@ -14,6 +14,9 @@ const MOUNTS: &str = "
     mount --bind var-lib /var/lib
     mount --bind etc-zookeeper /etc/zookeeper
     mount --bind certificates /etc/ssl/private
+    # Agents recognise a reboot by this id.
+    cat /proc/sys/kernel/random/uuid >/run/boot_id
+    mount --bind /run/boot_id /proc/sys/kernel/random/boot_id
     # No name server is in reach, and waiting for one would slow ZooKeeper down.
     [ ! -e /etc/resolv.conf ] || mount --bind /dev/null /etc/resolv.conf";
 

@@ -5,7 +5,7 @@ pub(crate) mod streak;
 
 use super::{Condition, Instance, TaskFailure};
 use crate::app::Timestamp;
-use proto_types::{TaskState, TaskStatus};
+use proto_types::{TaskState, TaskStatus, status::Reason};
 
 /// Whether an app shows this as its last failure.
 pub(super) const fn is_failure(state: TaskState) -> bool {
@@ -66,6 +66,12 @@ pub(super) fn failure(instance: &Instance, state: TaskState, status: &TaskStatus
         timestamp: now,
         version: instance.version,
     }
+}
+
+/// The end of an instance that is restarted. A reboot says nothing about the app, so it counts as a lost agent.
+pub(super) fn restart(instance: &Instance, state: TaskState, status: &TaskStatus, now: Timestamp) -> TaskFailure {
+    let end = failure(instance, state, status, now);
+    if status.reason == Some(Reason::AgentRestarted) { TaskFailure { state: TaskState::Gone, ..end } } else { end }
 }
 
 /// Why a task is in its state: what was said, or else what is known of its end.
