@@ -36,14 +36,14 @@ pub(crate) struct Headroom {
     pub(crate) limit: Limits,
     /// So that what is guaranteed to others stays free.
     pub(crate) spare: Limits,
-    /// Whether the role is reclaimable, and so may use what is guaranteed to others.
+    /// Whether the role is reclaimable, and so may use the room in which guarantees are placed.
     pub(crate) borrows: bool,
 }
 
 impl Headroom {
     /// The part of an agent's free resources that the guarantees of other roles leave.
     pub(crate) fn beside_guarantees(&self, agent: &Agent, role: &Role, free: Resources) -> Resources {
-        if self.borrows { free } else { agent.without_guarantees(free, role).shrunk_to(&self.spare) }
+        if self.borrows { free } else { agent.without_guarantees(free, role) }.shrunk_to(&self.spare)
     }
 
     /// The lower of both bounds. None if the name is unbounded.

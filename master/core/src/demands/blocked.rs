@@ -3,7 +3,7 @@
 use super::{PendingDemand, fair_shares::FairShares};
 use crate::{Master, effect::BlockedDemand};
 use proto_types::{FrameworkId, resources::Quantities};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
 /// A shorter wait is normal on a busy cluster.
 const BLOCKED_AFTER: Duration = Duration::from_secs(15);
@@ -17,7 +17,7 @@ impl Master {
             return;
         }
         self.demands.next_blocked_check = self.now.monotonic + CHECK_EVERY;
-        let mut all: BTreeMap<FrameworkId, Arc<[BlockedDemand]>> = BTreeMap::new();
+        let mut all = self.unmet_guarantees();
         for (id, list) in &self.demands.lists {
             let overdue = list.waiting.values().filter(|one| {
                 !one.demand.delayed
@@ -25,16 +25,48 @@ impl Master {
                     && self.now.monotonic.since(one.progressed.max(one.since)) >= BLOCKED_AFTER
             });
             let important = overdue.filter(|one| one.demand.service || self.is_guaranteed(shares, one));
-            let blocked: Vec<_> = important.take(SHOWN_MAX).filter_map(|one| self.blocked(shares, id, one)).collect();
-            if self.frameworks.get(id).is_some_and(|framework| *framework.blocked != *blocked) {
-                all.insert(id.clone(), blocked.into());
+            for blocked in important.take(SHOWN_MAX).filter_map(|one| self.blocked(shares, id, one)) {
+                all.entry(id.clone()).or_default().push(blocked);
             }
+        }
+        for id in std::mem::replace(&mut self.demands.with_blocked, all.keys().cloned().collect()) {
+            all.entry(id).or_default();
         }
         for (id, blocked) in all {
-            if let Some(framework) = self.frameworks.change(&id) {
-                framework.blocked = blocked;
+            if self.frameworks.get(&id).is_some_and(|framework| *framework.blocked != *blocked)
+                && let Some(framework) = self.frameworks.change(&id)
+            {
+                framework.blocked = blocked.into();
             }
         }
+    }
+
+    /// The guarantees that have long been neither used nor free, of the schedulers that set no demands.
+    fn unmet_guarantees(&mut self) -> BTreeMap<FrameworkId, Vec<BlockedDemand>> {
+        let (now, mut unmet) = (self.now.monotonic, Vec::new());
+        for ((id, role), one) in &mut self.demands.undeclared {
+            let lack = self.roles.unmet_guarantee(role, &self.agents.free);
+            one.unmet_since = lack.as_ref().map(|_| one.unmet_since.unwrap_or(now));
+            let is_overdue = one.unmet_since.is_some_and(|since| now.since(since) >= BLOCKED_AFTER);
+            unmet.extend(lack.filter(|_| is_overdue).map(|lack| (id.clone(), lack)));
+        }
+        let (holders, mut all) = (if unmet.is_empty() { Vec::new() } else { self.some_holders() }, BTreeMap::new());
+        for (id, (role, resources)) in unmet {
+            let Some((holder, holder_role)) = holders.iter().find(|(_, other)| !other.is_within(&role)) else {
+                continue;
+            };
+            let Some(holder) = self.frameworks.get(holder) else { continue };
+            all.entry(id).or_insert_with(Vec::new).push(BlockedDemand {
+                id: None,
+                role,
+                resources,
+                holder: holder.info.name.clone(),
+                holder_role: (*holder_role).clone(),
+                is_reclaimable: self.roles.reclaimable(holder_role).is_some(),
+                guarantee_needed: None,
+            });
+        }
+        all
     }
 
     fn is_guaranteed(&self, shares: &FairShares, PendingDemand { demand, role, .. }: &PendingDemand) -> bool {
@@ -50,7 +82,7 @@ impl Master {
         let wanted =
             own.fold(Quantities::default(), |sum, one| sum.plus(&one.demand.resources.times(one.demand.count)));
         Some(BlockedDemand {
-            id: waiting.demand.id.clone(),
+            id: Some(waiting.demand.id.clone()),
             role: waiting.role.clone(),
             resources: waiting.demand.resources.clone(),
             holder: self.frameworks.get(holder)?.info.name.clone(),

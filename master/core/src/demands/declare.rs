@@ -118,7 +118,7 @@ impl Master {
         for id in overdue.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             self.replace_demands(&id, Vec::new());
             if self.demands.lists[&id].places.is_empty()
-                && self.frameworks.get(&id).is_some_and(|one| one.blocked.is_empty() && one.progress.is_empty())
+                && self.frameworks.get(&id).is_some_and(|one| one.progress.is_empty())
             {
                 self.demands.lists.remove(&id);
             }

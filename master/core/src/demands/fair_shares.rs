@@ -246,6 +246,10 @@ impl FairShares {
         self.used.get(role).cloned().unwrap_or_default()
     }
 
+    pub(super) fn used_in(&self, framework: &FrameworkId, role: &Role) -> Quantities {
+        self.members.get(&(framework.clone(), role.clone())).map(|member| member.used.clone()).unwrap_or_default()
+    }
+
     pub(super) fn used_and_claimed_by(&self, role: &Role) -> Quantities {
         self.claimed.get(role).map(|claimed| claimed.plus(&self.used[role])).unwrap_or_default()
     }

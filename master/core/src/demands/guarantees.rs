@@ -128,6 +128,9 @@ impl Master {
         let mut borrowed = self.roles.borrowed(&offered);
         let unused = self.roles.iter().map(|(role, node)| {
             let unused = node.unused_guarantee(&offered.remove(role).unwrap_or_default());
+            if !self.roles.lends(role) {
+                return (role.clone(), unused);
+            }
             let idle = unused.minus(&borrowed);
             borrowed = borrowed.minus(&unused);
             (role.clone(), idle)

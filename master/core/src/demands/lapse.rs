@@ -144,7 +144,10 @@ impl Master {
         let has_tried_all = self.demands.get(framework, id).is_some_and(|waiting| self.has_tried_all(waiting, group));
         let Some(waiting) = self.demands.get_mut(framework, id) else { return };
         (waiting.obstacle, waiting.retry_at) = (Some(obstacle), self.now.monotonic + pause);
-        *if obstacle == Obstacle::Unused { &mut waiting.refusals } else { &mut waiting.stalls } += 1;
+        match obstacle {
+            Obstacle::Unused => (waiting.refusals, waiting.refused_at) = (waiting.refusals + 1, self.now.monotonic),
+            _ => waiting.stalls += 1,
+        }
         if has_tried_all {
             waiting.avoided.clear();
         }

@@ -22,6 +22,7 @@ mod release;
 mod replacements;
 pub(crate) mod role_shares;
 pub(crate) mod unanswered;
+mod undeclared;
 mod victims;
 
 use crate::state::collections::Map;
@@ -40,8 +41,9 @@ use std::{
 const WAIT_MIN: Duration = Duration::from_millis(400);
 /// A demand is passed over if its framework launches other tasks after it has waited this long.
 const PASSED_OVER_AFTER: Duration = Duration::from_secs(3);
-/// A demand that has left ready room unused this often in a row gets no more victims.
+/// A demand that has left ready room unused this often in a row gets no victims for the time below.
 const REFUSALS_MAX: u32 = 2;
+const NO_VICTIMS_FOR: Duration = Duration::from_secs(600);
 
 #[derive(Debug, Default)]
 pub(crate) struct Demands {
@@ -57,6 +59,7 @@ pub(crate) struct Demands {
     /// The tasks that the master has told to stop for a guarantee, with the end of their grace time.
     pub(crate) reclaimed: BTreeMap<TaskKey, Monotonic>,
     guarantees: guarantees::Guarantees,
+    undeclared: BTreeMap<(FrameworkId, Role), undeclared::Undeclared>,
     /// The reserved agents whose period has not begun, each with its start.
     pub(crate) period_starts: BTreeMap<AgentId, Wall>,
     /// When the next period begins or ends.
@@ -65,6 +68,8 @@ pub(crate) struct Demands {
     have_roles_changed: bool,
     next_pass: Monotonic,
     next_blocked_check: Monotonic,
+    /// The frameworks for which the last check found something.
+    with_blocked: BTreeSet<FrameworkId>,
     /// Where the next search for agents begins.
     cursor: usize,
 }
@@ -117,6 +122,7 @@ pub(crate) struct PendingDemand {
     /// How often in a row its earmarks have lapsed because they gained nothing, and because they were not used.
     stalls: u32,
     refusals: u32,
+    refused_at: Monotonic,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -163,11 +169,22 @@ impl Demands {
     /// Nobody is killed for a scheduler that keeps leaving its room unused.
     fn may_kill_for(&self, earmark: &Earmark, now: Monotonic) -> bool {
         self.lists[&earmark.framework].no_kills_until <= now
-            && self.demand_of(earmark).is_some_and(|one| one.refusals < REFUSALS_MAX)
+            && self
+                .demand_of(earmark)
+                .is_some_and(|one| one.refusals < REFUSALS_MAX || now.since(one.refused_at) >= NO_VICTIMS_FOR)
     }
 
     fn releases_tasks(&self, framework: &FrameworkId) -> bool {
         self.lists.get(framework).is_some_and(|list| list.releases_tasks)
+    }
+
+    /// The frameworks that release tasks on request.
+    fn pools(&self) -> impl Iterator<Item = &FrameworkId> {
+        self.lists.iter().filter(|(_, list)| list.releases_tasks).map(|(id, _)| id)
+    }
+
+    fn has_pools(&self) -> bool {
+        self.pools().next().is_some()
     }
 
     fn are_declared_by(&self, framework: &FrameworkId) -> bool {
@@ -202,6 +219,7 @@ impl PendingDemand {
             avoided: BTreeSet::new(),
             stalls: 0,
             refusals: 0,
+            refused_at: now,
         }
     }
 

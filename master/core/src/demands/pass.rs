@@ -37,13 +37,16 @@ impl Master {
         if self.demands.next_period_change.is_some_and(|change| change <= self.now.wall) {
             self.apply_periods();
         }
+        self.find_undeclared();
         self.place_guarantees();
         let busy = self.demands.lists.iter().filter(|(_, list)| !list.waiting.is_empty() || !list.places.is_empty());
         for framework in busy.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             self.review_places(&framework);
             self.earmark_replacements(&framework);
         }
-        let shares = if self.demands.iter().next().is_some() { FairShares::new(self) } else { FairShares::default() };
+        let is_contested =
+            self.demands.iter().next().is_some() || (self.demands.has_pools() && !self.demands.undeclared.is_empty());
+        let shares = if is_contested { FairShares::new(self) } else { FairShares::default() };
         self.roles.weigh_services(&shares.weights);
         let mut pass = Pass { shares, occupancy: Map::default(), cursor: self.demands.cursor, steps: 0 };
         self.remove_earmarks(self.newly_guaranteed(&pass.shares));
@@ -52,6 +55,7 @@ impl Master {
         self.withhold_parts(&pass.shares);
         self.rescind_unanswered(&pass.shares);
         self.keep_room();
+        self.review_trials(&pass.shares);
         self.ask_for_room(&pass.shares);
         self.lapse_earmarks(&pass.shares);
         self.plan_backfill();

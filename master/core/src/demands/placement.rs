@@ -145,7 +145,10 @@ impl Master {
         most: usize,
     ) -> Vec<Candidate> {
         let demand = &waiting.demand;
-        let listed = demand.agents.iter().filter_map(|id| Some((id, self.agents.get(id)?)));
+        // A search only sees a part of a long list, so the next one begins elsewhere.
+        let first = if demand.agents.len() > most { pass.cursor % demand.agents.len() } else { 0 };
+        let listed = demand.agents.iter().skip(first).chain(demand.agents.iter().take(first));
+        let listed = listed.filter_map(|id| Some((id, self.agents.get(id)?)));
         let all = self.agents.starting_at(pass.cursor).take_while(|_| demand.agents.is_empty());
         let candidate = |(id, agent): (&AgentId, &Agent)| {
             (pass.cursor, pass.steps) = (pass.cursor.wrapping_add(1), pass.steps + 1 + demand.constraints.len() / 16);

@@ -19,15 +19,15 @@ impl Master {
         self.demands
             .reclaimed
             .retain(|key, _| self.frameworks.task(key).is_some_and(|task| !task.state().is_terminal()));
-        let has_sources = || {
-            self.roles.iter().any(|(_, node)| node.reclaimable.is_some())
-                || self.demands.lists.values().any(|list| list.releases_tasks)
-        };
-        let chosen = if !self.demands.earmarks.is_empty() && has_sources() {
+        let has_sources = || self.roles.iter().any(|(_, node)| node.reclaimable.is_some()) || self.demands.has_pools();
+        let mut chosen = if !self.demands.earmarks.is_empty() && has_sources() {
             self.choose_victims(shares)
         } else {
             BTreeMap::new()
         };
+        for worker in self.demands.undeclared.values().flat_map(|one| &one.workers) {
+            chosen.entry(worker.clone()).or_default();
+        }
         let before = std::mem::take(&mut self.demands.victims);
         for (key, grace) in chosen {
             match grace.map(|grace| before.get(&key).copied().flatten().unwrap_or(now + grace)) {

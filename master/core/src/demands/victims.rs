@@ -41,7 +41,7 @@ impl Master {
         let mut search = VictimSearch {
             master: self,
             shares,
-            may_ask: self.demands.lists.values().any(|list| list.releases_tasks),
+            may_ask: self.demands.has_pools(),
             chosen: BTreeMap::new(),
             by_member: BTreeMap::new(),
             by_role: BTreeMap::new(),
@@ -56,6 +56,26 @@ impl Master {
         groups.sort_unstable();
         groups.iter().for_each(|group| search.serve(group));
         search.chosen.into_iter().map(|(key, victim)| (key.clone(), victim.grace)).collect()
+    }
+
+    /// Whether `role` and the roles above it keep their guarantees if each gives its `lost` amounts to the role `taker`.
+    pub(super) fn keeps_guarantees(
+        &self,
+        shares: &FairShares,
+        role: &Role,
+        taker: &Role,
+        lost: impl Fn(&Role) -> Quantities,
+    ) -> bool {
+        ancestors(role).take_while(|above| !taker.is_within(above)).all(|above| {
+            let used = shares.used_by(&above);
+            let left = used.minus(&lost(&above));
+            let guarantee = self.roles.get(&above).map(|node| &node.guarantee).filter(|all| !all.is_empty());
+            guarantee.is_none_or(|guarantee| {
+                // A role that has borrowed cpus is not protected by the memory that it leaves unused.
+                let mut met = guarantee.iter().filter(|(name, amount)| used.get(name) >= *amount).peekable();
+                met.peek().is_some() && met.all(|(name, amount)| left.get(name) >= *amount)
+            })
+        })
     }
 }
 
@@ -159,18 +179,8 @@ impl<'a> VictimSearch<'a> {
         let (framework, role) = (&victim.key.framework, &victim.task.role);
         let with_victim =
             |lost: Option<&Quantities>| lost.map_or_else(|| victim.amounts.clone(), |lost| lost.plus(&victim.amounts));
-        let keeps_guarantee = |above: Role| {
-            let left = self.shares.used_by(&above).minus(&with_victim(self.by_role.get(&above)));
-            let guarantee = self.master.roles.get(&above).map(|node| &node.guarantee).filter(|all| !all.is_empty());
-            // A role that has borrowed cpus is not protected by the memory that it leaves unused.
-            let was_met = |(name, amount): &&(_, _)| self.shares.used_by(&above).get(name) >= *amount;
-            guarantee.is_none_or(|guarantee| {
-                let mut met = guarantee.iter().filter(was_met).peekable();
-                met.peek().is_some() && met.all(|(name, amount)| left.get(name) >= *amount)
-            })
-        };
         let lost = with_victim(self.by_member.get(&(framework, role)));
-        ancestors(role).take_while(|above| !earmark.role.is_within(above)).all(keeps_guarantee)
+        self.master.keeps_guarantees(self.shares, role, &earmark.role, |above| with_victim(self.by_role.get(above)))
             && (is_for_guarantee
                 || (self.shares.is_above(framework, role, &victim.amounts)
                     && (self.shares.can_spare(framework, role, &lost) || self.has_turn(earmark, victim, &lost))))

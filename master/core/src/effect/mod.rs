@@ -196,7 +196,8 @@ pub struct DemandProgress {
 /// A demand of a service, or within a guarantee, that has waited long for the room of another framework.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BlockedDemand {
-    pub id: String,
+    /// None: the scheduler sets no demands, and `resources` is what the guarantee of `role` lacks.
+    pub id: Option<String>,
     pub role: Role,
     pub resources: Quantities,
     /// The name of the framework that holds most of the room.

@@ -69,12 +69,15 @@ impl<'a> Wanted<'a> {
     /// The part of an agent's `room` that the guarantees of other roles need: what is placed there, or free nowhere else.
     fn guaranteed_on(self, agent: &Agent, room: &Resources) -> Quantities {
         let Master { roles, agents, .. } = self.master;
-        if !roles.has_guarantees() || roles.reclaimable(self.role).is_some() {
+        if !roles.has_guarantees() {
             return Quantities::default();
         }
         let mut elsewhere = agents.free.clone();
         elsewhere.subtract_unreserved(&agent.free);
-        let placed = agent.unused.minus(&agent.without_guarantees(agent.unused.clone(), self.role)).quantities();
+        let placed = match roles.reclaimable(self.role) {
+            Some(_) => Quantities::default(),
+            None => agent.unused.minus(&agent.without_guarantees(agent.unused.clone(), self.role)).quantities(),
+        };
         let all = placed.plus(&roles.withheld_from(self.role).minus(&elsewhere).minus(&placed));
         // Guarantees take no reserved resources.
         all.minus(&all.minus(&room.unreserved().quantities()))

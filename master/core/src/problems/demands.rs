@@ -19,15 +19,28 @@ pub(super) fn problems(schedulers: &Schedulers, now: Wall) -> Vec<Problem> {
             severity: Severity::Warning,
             since: now,
             subjects: vec![scheduler.subject(id)],
-            title: format!("{} of {} waits for room that others hold", demand.id, scheduler.view.info.name),
+            title: title(&scheduler.view.info.name, demand),
             reason: reason(demand),
             remedy: remedy(id, demand),
         })
         .collect()
 }
 
+fn title(framework: &str, demand: &BlockedDemand) -> String {
+    match &demand.id {
+        Some(id) => format!("{id} of {framework} waits for room that others hold"),
+        None => format!("Others hold room that is guaranteed to {framework}"),
+    }
+}
+
 fn reason(demand: &BlockedDemand) -> String {
     let BlockedDemand { role, resources, holder, holder_role, .. } = demand;
+    if demand.id.is_none() {
+        return format!(
+            "The guarantee of role {role} lacks {resources}, and tasks of {holder} in role {holder_role} hold room. \
+             The scheduler sets no demands, so the master stops no task for it. It gets the room when tasks end."
+        );
+    }
     let rule = match (&demand.guarantee_needed, demand.is_reclaimable) {
         _ if holder_role.is_within(role) => {
             "Both are in the same role, so give them separate roles before you set a guarantee.".to_owned()
@@ -49,7 +62,7 @@ fn remedy(framework: &FrameworkId, demand: &BlockedDemand) -> String {
         .map(|all| format!("proffer role set {role} --guarantee {}", shell_word(&all.to_string())));
     let reclaim = (!demand.is_reclaimable).then(|| format!("proffer role set {holder} --reclaimable 2m"));
     let commands: Vec<String> = guarantee.chain(reclaim).collect();
-    if commands.is_empty() || demand.holder_role.is_within(&demand.role) {
+    if commands.is_empty() || demand.id.is_none() || demand.holder_role.is_within(&demand.role) {
         return format!("proffer why {}", shell_word(framework.as_str()));
     }
     commands.join(" && ")

@@ -6,7 +6,10 @@ use proto_types::{
     ResourceName, Resources, Role, Scalar,
     resources::{Limits, Quantities},
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 impl Node {
     /// How much of a resource the role and those below it have: what is allocated, and what is reserved for them and
@@ -54,6 +57,10 @@ impl Roles {
 
     pub(crate) fn has_guarantees(&self) -> bool {
         !self.guaranteed.is_empty()
+    }
+
+    pub(crate) fn has_guarantee(&self, role: &Role) -> bool {
+        self.get(role).is_some_and(|node| !node.guarantee.is_empty())
     }
 
     /// The time that the role's tasks get to end for a guarantee. None unless it or a role above it is reclaimable.
@@ -120,8 +127,11 @@ impl Roles {
     /// below it.
     pub(crate) fn withheld_from(&self, role: &Role) -> Quantities {
         let mut withheld = Quantities::default();
-        if self.need.is_empty() || self.reclaimable(role).is_some() {
+        if self.need.is_empty() {
             return withheld;
+        }
+        if self.reclaimable(role).is_some() {
+            return self.unlent_to(role);
         }
         let mut own = Quantities::default();
         for (_, node) in self.upwards(role) {
@@ -129,7 +139,30 @@ impl Roles {
             own = node.need.clone();
         }
         withheld.join(&self.need.minus(&own));
-        withheld.minus(&self.borrowed(&BTreeMap::new()))
+        larger(&withheld.minus(&self.borrowed(&BTreeMap::new())), &self.unlent_to(role))
+    }
+
+    /// What must stay free for the guarantees of other roles that are not lent.
+    fn unlent_to(&self, role: &Role) -> Quantities {
+        let others = self.unlent.iter().filter(|other| !role.is_within(other)).filter_map(|other| self.get(other));
+        others.fold(Quantities::default(), |sum, node| sum.plus(&node.need.minus(&node.need_below)))
+    }
+
+    pub(crate) fn lends(&self, role: &Role) -> bool {
+        !self.unlent.contains(role)
+    }
+
+    pub(crate) fn set_unlent(&mut self, roles: BTreeSet<Role>) {
+        if self.unlent != roles {
+            self.unlent = roles;
+            self.need_changes += 1;
+        }
+    }
+
+    /// The guaranteeing role at or above this one whose unused guarantee is not free, and what it lacks.
+    pub(crate) fn unmet_guarantee(&self, role: &Role, free: &Quantities) -> Option<(Role, Quantities)> {
+        let guaranteed = self.upwards(role).filter(|(_, node)| !node.guarantee.is_empty());
+        guaranteed.map(|(role, node)| (role.clone(), node.need.minus(free))).find(|(_, lack)| !lack.is_empty())
     }
 
     /// What any guarantee can take back from reclaimable roles, without these offers. That much need not stay free.

@@ -56,6 +56,8 @@ pub(crate) struct Roles {
     guaranteed: Quantities,
     /// The roles that are marked as reclaimable.
     borrowers: OrdSet<Role>,
+    /// The roles whose guarantees reclaimable roles may not borrow.
+    unlent: BTreeSet<Role>,
     /// How often the need of a role has changed.
     need_changes: u64,
     /// What must stay free for the guarantees of all roles.

@@ -31,7 +31,9 @@ fn the_demo_passes_with_and_without_root_docker_and_haproxy() {
     let has = |parts: &[String]| {
         ["map-docker", "docker-api", "service-traffic"].map(|name| parts.iter().any(|part| part == name))
     };
-    assert_eq!(has(&demo(Command::new(program()), empty.path())), [true; 3]);
+    let parts = demo(Command::new(program()), empty.path());
+    assert_eq!(has(&parts), [true; 3]);
+    assert_eq!(parts.iter().filter(|part| part.starts_with("sharing-")).count(), 3, "{parts:?}");
 
     // The build's directory may be closed to other users.
     fs::copy(program(), home.path().join("proffer")).unwrap();

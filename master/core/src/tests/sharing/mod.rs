@@ -6,13 +6,19 @@ mod keeping;
 mod owners;
 mod progress;
 mod taking_back;
+mod undeclared;
 
 use super::harness::{AgentHandle, Scheduler, World, framework, launch, role, task};
-use crate::{Config, OperatorCall, RoleChange, config::TICK};
+use crate::{
+    Config, OperatorCall, RoleChange,
+    config::TICK,
+    problems::{Observations, ProblemDetector},
+};
 use proto_types::{
     FrameworkInfo, Resource, Resources, TaskInfo, TaskKey, TaskState,
     demand::{Demand, SetDemands},
     link::KeptPlace,
+    problem::{Problem, ProblemKind},
     scheduling::{Call, Event, Subject, Wants},
     time::Monotonic,
 };
@@ -105,6 +111,14 @@ impl Cluster {
 
     fn why(&mut self, name: &str) -> String {
         self.world.explain(&self.workloads[name].scheduler, Subject::Framework)
+    }
+
+    fn room_held(&self) -> Option<Problem> {
+        let (mut detector, now) = (ProblemDetector::default(), self.world.now);
+        for (id, one) in self.world.master.frameworks.iter() {
+            detector.note_framework(id, None, Some(&Arc::new(one.view())), now);
+        }
+        detector.problems(&Observations::default(), now).into_iter().find(|one| one.kind == ProblemKind::RoomHeld)
     }
 
     fn set_role(&mut self, name: &str, change: RoleChange) {

@@ -1,8 +1,7 @@
 //! Pools release tasks, and reclaimable roles give back what they have borrowed.
 
 use super::*;
-use crate::problems::{Observations, ProblemDetector};
-use proto_types::{problem::ProblemKind, status::Reason};
+use proto_types::status::Reason;
 
 #[test]
 fn a_pool_gives_a_newcomer_its_fair_share_and_no_more() {
@@ -91,16 +90,7 @@ fn by_default_nothing_is_killed_and_the_problem_has_the_commands() {
     cluster.add("web", 2, "cpus:1;mem:64", FOREVER).demand.service = true;
     let remedy = |cluster: &mut Cluster| {
         cluster.run(20);
-        let (mut detector, now) = (ProblemDetector::default(), cluster.world.now);
-        cluster
-            .world
-            .master
-            .frameworks
-            .iter()
-            .for_each(|(id, one)| detector.note_framework(id, None, Some(&Arc::new(one.view())), now));
-        let problem =
-            detector.problems(&Observations::default(), now).into_iter().find(|one| one.kind == ProblemKind::RoomHeld);
-        problem.map(|problem| problem.remedy).unwrap_or_default()
+        cluster.room_held().map(|problem| problem.remedy).unwrap_or_default()
     };
     assert_eq!(
         remedy(&mut cluster),
@@ -125,11 +115,14 @@ fn waiting_instances_beyond_the_guarantee_do_not_use_it_up() {
 }
 
 #[test]
-fn a_scheduler_that_leaves_the_room_unused_gets_no_more_victims() {
+fn a_scheduler_that_leaves_the_room_unused_gets_no_victims_for_ten_minutes() {
     let mut cluster = jobs_hold_the_guarantee("cpus:1");
     cluster.add("web", 1, "cpus:1", FOREVER).declines_all = true;
     cluster.run(200);
     assert_eq!(cluster.get("jobs").killed, 2);
+    cluster.get("web").declines_all = false;
+    assert!(cluster.until_running("web", 1) >= secs(400));
+    assert_eq!(cluster.get("jobs").killed, 3);
 }
 
 #[test]
@@ -203,4 +196,18 @@ fn the_room_of_a_victim_outlasts_a_short_launch_delay() {
     (cluster.get("web").demand.delayed, cluster.get("web").declines_all) = (false, false);
     cluster.until_running("web", 1);
     assert_eq!(cluster.get("jobs").killed, 1);
+}
+
+#[test]
+fn a_guarantee_finds_its_victims_on_the_last_of_many_listed_agents() {
+    let mut cluster = Cluster::of(&["cpus:1"; 60]);
+    let agents: std::collections::BTreeSet<_> = cluster.agents.iter().map(|agent| agent.id.clone()).collect();
+    cluster.add("jobs", 1, "cpus:1", FOREVER).demand.agents = agents.last().cloned().into_iter().collect();
+    cluster.until_running("jobs", 1);
+    cluster.add("safe", 59, "cpus:1", FOREVER);
+    cluster.until_running("safe", 59);
+    cluster.guarantee("web", "cpus:1");
+    cluster.reclaimable("jobs", 1);
+    cluster.add("web", 1, "cpus:1", FOREVER).demand.agents = agents;
+    assert!(cluster.until_running("web", 1) <= secs(20));
 }

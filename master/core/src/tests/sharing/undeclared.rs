@@ -1,0 +1,71 @@
+//! Schedulers without demands keep their guarantees and their fair share.
+
+use super::*;
+
+#[test]
+fn their_guarantee_is_not_lent() {
+    let mut cluster = Cluster::new(4);
+    cluster.guarantee("old", "cpus:4");
+    cluster.reclaimable("jobs", 10);
+    cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
+    cluster.run(1);
+    cluster.add("jobs", 1000, "cpus:1", FOREVER);
+    cluster.add("other", 1000, "cpus:1", FOREVER);
+    cluster.run(30);
+    assert_eq!((cluster.running("jobs") + cluster.running("other"), cluster.room_held()), (12, None));
+    cluster.get("old").demand.count = 4;
+    assert!(cluster.until_running("old", 4) <= secs(6));
+    assert_eq!(cluster.get("jobs").killed, 0);
+}
+
+#[test]
+fn their_guarantee_is_lent_once_they_set_demands() {
+    let mut cluster = Cluster::new(1);
+    cluster.guarantee("old", "cpus:4");
+    cluster.reclaimable("jobs", 10);
+    cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
+    cluster.run(1);
+    cluster.add("jobs", 1000, "cpus:1", FOREVER);
+    cluster.run(20);
+    assert_eq!(cluster.running("jobs"), 0);
+    assert!(cluster.why("jobs").contains("guarantee"), "{}", cluster.why("jobs"));
+    cluster.get("old").is_old = false;
+    assert!(cluster.until_running("jobs", 4) <= secs(6));
+}
+
+#[test]
+fn a_guarantee_that_was_lent_before_they_came_is_a_problem_until_it_is_back() {
+    let mut cluster = Cluster::new(1);
+    cluster.guarantee("old", "cpus:2");
+    cluster.reclaimable("jobs", 10);
+    cluster.add("jobs", 1000, "cpus:1", 60);
+    cluster.run(1);
+    cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
+    cluster.run(40);
+    let problem = cluster.room_held().expect("a problem");
+    assert!(problem.reason.starts_with("The guarantee of role old lacks cpus:2, and tasks of jobs"), "{problem:?}");
+    cluster.run(30);
+    assert_eq!((cluster.running("jobs"), cluster.get("jobs").killed, cluster.room_held()), (2, 0, None));
+}
+
+#[test]
+fn a_pool_gives_them_their_fair_share_and_no_more() {
+    let mut cluster = Cluster::new(4);
+    cluster.add("pool", 1000, "cpus:1", FOREVER).releases = true;
+    cluster.run(2);
+    cluster.add("old", 1000, "cpus:1", FOREVER).is_old = true;
+    assert!(cluster.until_running("old", 8) <= secs(25));
+    cluster.run(60);
+    assert_eq!((cluster.running("old"), cluster.get("pool").started), (8, 16));
+}
+
+#[test]
+fn an_idle_one_costs_a_pool_few_workers() {
+    let mut cluster = Cluster::new(4);
+    cluster.add("pool", 1000, "cpus:1", FOREVER).releases = true;
+    cluster.run(2);
+    cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
+    cluster.run(600);
+    assert_eq!(cluster.running("pool"), 16);
+    assert!(cluster.get("pool").started <= 16 + 6, "{}", cluster.get("pool").started);
+}
