@@ -93,3 +93,22 @@ fn a_rollback_undoes_a_restart_that_followed_a_moved_tag() {
         }
     }
 }
+
+#[test]
+fn a_failed_release_gets_the_repaired_image_when_it_is_applied_again() {
+    let mut world = world([1, 1]);
+    world.create(app(1, 1));
+    assert_eq!(images(&mut world), ["web1"]);
+    rebuild(&mut world, [2, 2]);
+    let mut next = app(1, 1);
+    next["healthChecks"] = json!([{"protocol": "TCP", "port": 80, "gracePeriodSeconds": 10_000}]);
+    let id = world.deploy(Edit::Apply(json!({"apps": [next]})));
+    world.pass(5);
+    world.command(Command::EndDeployment { id, revert: false }).unwrap();
+    world.pass(5);
+    rebuild(&mut world, [3, 3]);
+    world.deploy(Edit::Apply(json!({"apps": [next]})));
+    world.pass(5);
+    world.answer_health(|_| marathon_lite_core::health::ProbeResult::Passed);
+    assert_eq!(images(&mut world), ["web3"]);
+}

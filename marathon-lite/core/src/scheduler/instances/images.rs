@@ -67,6 +67,20 @@ impl Marathon {
         }
     }
 
+    /// Lets the next instance of this version decide again. Its present instances stop, because they have the old images.
+    pub(crate) fn unpin_images(&mut self, spec: &RunSpec) {
+        let (id, config_version) = (spec.id(), spec.config_version());
+        if self.view.images_of(id, config_version).next().is_none() {
+            return;
+        }
+        if let Some(images) = self.view.images.get_mut(id) {
+            Arc::make_mut(images).retain(|(version, _), _| *version != config_version);
+            self.outbox.put(&Key::Images(id.clone()), stored::images(images));
+        }
+        let own = self.instances.of_app(id).filter(|one| one.config_version == config_version && one.is_wanted());
+        own.map(|one| one.id.clone()).collect::<Vec<_>>().iter().for_each(|instance| self.stop(instance));
+    }
+
     pub(crate) fn forget_images(&mut self, id: &PathId) {
         if self.view.images.remove(id).is_some() {
             self.outbox.remove(&Key::Images(id.clone()));

@@ -57,8 +57,11 @@ impl Marathon {
         }
     }
 
-    /// A failed release gets another attempt, for which its earlier crash loop does not count.
+    /// A failed release gets another attempt, for which its earlier crash loop and image do not count.
     pub(crate) fn retry_release(&mut self, id: &PathId) {
+        if let Some(spec) = RunSpec::find(&self.view.root, id).filter(|spec| !self.is_stable(spec)) {
+            self.unpin_images(&spec);
+        }
         self.change_releases(id, |all| all.failure = None);
         if let Some(restarts) = self.view.restarts.get_mut(id) {
             restarts.streak = None;
