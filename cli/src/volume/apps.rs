@@ -64,8 +64,8 @@ pub(crate) async fn list(marathon: &Marathon) -> Result<Vec<AppVolume>, Refusal>
     Ok(read(marathon).await?.map(|all| all.volumes).unwrap_or_default())
 }
 
-pub(crate) async fn remove(marathon: &Marathon, name: &str) -> Result<(), Refusal> {
-    marathon.ask(Request::new(Method::DELETE, format!("volumes/{name}"))).await.map(drop)
+pub(crate) async fn remove(marathon: &Marathon, name: &str, agent: &str) -> Result<(), Refusal> {
+    marathon.ask(Request::new(Method::DELETE, format!("volumes/{name}")).with("agentId", agent)).await.map(drop)
 }
 
 /// The message after the removal of an app, pod or group. It says what becomes of the volumes.

@@ -40,7 +40,7 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let is_lost = record.state() == v1::VolumeState::Lost;
     options.confirmation.before_destroying(std::slice::from_ref(record))?;
     match volume.of_app {
-        Some(_) => apps::remove(&marathon, &record.id).await?,
+        Some(_) => apps::remove(&marathon, &record.id, &record.agent_id).await?,
         None => operator.remove_volume(&record.agent_id, &record.id).await?,
     }
     if is_lost {

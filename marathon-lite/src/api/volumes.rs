@@ -33,7 +33,9 @@ pub(super) async fn answer(term: &Term, call: &Call) -> Answered {
         }
         ("POST", &[name, "detach"]) => VolumeCommand::Detach(name.to_owned()),
         ("POST", &[name, "keep"]) => VolumeCommand::Keep(name.to_owned()),
-        ("DELETE", &[name]) => VolumeCommand::Remove(name.to_owned()),
+        ("DELETE", &[name]) => {
+            VolumeCommand::Remove { name: name.to_owned(), agent: agent_id(call.query.first("agentId"))? }
+        }
         (_, []) => return Err(Failure::method("GET, POST")),
         (_, [_]) => return Err(Failure::method("DELETE")),
         (_, [_, "attach" | "detach" | "keep"]) => return Err(Failure::method("POST")),
@@ -63,7 +65,11 @@ fn app(body: &Value) -> Result<PathId, Failure> {
 }
 
 fn agent(body: &Value) -> Result<Option<AgentId>, Failure> {
-    text(body, "agentId")?.map(AgentId::new).transpose().map_err(|error| Failure::argument(format!("agentId: {error}")))
+    agent_id(text(body, "agentId")?)
+}
+
+fn agent_id(text: Option<&str>) -> Result<Option<AgentId>, Failure> {
+    text.map(AgentId::new).transpose().map_err(|error| Failure::argument(format!("agentId: {error}")))
 }
 
 fn replaced(body: &Value) -> Result<Replaced, Failure> {

@@ -1,6 +1,6 @@
 //! The master's list of volumes, and what a reservation learns from it.
 
-use super::{Reservation, Slot, names};
+use super::{Reservation, Slot, Status, names};
 use crate::app::{PathId, Timestamp};
 use proto_types::{AgentId, Scalar, VolumeId};
 
@@ -53,7 +53,9 @@ impl Reservation {
         next.presence = own().map(|volume| volume.presence).max().unwrap_or(Presence::Missing);
         next.copies = others.map(|volume| (volume.agent.clone(), volume.host.clone())).collect();
         // The machine has returned under a new id. While the old id may return too, this could be a copy of its disk.
+        // A removal only applies to the agent for which it was ordered.
         if next.presence >= Presence::Gone
+            && next.status != Status::Removing
             && next.copies.len() == 1
             && let Some(moved) = next.copies.keys().find_map(|agent| next.on_copy(agent))
         {

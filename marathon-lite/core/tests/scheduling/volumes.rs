@@ -69,6 +69,10 @@ fn attach(name: &str, app: &str) -> VolumeCommand {
     VolumeCommand::Attach { name: name.to_owned(), app: path(app), replaced: Replaced::Obvious, agent: None }
 }
 
+fn remove(name: &str) -> VolumeCommand {
+    VolumeCommand::Remove { name: name.to_owned(), agent: None }
+}
+
 fn problem(world: &World) -> Option<Problem> {
     let problems = world.view().problems(Timestamp::from_millis(world.now.wall.0));
     problems.into_iter().find(|problem| problem.kind == ProblemKind::Volume)
@@ -217,7 +221,7 @@ fn commands_need_the_permission_for_every_app_that_they_affect() {
         ("deploy:/pg", attach(&name, "/pg")),
         ("deploy:/pg", VolumeCommand::Detach(name.clone())),
         ("deploy:/pg", VolumeCommand::Keep(name.clone())),
-        ("deploy:/pg", VolumeCommand::Remove(name.clone())),
+        ("deploy:/pg", remove(&name)),
         ("deploy:/pg", VolumeCommand::Create { app: path("/db"), agent: "a1".parse().unwrap() }),
     ] {
         world.caller = user(may);
@@ -370,12 +374,12 @@ fn another_framework_of_the_same_role_leaves_the_volumes_alone() {
 fn only_the_named_volume_is_removed_and_only_if_no_instance_needs_it() {
     let (mut world, data, name) = running(1);
     let log = &data[0].1[1].1;
-    assert!(matches!(run(&mut world, VolumeCommand::Remove(name.clone())), Err(Refused::Conflict(_))));
+    assert!(matches!(run(&mut world, remove(&name)), Err(Refused::Conflict(_))));
     scale(&mut world, 0);
-    run(&mut world, VolumeCommand::Remove(name.clone())).unwrap();
+    run(&mut world, remove(&name)).unwrap();
     assert!(!exists(&world, &name) && exists(&world, log));
-    assert!(matches!(run(&mut world, VolumeCommand::Remove(name)), Err(Refused::NotFound(_))));
-    run(&mut world, VolumeCommand::Remove(log.clone())).unwrap();
+    assert!(matches!(run(&mut world, remove(&name)), Err(Refused::NotFound(_))));
+    run(&mut world, remove(log)).unwrap();
     assert!(world.cluster.reservations().is_empty());
 }
 
@@ -425,7 +429,7 @@ fn a_detached_volume_is_replaced_by_an_empty_one_and_not_by_a_spare_one() {
 fn the_last_of_several_volumes_does_not_take_the_path_of_a_removed_one() {
     let (mut world, data, name) = running(1);
     only(&mut world, &[]);
-    run(&mut world, VolumeCommand::Remove(name)).unwrap();
+    run(&mut world, remove(&name)).unwrap();
     only(&mut world, &[with_volumes(&[("data", 50)])]);
     assert_ne!(resident_hosts(&world)[0].1[0].1, data[0].1[1].1);
 }
@@ -458,5 +462,64 @@ fn an_instance_keeps_the_spare_volume_on_which_an_earlier_release_started_it() {
     world.pass(5);
     world.deploy(Edit::RestartApp(path("/db")));
     world.pass(60);
+    assert_eq!(resident_hosts(&world), data);
+}
+
+/// An app with one volume, scaled to 0. Returns the volume's agent and name.
+fn stopped_with_one_volume() -> (World, String, String) {
+    let mut world = world(&AGENTS);
+    only(&mut world, &[with_volumes(&[("data", 50)])]);
+    let (agent, volumes) = resident_hosts(&world).remove(0);
+    scale(&mut world, 0);
+    (world, agent, volumes[0].1.clone())
+}
+
+#[test]
+fn the_removal_of_a_lost_volume_spares_its_data_on_the_returned_machine() {
+    let (mut world, agent, name) = stopped_with_one_volume();
+    let disk = world.cluster.volumes().volumes;
+    world.cluster.remove_agent(&agent, world.now.wall);
+    world.cluster.add_agent("new", AGENTS[0].1);
+    world.cluster.report_unreserved("new", disk);
+    let answer = run(&mut world, VolumeCommand::Remove { name: name.clone(), agent: agent.parse().ok() });
+    assert!(matches!(answer, Err(Refused::Conflict(_))), "{answer:?}");
+    world.pass(130);
+    assert!(exists(&world, &name));
+}
+
+#[test]
+fn a_removal_spares_the_copy_on_another_agent() {
+    let (mut world, agent, name) = stopped_with_one_volume();
+    let disk = world.cluster.volumes().volumes;
+    world.cluster.add_agent("copy", AGENTS[0].1);
+    world.cluster.report_unreserved("copy", disk);
+    run(&mut world, VolumeCommand::Remove { name, agent: agent.parse().ok() }).unwrap();
+    world.pass(200);
+    let agents: Vec<_> = world.cluster.volumes().volumes.iter().map(|volume| volume.agent.to_string()).collect();
+    assert_eq!(agents, ["copy"]);
+}
+
+#[test]
+fn wiping_an_instance_spares_the_volume_that_another_app_has_got() {
+    let (mut world, data, name) = running(1);
+    let instances = vec![world.instances()[0].id.clone()];
+    world.cluster.reach(&data[0].0, false, world.now.wall);
+    scale(&mut world, 0);
+    run(&mut world, attach(&name, "/pg")).unwrap();
+    world.command(Command::KillInstances { instances, scale: false, wipe: true, force: true }).unwrap();
+    world.cluster.reach(&data[0].0, true, world.now.wall);
+    world.pass(130);
+    assert!(exists(&world, &name));
+}
+
+#[test]
+fn attaching_to_an_app_with_older_data_asks_which_volume_to_replace() {
+    let (mut world, data, _) = running(2);
+    world.now.wall.0 += 3_600_000;
+    only(&mut world, &[database(2), named("/test", 1)]);
+    let name = resident_hosts(&world).into_iter().find(|one| !data.contains(one)).unwrap().1[0].1.clone();
+    only(&mut world, &[database(2)]);
+    let answer = run(&mut world, attach(&name, "/db"));
+    assert!(matches!(&answer, Err(Refused::Conflict(why)) if why.contains("--replace")), "{answer:?}");
     assert_eq!(resident_hosts(&world), data);
 }

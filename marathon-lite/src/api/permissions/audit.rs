@@ -41,7 +41,9 @@ pub(crate) fn describe(caller: &Caller, command: &Command) {
         Command::Rebalance { path, .. } => caller.set_audit_object(path),
         Command::Volume(VolumeCommand::Create { app, .. }) => caller.set_audit_object(app),
         Command::Volume(VolumeCommand::Attach { name, app, .. }) => caller.set_audit_object(format!("{name} to {app}")),
-        Command::Volume(VolumeCommand::Detach(name) | VolumeCommand::Keep(name) | VolumeCommand::Remove(name)) => {
+        Command::Volume(
+            VolumeCommand::Detach(name) | VolumeCommand::Keep(name) | VolumeCommand::Remove { name, .. },
+        ) => {
             caller.set_audit_object(name);
         }
         Command::ResetDelay(id) => caller.set_audit_object(id),

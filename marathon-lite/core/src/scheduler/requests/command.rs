@@ -134,7 +134,9 @@ impl Marathon {
             Answer::Killed(found.clone())
         };
         for instance in &found {
-            if let Some(reservation) = instance.reservation.as_ref().filter(|_| wipe) {
+            // Another app may have got the volume of an instance that is still ending.
+            let is_own = |id: &&_| self.reservations.get(id).is_some_and(|one| *one.app() == instance.app);
+            if let Some(reservation) = instance.reservation.as_ref().filter(|id| wipe && is_own(id)) {
                 self.give_up_reservation(reservation);
             }
             match (wipe, force) {

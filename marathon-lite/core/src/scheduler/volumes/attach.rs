@@ -9,6 +9,10 @@ use crate::{
     scheduler::{Marathon, Refused},
 };
 use proto_types::{AgentId, VolumeId};
+use std::time::Duration;
+
+/// One app's volumes count as the empty ones of a rename if they were made this close to the end of the other app.
+const RENAME_WITHIN: Duration = Duration::from_secs(600);
 
 impl Marathon {
     /// Returns the names of the attached volumes, and then those of the detached ones.
@@ -106,8 +110,12 @@ fn obvious<'a>(
     wanted: usize,
 ) -> Result<Option<&'a Reservation>, Refused> {
     if one.app() != app {
-        let is_new =
-            |other: &&Reservation| other.earlier_apps.is_empty() && app_of(&other.placeholder.id).as_ref() == Some(app);
+        let is_new = |other: &&Reservation| {
+            let made = other.placeholder.staged_at;
+            other.earlier_apps.is_empty()
+                && app_of(&other.placeholder.id).as_ref() == Some(app)
+                && made.since(one.since).max(one.since.since(made)) <= RENAME_WITHIN
+        };
         // The same agent first, because constraints may allow only one instance there.
         let new = current.iter().copied().filter(is_new).max_by_key(|other| other.agent() == one.agent());
         if new.is_some() || wanted == 0 && current.iter().all(|other| other.earlier_apps.contains(one.app())) {

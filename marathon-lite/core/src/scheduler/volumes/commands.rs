@@ -28,7 +28,11 @@ pub enum VolumeCommand {
     /// Restart a volume's retention time.
     Keep(String),
     /// Remove a volume with its data.
-    Remove(String),
+    Remove {
+        name: String,
+        /// The agent on which the caller has seen it. The data may have returned on another one since.
+        agent: Option<AgentId>,
+    },
 }
 
 /// Which of the app's volumes an attached one replaces.
@@ -68,9 +72,9 @@ impl Marathon {
                 self.put_reservation(one.with_status(one.status, self.wall()));
                 names_of(&one)
             }),
-            VolumeCommand::Remove(name) => {
-                self.named_volume(caller, &name).and_then(|(one, index)| self.remove_volume(&name, one, index))
-            }
+            VolumeCommand::Remove { name, agent } => self
+                .named_volume(caller, &name)
+                .and_then(|(one, index)| self.remove_volume(&name, (one, index), agent.as_ref())),
         };
         self.outbox.push(Body::Reply(request, done.map(Answer::Volumes)));
     }
@@ -127,7 +131,18 @@ impl Marathon {
         users.iter().for_each(|user| self.wipe(user));
     }
 
-    fn remove_volume(&mut self, name: &str, mut one: Reservation, index: usize) -> Result<Vec<VolumeId>, Refused> {
+    fn remove_volume(
+        &mut self,
+        name: &str,
+        (mut one, index): (Reservation, usize),
+        agent: Option<&AgentId>,
+    ) -> Result<Vec<VolumeId>, Refused> {
+        if agent.is_some_and(|agent| agent != one.agent()) {
+            return Err(Refused::Conflict(format!(
+                "the data of {name} is now on agent {}, so nothing was removed; see `proffer volume list`",
+                one.agent()
+            )));
+        }
         if one.status == Status::Attached {
             return Err(Refused::Conflict(format!(
                 "{} needs the volume; first scale it down, remove it, or run `proffer volume detach {name}`",

@@ -106,7 +106,7 @@ impl Marathon {
 
     fn compare_reservation(&mut self, known: &Reservation, listed: &[&ListedVolume]) {
         let next = known.as_listed(listed, self.wall());
-        if listed.is_empty() && known.status == Status::Removing && !self.instances.occupy(&known.id) {
+        if next.presence == Presence::Missing && known.status == Status::Removing && !self.instances.occupy(&known.id) {
             self.forget_reservation(known);
         } else if next.agent() != known.agent() || next.volumes().count() != known.volumes().count() {
             self.change_reservation(next);
