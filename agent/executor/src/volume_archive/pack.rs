@@ -28,8 +28,8 @@ type Visit<'a> = dyn FnMut(&Path, &Path, &Metadata) -> io::Result<()> + 'a;
 /// # Errors
 /// Something cannot be read or written. The archive then has no end, so an import refuses it.
 pub fn pack(directory: Option<&Path>, to: &mut dyn Write, warn: &mut dyn FnMut(String)) -> io::Result<()> {
-    // Only of files that have several names.
-    let mut first_names = HashMap::<(u64, u64), PathBuf>::new();
+    // Only of files that have further names, with the number of those.
+    let mut first_names = HashMap::<(u64, u64), (PathBuf, u64)>::new();
     let mut add = |path: &Path, name: &Path, found: &Metadata| {
         let (none, inode) = (Path::new(""), (found.dev(), found.ino()));
         if found.is_dir() {
@@ -41,10 +41,12 @@ pub fn pack(directory: Option<&Path>, to: &mut dyn Write, warn: &mut dyn FnMut(S
         } else if !found.is_file() {
             warn(left_out(name));
             Ok(())
-        } else if let Some(first) = first_names.get(&inode) {
-            write_header(to, found, EntryType::Link, name, first)
+        } else if let Some((first, further)) = first_names.remove(&inode) {
+            write_header(to, found, EntryType::Link, name, &first)?;
+            first_names.extend((further > 1).then(|| (inode, (first, further - 1))));
+            Ok(())
         } else {
-            first_names.extend((found.nlink() > 1).then(|| (inode, name.to_owned())));
+            first_names.extend((found.nlink() > 1).then(|| (inode, (name.to_owned(), found.nlink() - 1))));
             let file = safe_path::open_regular(path, File::options().read(true))?;
             write_header(to, found, EntryType::Regular, name, none)?;
             write_padded(to, ExactSizeReader(file.take(found.len())))
