@@ -21,6 +21,8 @@ pub(crate) struct Attempt {
     pub(crate) killed: Option<Monotonic>,
     /// When its executors were last told what has changed since its launch. None: nothing has.
     pub(crate) controlled: Option<Monotonic>,
+    /// When its agent was last asked to drop it, because it is held before its start.
+    pub(crate) drop_asked: Option<Monotonic>,
     /// What it costs while it runs, in processors.
     pub(crate) cost: f64,
     /// When its first task started, by the clock of that task's agent.
@@ -84,6 +86,7 @@ impl Attempt {
             is_done: false,
             killed: None,
             controlled: None,
+            drop_asked: None,
             cost,
             started: None,
             ends_chain: None,

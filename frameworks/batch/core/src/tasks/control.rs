@@ -4,8 +4,12 @@ use crate::{Batch, Body, Control, Element, ElementId, JobId, Preempted, RankId, 
 use proto_types::{
     AgentId, KillPolicy, TaskId,
     control::{PreemptionSignal, TaskControl},
+    time::Monotonic,
 };
-use std::{collections::BTreeMap, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 /// The time between two messages with the same content.
 pub(super) const REPEAT_EVERY: Duration = Duration::from_secs(10);
@@ -57,10 +61,12 @@ impl Batch {
     /// Returns the chains with a held element to the queue. A kill would interrupt successors that have just started.
     pub(crate) fn drop_held_successors(&mut self, id: JobId) {
         let Some(job) = self.view.jobs.get(&id) else { return };
-        let attempts = self.attempts.range(ElementId { job: id, index: 0 }..=ElementId { job: id, index: u32::MAX });
+        let attempts =
+            self.attempts.range_mut(ElementId { job: id, index: 0 }..=ElementId { job: id, index: u32::MAX });
         let chains: BTreeMap<&TaskId, AgentId> = attempts
             .filter_map(|(id, attempt)| {
                 let held = job.elements.get(&id.index).filter(|one| one.waits_on_agent() && job.is_held(id.index))?;
+                attempt.drop_asked = Some(self.now.monotonic);
                 Some((attempt.chain.as_ref()?, AgentId::new(&held.ranks.first()?.agent).ok()?))
             })
             .collect();
@@ -69,6 +75,12 @@ impl Batch {
             let control = TaskControl { drops_successors: true, ..first.task_control(&job.spec, task.clone()) };
             self.outbox.push(Body::Control(agent, control));
         }
+    }
+
+    pub(super) fn drop_held_successors_again(&mut self) {
+        let is_due = |asked: &mut Monotonic| self.now.monotonic >= *asked + REPEAT_EVERY;
+        let due = self.attempts.iter_mut().filter_map(|(id, one)| one.drop_asked.take_if(is_due).map(|_| id.job));
+        due.collect::<BTreeSet<_>>().into_iter().for_each(|job| self.drop_held_successors(job));
     }
 
     /// How the tasks of an element are killed.

@@ -212,6 +212,7 @@ impl Batch {
                 self.kill(id);
             }
         }
+        self.drop_held_successors_again();
     }
 
     /// Tasks whose agents have not answered for too long count as lost.

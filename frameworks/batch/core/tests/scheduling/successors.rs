@@ -171,6 +171,17 @@ fn waiting_successors_do_not_count_for_the_fair_share() {
 }
 
 #[test]
+fn a_hold_is_repeated_if_the_agent_has_missed_it() {
+    let (mut world, job) = after_short_elements(ARRAY);
+    world.loses_controls = true;
+    world.ask(Command::Hold(job)).unwrap();
+    assert!(!world.waiting().is_empty());
+    world.loses_controls = false;
+    world.pass(11);
+    assert!(world.waiting().is_empty());
+}
+
+#[test]
 fn a_hold_stops_waiting_successors_and_interrupts_none_that_has_started() {
     let (mut world, job) = after_short_elements(ARRAY);
     world.gathers = true;

@@ -84,6 +84,7 @@ pub(crate) struct World {
     pub(crate) mail: Vec<batch_core::MailMessage>,
     /// What was sent to executors.
     pub(crate) controls: Vec<batch_core::TaskControl>,
+    pub(crate) loses_controls: bool,
     pub(crate) demands: Vec<Demand>,
     /// The tasks that no demand replaced when they were told of their preemption.
     pub(crate) unreplaced: Vec<TaskId>,
@@ -123,6 +124,7 @@ impl World {
             events: Vec::new(),
             mail: Vec::new(),
             controls: Vec::new(),
+            loses_controls: false,
             demands: Vec::new(),
             unreplaced: Vec::new(),
             offered: 0,
@@ -226,6 +228,7 @@ impl World {
             }
             // Tasks with so much time are ended by the tests.
             Body::Kill(_, policy) if policy.drain.or(policy.grace).is_some_and(|time| time.as_secs() >= 60) => {}
+            Body::Control(..) if self.loses_controls => {}
             Body::Control(_, control) if control.drops_successors => {
                 let mut waiting = self.waiting();
                 waiting.retain(|task| self.tasks[task.as_str()].info.successor_of() == Some(control.task.as_str()));
