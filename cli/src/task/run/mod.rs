@@ -112,7 +112,11 @@ pub(crate) async fn run(options: Box<Options>) -> Result<ExitCode> {
     let listening = tokio::spawn(interrupt(handle, signals, interrupts));
     let ended = framework.run(&mut scheduler).await;
     listening.abort();
-    ended?;
+    match ended {
+        // The tasks' result stands, and the failover timeout removes the framework.
+        Err(error @ proffer_framework::Error::TeardownUnconfirmed(_)) => eprintln!("proffer: warning: {error}"),
+        ended => drop(ended?),
+    }
     scheduler.exit_code()
 }
 

@@ -108,10 +108,11 @@ pub async fn run(
     let stopped = {
         let mut running = pin!(framework.run(&mut scheduler));
         tokio::select! {
-            ended = &mut running => {
-                ended?;
-                false
-            }
+            ended = &mut running => match ended {
+                // All inputs have run, and the failover timeout removes the framework.
+                Ok(_) | Err(proffer_framework::Error::TeardownUnconfirmed(_)) => false,
+                Err(error) => return Err(error.into()),
+            },
             () = stop => {
                 handle.teardown().await?;
                 running.await?;
