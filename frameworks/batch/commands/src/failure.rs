@@ -23,6 +23,11 @@ impl Failure {
         Self::Other(format!("Access/permission denied: job {job} belongs to another user"))
     }
 
+    /// A closed pipe is no success while the command's work is still to be done.
+    pub(crate) fn before_the_work(self) -> Self {
+        if matches!(self, Self::Exit(0)) { Self::Exit(141) } else { self }
+    }
+
     /// Prints the message as Slurm's command of this name does, and returns the exit code.
     pub(crate) fn report(self, command: &str) -> i32 {
         if let Self::Exit(code) = self {

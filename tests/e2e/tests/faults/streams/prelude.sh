@@ -56,6 +56,17 @@ app() {
 END
 }
 
+# A healthy app. With the secret's value "two", it only becomes healthy after the fault.
+app_with_secret() {
+    printf one | proffer secret set "/$NAME"
+    cat >app.json <<END
+{"id": "$NAME", "cmd": "[ \$V = one ] || : >$PWD/started; exec sleep 600", "cpus": 0.1, "mem": 64, "portDefinitions": [],
+ "secrets": {"v": {"source": "secret:/$NAME"}}, "env": {"V": {"secret": "v"}},
+ "healthChecks": [{"protocol": "COMMAND", "command": {"value": "test \$V = one -o -e $GO"}, "intervalSeconds": 2, "timeoutSeconds": 1}]}
+END
+    proffer apply -f app.json
+}
+
 # Only this task has room on that agent. It outlasts a request to stop.
 occupy_small_agent() {
     proffer agent reactivate small

@@ -70,14 +70,14 @@ pub(crate) async fn sacctmgr(arguments: &[String]) -> Result<i32, Failure> {
         }
     }
     if !options.immediate {
-        print(&change::apply(&mut client.policy().await?.policy, &request)?)?;
-        confirm()?;
+        confirm(&change::apply(&mut client.policy().await?.policy, &request)?).map_err(Failure::before_the_work)?;
     }
     let changes = client.edit_policy(|policy| change::apply(policy, &request)).await?;
     print(if options.immediate && !options.quiet { &changes } else { "" }).map(|()| 0)
 }
 
-fn confirm() -> Result<(), Failure> {
+fn confirm(changes: &str) -> Result<(), Failure> {
+    print(changes)?;
     print("Would you like to commit changes? (N/y): ")?;
     let mut answer = String::new();
     std::io::stdin().read_line(&mut answer)?;
