@@ -83,9 +83,12 @@ async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() ->
     let master = site.found(&format!("--zk {}", zk("master"))).await?;
     let token = site.run("token create service --quiet").await?;
     let join = |role: &str| if role == "master" { "--secure".to_owned() } else { format!("--join {token}") };
-    let mut servers = Servers::new(&site, |role| format!("--zk {} {}", zk(role), join(role)))?;
+    let own_role = |role: &str| if role == "master" { String::new() } else { format!(" --role own-{role}") };
+    let mut servers = Servers::new(&site, |role| format!("--zk {} {}{}", zk(role), join(role), own_role(role)))?;
     servers.running.push(master);
     servers.start(&site)?;
+    // Later starts have only the stored roles.
+    servers.lines.iter_mut().for_each(|(role, line)| line.truncate(line.len() - own_role(role).len()));
     let restore = format!(
         "backup restore file --master-dir master --zk {} --marathon-zk {} --batch-zk {}",
         zk("master"),
@@ -125,6 +128,7 @@ async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() ->
     site.eventually("status", |status| status.contains(HELD) && status.contains(&killed)).await?;
     servers.job_is(&site, array, "COMPLETED").await?;
     assert!(site.run(&format!("app list {}", servers.marathon)).await?.contains("/kept"));
+    site.eventually("frameworks", |list| list.contains("own-marathon") && list.contains("own-batch")).await?;
     assert_eq!(site.run_as(&operator, "agents").await?.code, Some(0));
     assert!(site.run("audit --action add").await?.contains("olga"));
     assert!(site.run("history --kind job_submitted").await?.contains("4 elements"));
@@ -137,6 +141,14 @@ async fn a_secured_cluster_comes_back_on_a_wiped_zookeeper_and_a_new_master() ->
     assert_eq!(runs(&site)?, 6);
     site.eventually("status --json", |status| status.contains("problems") && !status.contains("\"restored\"")).await?;
     Ok(())
+}
+
+#[harness::test]
+async fn a_framework_refuses_the_zookeeper_path_of_its_master() -> Result<()> {
+    let (site, zk) = (site()?, format!("zk://{}/proffer", address()?));
+    let mut refusing = site.start("marathon", &format!("marathon --listen {} --zk {zk} --master {zk}", address()?))?;
+    assert_eq!(refusing.ended().await?.code(), Some(2), "{}", refusing.printed());
+    says(&refusing, "give the framework a path of its own").await.map(drop)
 }
 
 #[harness::test]

@@ -9,8 +9,9 @@ use crate::faults::{
 use anyhow::{Context, Result, ensure};
 use e2e::{
     binary::{self, past_release},
-    cluster::Security,
+    cluster::{Security, running::Running},
     roles::marathon::Marathon,
+    wait::until,
 };
 use serde_json::json;
 use std::{
@@ -44,6 +45,36 @@ async fn a_new_master_works_with_past_agents_and_executors() -> Result<()> {
 #[harness::test]
 async fn a_past_master_works_with_new_agents_and_past_executors() -> Result<()> {
     upgrades([Part::Agent(0), Part::Agent(1), Part::Master]).await
+}
+
+#[harness::test]
+async fn a_volume_of_the_past_release_keeps_its_data() -> Result<()> {
+    let directory = harness::directory("files")?;
+    let installed = directory.path().join("proffer");
+    replace(&installed, &past_release::proffer(RELEASE)?)?;
+    let mut plan = plan(1, "cpus:2;mem:1024;disk:100");
+    (plan.security, plan.binary) = (Security::Open, Some(installed.clone()));
+    let mut cluster = plan.start().await?;
+    let mut marathon =
+        Marathon::start("marathon", cluster.home(), &installed, &cluster.address, &["--role", "db"]).await?;
+    let starts = directory.path().join("starts");
+    let volume = json!({"containerPath": "data", "mode": "RW", "persistent": {"size": 10}});
+    let app = json!({"id": "/db", "cpus": 0.1, "mem": 16, "container": {"type": "MESOS", "volumes": [volume]},
+        "cmd": format!("echo >>data/starts; cp data/starts {}; exec sleep 1000", starts.display())});
+    let has_started = async |times| (std::fs::read(&starts).ok()?.len() == times).then_some(());
+    marathon.api.post("/v2/apps", &app).await?;
+    until("the past release has written to the volume", async || has_started(1).await).await?;
+    marathon.api.settles().await?;
+
+    replace(&installed, &binary::proffer(binary::Profile::Dev)?)?;
+    cluster.restart_master().await?;
+    cluster.restart_agent(0).await?;
+    marathon.restart().await?;
+    marathon.api.delete("/v2/apps/db").await?;
+    marathon.api.settles().await?;
+    assert_eq!(marathon.api.get("/v2/volumes").await?["volumes"][0]["state"], "kept");
+    marathon.api.post("/v2/apps", &app).await?;
+    until("the new instance has found the data", async || has_started(2).await).await
 }
 
 /// Upgrades a cluster of the past release step by step. Schedulers of both versions have work done at each step.
