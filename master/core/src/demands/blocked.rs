@@ -1,8 +1,8 @@
 //! Finds the demands that need an operator: services and guarantees whose room other frameworks hold.
 
-use super::{PendingDemand, fair_shares::FairShares};
+use super::{PendingDemand, fair_shares::FairShares, victims::coverage};
 use crate::{Master, effect::BlockedDemand};
-use proto_types::{FrameworkId, resources::Quantities};
+use proto_types::{FrameworkId, Role, resources::Quantities};
 use std::{collections::BTreeMap, time::Duration};
 
 /// A shorter wait is normal on a busy cluster.
@@ -10,6 +10,8 @@ const BLOCKED_AFTER: Duration = Duration::from_secs(15);
 /// Finding the holders looks at many agents, so it is done at this interval, and for this many demands of a framework.
 const CHECK_EVERY: Duration = Duration::from_secs(2);
 const SHOWN_MAX: usize = 5;
+/// The same for the unmet guarantees of all schedulers without demands.
+const UNMET_MAX: usize = 50;
 
 impl Master {
     pub(super) fn show_blocked_demands(&mut self, shares: &FairShares) {
@@ -45,28 +47,32 @@ impl Master {
     fn unmet_guarantees(&mut self) -> BTreeMap<FrameworkId, Vec<BlockedDemand>> {
         let (now, mut unmet) = (self.now.monotonic, Vec::new());
         for ((id, role), one) in &mut self.demands.undeclared {
-            let lack = self.roles.unmet_guarantee(role, &self.agents.free);
+            let lack = self.roles.unmet_guarantee(role, &self.agents.free).filter(|_| one.may_wait);
             one.unmet_since = lack.as_ref().map(|_| one.unmet_since.unwrap_or(now));
             let is_overdue = one.unmet_since.is_some_and(|since| now.since(since) >= BLOCKED_AFTER);
             unmet.extend(lack.filter(|_| is_overdue).map(|lack| (id.clone(), lack)));
         }
-        let (holders, mut all) = (if unmet.is_empty() { Vec::new() } else { self.some_holders() }, BTreeMap::new());
-        for (id, (role, resources)) in unmet {
-            let Some((holder, holder_role)) = holders.iter().find(|(_, other)| !other.is_within(&role)) else {
-                continue;
-            };
-            let Some(holder) = self.frameworks.get(holder) else { continue };
-            all.entry(id).or_insert_with(Vec::new).push(BlockedDemand {
-                id: None,
-                role,
-                resources,
-                holder: holder.info.name.clone(),
-                holder_role: (*holder_role).clone(),
-                is_reclaimable: self.roles.reclaimable(holder_role).is_some(),
-                guarantee_needed: None,
-            });
+        let mut all = BTreeMap::<_, Vec<_>>::new();
+        for (id, (role, lack)) in unmet.into_iter().take(UNMET_MAX) {
+            all.entry(id).or_default().extend(self.unmet_guarantee(role, lack));
         }
         all
+    }
+
+    /// None if no other role has any of the lacking resources, for example because an agent is lost.
+    fn unmet_guarantee(&self, role: Role, lack: Quantities) -> Option<BlockedDemand> {
+        let others = self.roles.clients().filter(|(other, ..)| !other.is_within(&role));
+        let held = others.map(|(role, id, _, allocated)| (coverage(allocated, &lack), id, role));
+        let (_, holder, holder_role) = held.max().filter(|(covered, ..)| *covered > 0)?;
+        Some(BlockedDemand {
+            id: None,
+            role,
+            resources: lack,
+            holder: self.frameworks.get(holder)?.info.name.clone(),
+            holder_role: holder_role.clone(),
+            is_reclaimable: self.roles.reclaimable(holder_role).is_some(),
+            guarantee_needed: None,
+        })
     }
 
     fn is_guaranteed(&self, shares: &FairShares, PendingDemand { demand, role, .. }: &PendingDemand) -> bool {

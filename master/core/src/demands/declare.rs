@@ -109,7 +109,7 @@ impl Master {
     }
 
     /// Forgets the demands that a new session has not repeated in time.
-    pub(super) fn forget_undeclared(&mut self) {
+    pub(super) fn forget_unrepeated_demands(&mut self) {
         let overdue = self.demands.lists.iter().filter(|(id, list)| {
             list.version.is_none()
                 && list.declare_by <= self.now.monotonic

@@ -3,7 +3,7 @@
 use super::earmarks::{Earmark, EarmarkId, Priority};
 use crate::{Master, agents::Agent};
 use proto_types::{
-    AgentId, Resource, Resources, Role,
+    AgentId, Resource, ResourceName, Resources, Role,
     resources::{Quantities, Value},
 };
 
@@ -72,14 +72,18 @@ impl Master {
         let (room, has) = (self.room(&earmark.role), earmark.kept.unreserved());
         let yields = id.priority == Priority::FairShare;
         // Only a guarantee of the same resource comes before the guarantees of other roles.
-        let is_guaranteed = |name| {
+        let is_guaranteed = |name: &ResourceName| {
             let mut nodes = crate::roles::ancestors(&earmark.role).filter_map(|role| self.roles.get(&role));
             id.priority == Priority::Guarantee && nodes.any(|node| node.guarantee.get(name).milli() > 0)
         };
         let limits = room.limit.iter().map(|(name, more)| (name.clone(), has.scalar(name) + *more));
-        let spare = room.spare.iter().filter(|(name, _)| !is_guaranteed(name));
-        let spare =
-            spare.map(|(name, more)| (name.clone(), (has.scalar(name) + *more).max(earmark.inherited.get(name))));
+        let unlent = self.roles.unlent_to(&earmark.role);
+        let beside_unlent =
+            unlent.iter().map(|(name, amount)| (name, self.agents.free.get(name).saturating_sub(*amount)));
+        let spare = room.spare.iter().filter(|(name, _)| !is_guaranteed(name)).map(|(name, more)| (name, *more));
+        let spare = spare
+            .chain(beside_unlent.filter(|(name, _)| is_guaranteed(name)))
+            .map(|(name, more)| (name.clone(), (has.scalar(name) + more).max(earmark.inherited.get(name))));
         let usable = match yields && !room.borrows && !earmark.moves_guarantees {
             true => agent.without_guarantees(usable.clone(), &earmark.role),
             false => usable.clone(),

@@ -63,6 +63,17 @@ impl Agent {
 }
 
 impl Master {
+    /// The agent's free room that the role must leave to guarantees which are not lent, because they have it nowhere else.
+    pub(super) fn unlent_on(&self, agent: &Agent, role: &Role) -> Quantities {
+        let unlent = self.roles.unlent_to(role);
+        if unlent.is_empty() {
+            return unlent;
+        }
+        let here = agent.free.unreserved().quantities();
+        let lack = unlent.minus(&self.agents.free.minus(&here));
+        lack.minus(&lack.minus(&here))
+    }
+
     pub(crate) fn mark_guarantees_outdated(&mut self) {
         self.demands.guarantees.is_outdated = true;
     }

@@ -21,6 +21,7 @@ mod progress;
 mod release;
 mod replacements;
 pub(crate) mod role_shares;
+mod trials;
 pub(crate) mod unanswered;
 mod undeclared;
 mod victims;

@@ -29,7 +29,7 @@ impl Master {
         }
         self.demands.next_pass = self.now.monotonic + TICK / 2;
         self.keep_room();
-        self.forget_undeclared();
+        self.forget_unrepeated_demands();
         if std::mem::take(&mut self.demands.have_roles_changed) {
             let all = self.demands.lists.values_mut().flat_map(|list| list.waiting.values_mut());
             all.for_each(|waiting| waiting.retry_at = self.now.monotonic);
@@ -37,15 +37,15 @@ impl Master {
         if self.demands.next_period_change.is_some_and(|change| change <= self.now.wall) {
             self.apply_periods();
         }
-        self.find_undeclared();
+        self.review_undeclared();
         self.place_guarantees();
         let busy = self.demands.lists.iter().filter(|(_, list)| !list.waiting.is_empty() || !list.places.is_empty());
         for framework in busy.map(|(id, _)| id.clone()).collect::<Vec<_>>() {
             self.review_places(&framework);
             self.earmark_replacements(&framework);
         }
-        let is_contested =
-            self.demands.iter().next().is_some() || (self.demands.has_pools() && !self.demands.undeclared.is_empty());
+        let is_contested = self.demands.iter().next().is_some()
+            || (self.demands.has_pools() && self.demands.undeclared.values().any(|one| one.may_wait));
         let shares = if is_contested { FairShares::new(self) } else { FairShares::default() };
         self.roles.weigh_services(&shares.weights);
         let mut pass = Pass { shares, occupancy: Map::default(), cursor: self.demands.cursor, steps: 0 };

@@ -193,7 +193,7 @@ impl Master {
             beside_workers: tasks_in(&need, &capacity.minus(&tasks.workers).minus(&claimed)),
             beside_guarantees: tasks_in(&need, &capacity.minus(&guarantees)).saturating_sub(own),
             claimed,
-            unused: agent.keepable(&agent.unused, role).quantities(),
+            unused: agent.keepable(&agent.unused, role).quantities().minus(&self.unlent_on(agent, role)),
             stopping: tasks.stopping.clone(),
             victims,
             is_avoided: waiting.avoided.contains(id),

@@ -25,7 +25,7 @@ impl Master {
         } else {
             BTreeMap::new()
         };
-        for worker in self.demands.undeclared.values().flat_map(|one| &one.workers) {
+        for worker in self.demands.undeclared.values().flat_map(|one| &one.trial.workers) {
             chosen.entry(worker.clone()).or_default();
         }
         let before = std::mem::take(&mut self.demands.victims);

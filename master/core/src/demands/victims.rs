@@ -22,6 +22,28 @@ struct Victim<'a> {
     grace: Option<Duration>,
 }
 
+/// What ending tasks use, for each framework in a role, and for each role with those below it.
+#[derive(Default)]
+pub(super) struct Losses<'a> {
+    by_member: BTreeMap<(&'a FrameworkId, &'a Role), Quantities>,
+    by_role: BTreeMap<Role, Quantities>,
+}
+
+impl<'a> Losses<'a> {
+    pub(super) fn count(&mut self, id: &'a FrameworkId, task: &'a Task, change: fn(&mut Quantities, &Resources)) {
+        change(self.by_member.entry((id, &task.role)).or_default(), &task.resources());
+        ancestors(&task.role).for_each(|role| change(self.by_role.entry(role).or_default(), &task.resources()));
+    }
+
+    pub(super) fn of_member(&self, id: &FrameworkId, role: &Role) -> Quantities {
+        self.by_member.get(&(id, role)).cloned().unwrap_or_default()
+    }
+
+    pub(super) fn of_role(&self, role: &Role) -> Quantities {
+        self.by_role.get(role).cloned().unwrap_or_default()
+    }
+}
+
 struct VictimSearch<'a> {
     master: &'a Master,
     shares: &'a FairShares,
@@ -29,8 +51,7 @@ struct VictimSearch<'a> {
     may_ask: bool,
     chosen: BTreeMap<&'a TaskKey, Victim<'a>>,
     /// What the chosen and the reclaimed tasks use.
-    by_member: BTreeMap<(&'a FrameworkId, &'a Role), Quantities>,
-    by_role: BTreeMap<Role, Quantities>,
+    losses: Losses<'a>,
     /// What the earmarks so far need on each agent.
     claimed: BTreeMap<&'a AgentId, Quantities>,
 }
@@ -43,12 +64,11 @@ impl Master {
             shares,
             may_ask: self.demands.has_pools(),
             chosen: BTreeMap::new(),
-            by_member: BTreeMap::new(),
-            by_role: BTreeMap::new(),
+            losses: Losses::default(),
             claimed: BTreeMap::new(),
         };
         for (key, task) in self.demands.reclaimed.keys().filter_map(|key| Some((key, self.frameworks.task(key)?))) {
-            search.count(key, task, Quantities::add);
+            search.losses.count(&key.framework, task, Quantities::add);
         }
         let places = self.demands.lists.values().flat_map(|list| &list.places).map(|id| vec![*id]);
         let mut groups: Vec<Vec<EarmarkId>> =
@@ -125,7 +145,7 @@ impl<'a> VictimSearch<'a> {
             {
                 freed.join(&victim.amounts);
                 added.push(victim.key);
-                self.count(victim.key, victim.task, Quantities::add);
+                self.losses.count(&victim.key.framework, victim.task, Quantities::add);
                 self.chosen.insert(victim.key, victim);
             }
         }
@@ -156,6 +176,7 @@ impl<'a> VictimSearch<'a> {
     ) -> (Quantities, Vec<Victim<'a>>) {
         let master = self.master;
         let (mut lack, mut candidates) = (earmark.relevant(&self.claimed[&earmark.agent]), Vec::new());
+        lack.join(&earmark.relevant(&master.unlent_on(agent, &earmark.role)));
         lack.subtract(&agent.keepable(&agent.unused, &earmark.role));
         for (key, task) in master.charged_tasks(agent) {
             let amounts = agent.keepable(&task.resources(), &earmark.role).quantities();
@@ -177,10 +198,9 @@ impl<'a> VictimSearch<'a> {
     /// share, takes somebody below theirs: otherwise two frameworks would pass the odd task back and forth.
     fn may_lose(&self, victim: &Victim<'_>, earmark: &Earmark, is_for_guarantee: bool) -> bool {
         let (framework, role) = (&victim.key.framework, &victim.task.role);
-        let with_victim =
-            |lost: Option<&Quantities>| lost.map_or_else(|| victim.amounts.clone(), |lost| lost.plus(&victim.amounts));
-        let lost = with_victim(self.by_member.get(&(framework, role)));
-        self.master.keeps_guarantees(self.shares, role, &earmark.role, |above| with_victim(self.by_role.get(above)))
+        let lost = self.losses.of_member(framework, role).plus(&victim.amounts);
+        let lost_by = |above: &Role| self.losses.of_role(above).plus(&victim.amounts);
+        self.master.keeps_guarantees(self.shares, role, &earmark.role, lost_by)
             && (is_for_guarantee
                 || (self.shares.is_above(framework, role, &victim.amounts)
                     && (self.shares.can_spare(framework, role, &lost) || self.has_turn(earmark, victim, &lost))))
@@ -199,18 +219,13 @@ impl<'a> VictimSearch<'a> {
 
     fn spare(&mut self, key: &TaskKey) {
         if let Some(victim) = self.chosen.remove(key) {
-            self.count(victim.key, victim.task, Quantities::subtract);
+            self.losses.count(&victim.key.framework, victim.task, Quantities::subtract);
         }
-    }
-
-    fn count(&mut self, key: &'a TaskKey, task: &'a Task, change: fn(&mut Quantities, &Resources)) {
-        change(self.by_member.entry((&key.framework, &task.role)).or_default(), &task.resources());
-        ancestors(&task.role).for_each(|role| change(self.by_role.entry(role).or_default(), &task.resources()));
     }
 }
 
 /// How much of the lack the amounts cover, in thousandths for each of its names.
-fn coverage(amounts: &Quantities, lack: &Quantities) -> u64 {
+pub(super) fn coverage(amounts: &Quantities, lack: &Quantities) -> u64 {
     lack.iter()
         .map(|(name, lacking)| amounts.get(name).min(*lacking).milli().saturating_mul(1000).div_ceil(lacking.milli()))
         .sum()

@@ -219,11 +219,6 @@ impl Master {
         self.holders_on(earmarked.take(AGENTS_MAX).chain(full.map(|(_, agent)| agent)))
     }
 
-    /// The frameworks with tasks on some of the agents, the largest first.
-    pub(crate) fn some_holders(&self) -> Vec<(&FrameworkId, &Role)> {
-        self.holders_on(self.agents.iter().map(|(_, agent)| agent).take(AGENTS_MAX))
-    }
-
     fn holders_on<'a>(&'a self, agents: impl Iterator<Item = &'a Agent>) -> Vec<(&'a FrameworkId, &'a Role)> {
         let mut cpus: BTreeMap<(&FrameworkId, &Role), Scalar> = BTreeMap::new();
         for (key, task) in agents.flat_map(|agent| self.charged_tasks(agent)) {

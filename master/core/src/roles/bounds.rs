@@ -143,7 +143,7 @@ impl Roles {
     }
 
     /// What must stay free for the guarantees of other roles that are not lent.
-    fn unlent_to(&self, role: &Role) -> Quantities {
+    pub(crate) fn unlent_to(&self, role: &Role) -> Quantities {
         let others = self.unlent.iter().filter(|other| !role.is_within(other)).filter_map(|other| self.get(other));
         others.fold(Quantities::default(), |sum, node| sum.plus(&node.need.minus(&node.need_below)))
     }
@@ -162,7 +162,8 @@ impl Roles {
     /// The guaranteeing role at or above this one whose unused guarantee is not free, and what it lacks.
     pub(crate) fn unmet_guarantee(&self, role: &Role, free: &Quantities) -> Option<(Role, Quantities)> {
         let guaranteed = self.upwards(role).filter(|(_, node)| !node.guarantee.is_empty());
-        guaranteed.map(|(role, node)| (role.clone(), node.need.minus(free))).find(|(_, lack)| !lack.is_empty())
+        let lack = |node: &Node| node.need.minus(&node.need_below).minus(&free.minus(&self.unlent_to(role)));
+        guaranteed.map(|(above, node)| (above.clone(), lack(node))).find(|(_, lack)| !lack.is_empty())
     }
 
     /// What any guarantee can take back from reclaimable roles, without these offers. That much need not stay free.

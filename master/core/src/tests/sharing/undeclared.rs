@@ -69,3 +69,56 @@ fn an_idle_one_costs_a_pool_few_workers() {
     assert_eq!(cluster.running("pool"), 16);
     assert!(cluster.get("pool").started <= 16 + 6, "{}", cluster.get("pool").started);
 }
+
+#[test]
+fn a_lent_guarantee_takes_its_room_from_the_borrowers_and_not_from_them() {
+    for agents in [&["cpus:8"][..], &["cpus:4"; 2]] {
+        let mut cluster = Cluster::of(agents);
+        ["old", "web"].iter().for_each(|role| cluster.guarantee(role, "cpus:4"));
+        cluster.reclaimable("jobs", 1);
+        cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
+        cluster.add("web", 0, "cpus:1", FOREVER);
+        cluster.run(1);
+        cluster.add("jobs", 1000, "cpus:1", FOREVER);
+        cluster.until_running("jobs", 4);
+        cluster.get("web").demand.count = 4;
+        assert!(cluster.until_running("web", 4) <= secs(3), "{agents:?}");
+        cluster.get("old").demand.count = 4;
+        cluster.until_running("old", 4);
+        assert_eq!(cluster.get("jobs").killed, 4);
+    }
+}
+
+#[test]
+fn a_guarantee_that_nobody_holds_is_no_held_room() {
+    let mut cluster = Cluster::of(&["cpus:4", "cpus:1;gpus:1"]);
+    cluster.guarantee("old", "gpus:1");
+    cluster.world.operate(OperatorCall::DeactivateAgent(cluster.agents[1].id.clone())).unwrap();
+    cluster.add("jobs", 1000, "cpus:1", FOREVER);
+    cluster.add("old", 0, "gpus:1", FOREVER).is_old = true;
+    cluster.run(60);
+    assert_eq!(cluster.room_held(), None);
+}
+
+#[test]
+fn a_pool_keeps_its_workers_while_room_is_free() {
+    let mut cluster = Cluster::new(4);
+    cluster.add("pool", 10, "cpus:1", FOREVER).releases = true;
+    cluster.run(2);
+    cluster.add("old", 0, "cpus:1", FOREVER).is_old = true;
+    cluster.run(60);
+    assert_eq!(cluster.running("pool"), 10);
+}
+
+#[test]
+fn two_pools_together_stay_within_the_guarantee_of_their_role() {
+    let mut cluster = Cluster::new(4);
+    cluster.guarantee("team", "cpus:13");
+    for name in ["team/a", "team/b"] {
+        cluster.add(name, 8, "cpus:1", FOREVER).releases = true;
+    }
+    cluster.run(12);
+    cluster.add("old", 1000, "cpus:1", FOREVER).is_old = true;
+    cluster.run(60);
+    assert_eq!((cluster.running("old"), cluster.running("team/a") + cluster.running("team/b")), (3, 13));
+}
