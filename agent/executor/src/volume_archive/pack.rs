@@ -28,7 +28,7 @@ type Visit<'a> = dyn FnMut(&Path, &Path, &Metadata) -> io::Result<()> + 'a;
 /// # Errors
 /// Something cannot be read or written. The archive then has no end, so an import refuses it.
 pub fn pack(directory: Option<&Path>, to: &mut dyn Write, warn: &mut dyn FnMut(String)) -> io::Result<()> {
-    // Only of files that have further names, with the number of those.
+    // The files whose other hard links are still to come, and how many these are.
     let mut first_names = HashMap::<(u64, u64), (PathBuf, u64)>::new();
     let mut add = |path: &Path, name: &Path, found: &Metadata| {
         let (none, inode) = (Path::new(""), (found.dev(), found.ino()));

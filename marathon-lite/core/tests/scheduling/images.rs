@@ -112,3 +112,19 @@ fn a_failed_release_gets_the_repaired_image_when_it_is_applied_again() {
     world.answer_health(|_| marathon_lite_core::health::ProbeResult::Passed);
     assert_eq!(images(&mut world), ["web3"]);
 }
+
+#[test]
+fn a_repeated_rollback_keeps_the_image_that_worked() {
+    let mut world = world([1, 1]);
+    world.create(app(1, 1));
+    assert_eq!(images(&mut world), ["web1"]);
+    rebuild(&mut world, [2, 2]);
+    world.deploy(Edit::RestartApp(path("/web")));
+    assert_eq!(images(&mut world), ["web2"]);
+    world.cluster.takes_what_is_free = true;
+    let id = world.deploy(Edit::RollBack { id: path("/web"), version: None });
+    world.command(Command::EndDeployment { id, revert: false }).unwrap();
+    world.cluster.takes_what_is_free = false;
+    world.deploy(Edit::RollBack { id: path("/web"), version: None });
+    assert_eq!(images(&mut world), ["web1"]);
+}

@@ -69,7 +69,12 @@ pub(super) fn failure(instance: &Instance, state: TaskState, status: &TaskStatus
 }
 
 /// The end of an instance that is restarted. A reboot says nothing about the app, so it counts as a lost agent.
-pub(super) fn restart(instance: &Instance, state: TaskState, status: &TaskStatus, now: Timestamp) -> TaskFailure {
+pub(super) fn failure_for_restart(
+    instance: &Instance,
+    state: TaskState,
+    status: &TaskStatus,
+    now: Timestamp,
+) -> TaskFailure {
     let end = failure(instance, state, status, now);
     if status.reason == Some(Reason::AgentRestarted) { TaskFailure { state: TaskState::Gone, ..end } } else { end }
 }

@@ -6,7 +6,7 @@ use crate::{
     events::{Event, instance_changed, instance_health_changed, status_update, unknown_instance_terminated},
     instances::{
         Condition, Instance, Instances, Rules, Transition, TransitionKind, Write, app_of,
-        failure::{delays_launch, failure, is_failure, is_killed_for_health, message, restart},
+        failure::{delays_launch, failure, failure_for_restart, is_failure, is_killed_for_health, message},
     },
 };
 use proto_types::{
@@ -165,7 +165,7 @@ impl Instances {
         let restarts = delays_launch || unexpected && is_killed_for_health(&after, state, status);
         Transition {
             failure: (unexpected && is_failure(state)).then(|| failure(&after, state, status, now)),
-            restart: restarts.then(|| restart(&after, state, status, now)),
+            restart: restarts.then(|| failure_for_restart(&after, state, status, now)),
             delays_launch,
             write: Write::Remove,
             events,

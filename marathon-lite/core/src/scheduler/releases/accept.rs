@@ -57,11 +57,8 @@ impl Marathon {
         }
     }
 
-    /// A failed release gets another attempt, for which its earlier crash loop and image do not count.
+    /// A failed release gets another attempt, for which its earlier crash loop does not count.
     pub(crate) fn retry_release(&mut self, id: &PathId) {
-        if let Some(spec) = RunSpec::find(&self.view.root, id).filter(|spec| !self.is_stable(spec)) {
-            self.unpin_images(&spec);
-        }
         self.change_releases(id, |all| all.failure = None);
         if let Some(restarts) = self.view.restarts.get_mut(id) {
             restarts.streak = None;
@@ -101,6 +98,13 @@ impl Marathon {
         if has_lasted && !spec.is_resident() && !self.view.is_unfinished(spec) && self.view.last_good(spec).is_some() {
             self.fail_release(spec, "its instances kept failing right after the deployment".to_owned());
         }
+    }
+
+    /// In a crash loop, an instance may serve for a moment.
+    pub(crate) fn has_never_worked(&self, spec: &RunSpec) -> bool {
+        let time = if self.view.is_restarting(spec, self.wall()) { STABLE_AFTER } else { Duration::ZERO };
+        let accepted = self.view.releases.get(spec.id()).map_or(&[][..], |all| &all.accepted);
+        !accepted.contains(&spec.config_version()) && !self.has_run_for(spec, time)
     }
 
     fn is_accepted(&self, spec: &RunSpec) -> bool {

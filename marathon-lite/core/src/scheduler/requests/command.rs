@@ -72,8 +72,12 @@ impl Marathon {
         let before = self.view.clone();
         // The rollback of a group may run a migration, and then has to wait for it.
         let is_rollback = undone.is_some_and(|id| RunSpec::find(&before.root, id).is_some());
+        // The user may have repaired an image under its tag. A rollback must return to the image that worked.
+        let applied = retried.iter().filter(|_| undone.is_none()).filter_map(|id| RunSpec::find(&edited.root, id));
+        let follow_tags: Vec<RunSpec> = applied.filter(|spec| self.has_never_worked(spec)).collect();
         match self.deploy_with_retries(caller, edited.root, &retried, force, is_rollback) {
             Ok(deployment) => {
+                follow_tags.iter().for_each(|spec| self.unpin_images(spec));
                 if let Edit::RollBack { id, version } = edit {
                     self.forget_undone_releases(&before.root);
                     self.restore_images(&before, id, *version);
