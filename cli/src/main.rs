@@ -30,6 +30,7 @@ mod volume;
 use arguments::{Cli, Command, Lazy};
 use clap::FromArgMatches;
 use failure::Usage;
+use inspect::lists::{frameworks, offers, tasks};
 use std::{ffi::OsString, process::ExitCode};
 
 fn main() -> ExitCode {
@@ -151,9 +152,13 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Exec(Lazy(options)) => task::exec::run(options).await,
         Command::Cp(Lazy(options)) => task::cp::run(options).await,
         Command::Agents(Lazy(options)) => inspect::lists::agents::run(options).await,
-        Command::Frameworks(Lazy(options)) => inspect::lists::frameworks::run(options).await,
-        Command::Tasks(Lazy(options)) => inspect::lists::tasks::run(options).await,
-        Command::Offers(Lazy(options)) => inspect::lists::offers::run(options).await,
+        Command::Frameworks(Lazy(options)) | Command::Framework(Lazy(frameworks::Action::List(options))) => {
+            frameworks::run(options).await
+        }
+        Command::Tasks(Lazy(options)) | Command::Task(Lazy(tasks::Action::List(options))) => tasks::run(options).await,
+        Command::Offers(Lazy(options)) | Command::Offer(Lazy(offers::Action::List(options))) => {
+            offers::run(options).await
+        }
         Command::Roles(Lazy(options)) => inspect::lists::roles::run(options).await,
         Command::Logs(Lazy(options)) => task::logs::run(options).await,
         Command::Files(Lazy(options)) => task::files::run(options).await,

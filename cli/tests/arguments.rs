@@ -96,6 +96,11 @@ fn no_master_is_one_clear_line() {
         &["logs", "t"],
         &["agent", "drain", "a"],
         &["maintenance", "show"],
+        &["maintenance", "list"],
+        &["role", "list"],
+        &["framework", "list"],
+        &["offer", "list"],
+        &["task", "list", "--json"],
     ] {
         // Nobody listens on port 1.
         let arguments: Vec<&str> = command.iter().copied().chain(["--master", "127.0.0.1:1"]).collect();
@@ -177,7 +182,7 @@ fn help_is_data() {
     let assert = proffer(&["--help"]).success().stderr("");
     let text = String::from_utf8_lossy(&assert.get_output().stdout).into_owned();
     for command in
-        ["demo", "up", "run", "map", "apply", "app", "agents", "frameworks", "tasks", "offers", "roles", "logs", "why"]
+        ["demo", "up", "run", "map", "apply", "app", "agent", "framework", "task", "offer", "role", "logs", "why"]
     {
         assert!(text.contains(&format!("\n  {command} ")), "{command} is not in {text}");
     }

@@ -1,8 +1,9 @@
-//! `proffer agent drain`, `deactivate`, `reactivate` and `gone`.
+//! `proffer agent list`, `drain`, `deactivate`, `reactivate` and `gone`.
 
 use super::reservation::{self, Reserve, Unreserve};
 use crate::{
     dry_run,
+    inspect::lists::{ListOptions, agents},
     lookup::{agent_ids, agent_name, agent_names, find_agents},
     master_option::MasterOption,
     volume::confirm::Confirmation,
@@ -19,6 +20,8 @@ const REFRESH: Duration = Duration::from_secs(10);
 /// What is done to agents.
 #[derive(Debug, Subcommand)]
 pub(crate) enum Action {
+    /// List the agents.
+    List(ListOptions),
     /// Stop offering agents' resources and move their tasks elsewhere.
     Drain(Drain),
     /// Stop offering agents' resources. Their tasks keep running.
@@ -87,6 +90,7 @@ pub(crate) struct Drain {
 
 pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     match action {
+        Action::List(list) => return agents::run(list).await,
         Action::Drain(Drain { named, dry_run: true, json, let_jobs_finish, .. }) => {
             return dry_run::without(&named.master, &named.agents, let_jobs_finish, json).await;
         }

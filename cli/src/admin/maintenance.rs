@@ -30,7 +30,8 @@ enum Action {
     /// Schedule maintenance. The master drains the agents at the start and reactivates them at the end. Jobs start only
     /// where they can end before it.
     Schedule(Schedule),
-    /// Show scheduled maintenance.
+    /// List scheduled maintenance.
+    #[command(name = "list", alias = "show")]
     Show(Show),
     /// Cancel scheduled maintenance, or end it early.
     Cancel(Cancel),
@@ -55,7 +56,7 @@ struct Schedule {
     agents: Vec<String>,
 }
 
-/// What `maintenance show` takes.
+/// What `maintenance list` takes.
 #[derive(Debug, Args)]
 struct Show {
     #[command(flatten)]

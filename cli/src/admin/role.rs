@@ -1,6 +1,10 @@
-//! `proffer role set`.
+//! `proffer role list` and `set`.
 
-use crate::{master_option::MasterOption, usage};
+use crate::{
+    inspect::lists::{ListOptions, roles},
+    master_option::MasterOption,
+    usage,
+};
 use anyhow::{Context, Result};
 use clap::{Args, Subcommand};
 use proffer_framework::{ResourceName, Resources, Scalar, operator::v1};
@@ -15,6 +19,8 @@ pub(crate) struct Options {
 
 #[derive(Debug, Subcommand)]
 enum Action {
+    /// List the roles with their shares.
+    List(ListOptions),
     /// Set a role's weight, limit and guarantee.
     Set(Set),
 }
@@ -53,7 +59,13 @@ struct Set {
 }
 
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
-    let Action::Set(set) = options.action;
+    match options.action {
+        Action::List(list) => roles::run(list).await,
+        Action::Set(set) => update(set).await,
+    }
+}
+
+async fn update(set: Set) -> Result<ExitCode> {
     let set_limit = set.limit.is_some() || set.no_limit;
     let set_guarantee = set.guarantee.is_some() || set.no_guarantee;
     let set_reclaimable = set.reclaimable.is_some() || set.no_reclaimable;

@@ -1,5 +1,6 @@
 //! The commands of the command line.
 
+mod help;
 mod lazy;
 
 pub(crate) use lazy::Lazy;
@@ -67,15 +68,24 @@ pub(crate) enum Command {
     Top(Lazy<top::Options>),
     /// Show what happened to a task, app, agent or job.
     History(Lazy<history::Options>),
-    /// List the agents.
-    Agents(Lazy<lists::ListOptions>),
-    /// List the frameworks.
-    Frameworks(Lazy<lists::frameworks::Options>),
     /// List the tasks.
-    Tasks(Lazy<lists::tasks::Options>),
+    #[command(subcommand)]
+    Task(Lazy<lists::tasks::Action>),
+    /// List the frameworks.
+    #[command(subcommand)]
+    Framework(Lazy<lists::frameworks::Action>),
     /// List the offers that frameworks have not answered yet.
+    #[command(subcommand)]
+    Offer(Lazy<lists::offers::Action>),
+    /// The same as `agent list`.
+    Agents(Lazy<lists::ListOptions>),
+    /// The same as `framework list`.
+    Frameworks(Lazy<lists::frameworks::Options>),
+    /// The same as `task list`.
+    Tasks(Lazy<lists::tasks::Options>),
+    /// The same as `offer list`.
     Offers(Lazy<lists::ListOptions>),
-    /// List the roles.
+    /// The same as `role list`.
     Roles(Lazy<lists::ListOptions>),
     /// Print a task's output.
     Logs(Lazy<logs::Options>),
@@ -89,7 +99,7 @@ pub(crate) enum Command {
     Kill(Lazy<kill::Options>),
     /// Explain the state of an agent, framework, task, role, app or job.
     Why(Lazy<why::Options>),
-    /// Set a role's weight, limit and guarantee.
+    /// List roles, and set their weights, limits and guarantees.
     Role(Lazy<role::Options>),
     /// Plan maintenance of agents.
     Maintenance(Lazy<maintenance::Options>),
@@ -120,7 +130,7 @@ pub(crate) enum Command {
     Audit(Lazy<security::audit::Options>),
     /// Run a master.
     Master(Lazy<Box<daemons::MasterRole>>),
-    /// Run an agent, or manage agents: drain, reactivate, reserve and more.
+    /// Run an agent, or manage agents: list, drain, reactivate, reserve and more.
     Agent(Lazy<Box<daemons::AgentRole>>),
     /// Run marathon-lite, which keeps services running (Marathon's REST API).
     Marathon(Lazy<Box<daemons::MarathonRole>>),
@@ -182,7 +192,7 @@ pub(crate) enum Command {
     TestWorld,
     /// Print shell completions.
     Completions(Lazy<completions::Options>),
-    /// Generate ZooKeeper's configuration, protos, man pages, example configuration files or the command reference.
+    /// Generate configuration files, protos, man pages or the command reference.
     #[command(subcommand)]
     Generate(Lazy<generate::Action>),
 }
@@ -201,7 +211,7 @@ pub(crate) const ROLES: [(&str, &str); 8] = [
 
 /// The whole command line. Every option of a role can be set by a variable too.
 pub(crate) fn command() -> clap::Command {
-    let command = Cli::command();
+    let command = help::add_to(Cli::command());
     ROLES
         .into_iter()
         .fold(command, |command, (role, prefix)| proffer_server::configuration::with_variables(command, role, prefix))

@@ -32,7 +32,6 @@ const STANDARD: &str = "-";
 
 /// What `cp` takes.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  proffer cp /shop/web:/etc/nginx .\n  proffer cp settings.toml web:")]
 pub(crate) struct Options {
     #[command(flatten)]
     master: MasterOption,

@@ -66,6 +66,12 @@ fn state(framework: &v1::FrameworkRecord) -> &'static str {
     }
 }
 
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Action {
+    /// List the frameworks.
+    List(Options),
+}
+
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let fetch = async |operator: &mut Operator| {
         let mut frameworks = operator.frameworks().await?;

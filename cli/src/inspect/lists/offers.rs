@@ -32,6 +32,12 @@ impl Listed for v1::Offer {
     }
 }
 
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Action {
+    /// List the offers that frameworks have not answered yet.
+    List(ListOptions),
+}
+
 pub(crate) async fn run(options: ListOptions) -> Result<ExitCode> {
     show(&options, v1::WatchKind::Offers, async |operator| operator.offers().await).await
 }

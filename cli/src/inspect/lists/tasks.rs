@@ -90,6 +90,12 @@ impl Listed for Measured<v1::TaskRecord> {
     }
 }
 
+#[derive(Debug, clap::Subcommand)]
+pub(crate) enum Action {
+    /// List the tasks.
+    List(Options),
+}
+
 pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     let mut operator = options.list.master.operator();
     let mut filter = TaskFilter { active_only: options.active, ..TaskFilter::default() };

@@ -57,7 +57,6 @@ enum Action {
 const FIELDS: &str = "FIELD is any field of Marathon's app definitions: cmd, cpus, mem, instances, env.NAME, \
     labels.NAME, container.docker.image, healthChecks ... VALUE is JSON or text; null resets a field to its default. \
     In cmd, $PORT0 is the port to listen on.\n\n\
-    Example: proffer app add /shop/web cmd='python3 -m http.server $PORT0' cpus=0.1 mem=32 instances=3\n\n\
     To deploy from a file: proffer apply -f FILE";
 
 /// An app and what is to be of it.

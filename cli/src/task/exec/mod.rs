@@ -18,7 +18,6 @@ use tokio::io::{AsyncWrite, AsyncWriteExt};
 
 /// What `exec` takes.
 #[derive(Debug, Args)]
-#[command(after_help = "Examples:\n  proffer exec /shop/web\n  proffer exec db -- pg_dump shop > shop.sql")]
 pub(crate) struct Options {
     #[command(flatten)]
     master: MasterOption,

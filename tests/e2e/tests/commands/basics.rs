@@ -285,7 +285,7 @@ fn agents_are_taken_out_of_use_and_given_back() {
         block_until(&format!("the agents are {duties:?}"), || agents("duty") == duties);
     };
     becomes(["DRAINED", "DEACTIVATED"]);
-    let assert = cluster.proffer(&["agents"]).success();
+    let assert = cluster.proffer(&["agent", "list"]).success();
     let table = String::from_utf8_lossy(&assert.get_output().stdout).into_owned();
     assert!(table.contains("DRAINED") && table.contains("DEACTIVATED"), "{table}");
     cluster.proffer(&["agent", "reactivate", &ids[0], &ids[1]]).success();

@@ -27,7 +27,9 @@ impl Checker {
     /// Checks the words after `proffer`.
     fn check(&mut self, words: &[&str]) -> Result<()> {
         let (mut depth, mut help) = (0, self.help(&[])?);
-        while help.contains("\nCommands:\n") && words.get(depth).is_some_and(|word| !word.starts_with('-')) {
+        while (depth == 0 || help.contains("\nCommands:\n"))
+            && words.get(depth).is_some_and(|word| !word.starts_with('-'))
+        {
             // Nothing can be checked after a placeholder, such as ROLE.
             if words[depth] == "help" || !words[depth].starts_with(|letter: char| letter.is_ascii_lowercase()) {
                 return Ok(());

@@ -49,9 +49,10 @@ fn each_visible_command_has_a_man_page() -> Result<()> {
     let names = fs::read_dir(&directory)?.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()));
     let names = names.collect::<Result<BTreeSet<_>>>()?;
     let help = output(&mut isolated(&["help"])?)?;
-    let listed = help.lines().skip_while(|line| *line != "Commands:").skip(1).take_while(|line| !line.is_empty());
-    let listed = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next());
-    for command in listed.filter(|command| !["", "help"].contains(command)).chain(["app-list", "agent-drain"]) {
+    let listed = help.lines().take_while(|line| *line != "Options:");
+    let listed: Vec<_> = listed.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
+    assert!(listed.contains(&"demo") && listed.contains(&"generate"), "{help}");
+    for command in listed.into_iter().chain(["agents", "app-list", "agent-drain"]) {
         assert!(names.contains(&format!("proffer-{command}.1")), "{command}");
     }
     assert!(names.contains("proffer.1") && !names.contains("proffer-executor.1") && !names.contains("proffer-help.1"));
