@@ -13,9 +13,11 @@ use crate::{
     binary::{Profile, proffer},
     faults::{disk::Disk, proxy::Proxy},
     process::{Process, descendants::KillOnDrop, machine::Machine},
+    wait::until,
 };
 use anyhow::{Context, Result};
 use auth::{Auth, Role, logins_below};
+use proffer_proto::v1::AgentState;
 use running::Running;
 use std::{
     fs::{self, Permissions},
@@ -202,11 +204,23 @@ impl Cluster {
         Ok(())
     }
 
-    /// Kills an agent's process and starts it again where it was.
+    /// Kills an agent's process and starts it again where it was. If all agents were connected, the master has noticed the
+    /// kill by then, so that it neither launches on the old link nor lists that as connected.
     pub async fn restart_agent(&mut self, index: usize) -> Result<()> {
+        let were_all_connected = self.are_all_connected().await == Some(true);
         self.kill_agent(index).await?;
+        if were_all_connected {
+            let has_noticed = async || self.are_all_connected().await.filter(|all| !all);
+            until("the master has noticed the kill", has_noticed).await?;
+        }
         self.agents[index] = self.start_agent(index)?;
         Ok(())
+    }
+
+    /// None if the master does not answer.
+    async fn are_all_connected(&self) -> Option<bool> {
+        let agents = self.list_agents().await.ok()?;
+        Some(agents.iter().filter(|agent| agent.state() == AgentState::Connected).count() >= self.agents.len())
     }
 
     /// Kills an agent's process. Its executors and tasks run on.
