@@ -1,5 +1,6 @@
 """gRPC channels to one master."""
 
+import functools
 import threading
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -28,6 +29,12 @@ _OPTIONS = {
 }
 
 
+@functools.cache
+def _keep_grpc_running() -> grpc.Channel | None:
+    """grpcio stops with its last channel, and 1.49 can hang when it starts again. This channel never connects."""
+    return grpc.insecure_channel("unix:/dev/null") if grpc.__version__.startswith("1.49.") else None
+
+
 @dataclass(frozen=True)
 class Target:
     """How to reach a verified server. Without `roots`, there is no TLS and no token."""
@@ -44,6 +51,7 @@ class Target:
         return self._open(grpc.aio.insecure_channel, grpc.aio.secure_channel)
 
     def _open(self, plain: Callable[..., _Channel], secure: Callable[..., _Channel]) -> _Channel:
+        _keep_grpc_running()
         target, options = f"dns:///{self.address}", list[tuple[str, object]](_OPTIONS.items())
         if self.roots is None:
             return plain(target, options)
