@@ -8,8 +8,11 @@ mod bounds;
 mod members;
 pub(crate) mod owners;
 pub(crate) mod ranking;
+mod settings;
 pub(crate) mod shares;
 pub(crate) mod slots;
+
+pub(crate) use settings::Settings;
 
 use crate::{
     effect::RoleView,
@@ -19,7 +22,6 @@ use imbl::OrdSet;
 use owners::Client;
 use proto_types::{
     FrameworkId, Principal, ResourceName, Resources, Role, Scalar,
-    registry::Fact,
     resources::{Limits, Quantities},
 };
 use ranking::{Member, ROOT, Ranking, Rankings};
@@ -28,14 +30,6 @@ use slots::Slot;
 use std::{collections::BTreeSet, time::Duration};
 
 pub(crate) const WEIGHT_DEFAULT_MILLI: u64 = 1000;
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) struct Settings {
-    pub(crate) weight_milli: u64,
-    pub(crate) limit: Limits,
-    pub(crate) guarantee: Quantities,
-    pub(crate) reclaimable: Option<Duration>,
-}
 
 #[derive(Debug, Default)]
 pub(crate) struct Roles {
@@ -103,24 +97,6 @@ pub(crate) struct Node {
     owners: Map<String, Slot>,
     /// Views share this set, so showing a change of the role doesn't copy it.
     subscribed: OrdSet<FrameworkId>,
-}
-
-impl Settings {
-    pub(crate) fn fact(self, role: &Role) -> Fact {
-        let Self { weight_milli, limit, guarantee, reclaimable } = self;
-        Fact::RoleUpdated { role: role.clone(), weight_milli, limit, guarantee, reclaimable }
-    }
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self {
-            weight_milli: WEIGHT_DEFAULT_MILLI,
-            limit: Limits::default(),
-            guarantee: Quantities::default(),
-            reclaimable: None,
-        }
-    }
 }
 
 impl Node {
