@@ -3,6 +3,7 @@
 //! **Architecture invariant:** no other crate binds a port, so every request passes the same checks.
 
 pub mod advertise;
+pub mod body;
 pub mod configuration;
 pub mod gate;
 mod handshake;

@@ -1,6 +1,7 @@
 //! gRPC and HTTP on one listener, until asked to stop.
 
 use crate::{
+    body::grpc,
     gate::{self, Caller},
     handshake::{Acceptor, FIRST_BYTE, TlsCredentials},
     listen::{Connection, Listener},
@@ -22,7 +23,7 @@ use tokio::{
     time::timeout,
 };
 use tokio_util::task::TaskTracker;
-use tower::util::MapRequest;
+use tower::util::{MapRequest, MapRequestLayer};
 
 /// The largest message accepted. Ours stay below 1 MiB; this is what gRPC libraries accept by default.
 pub const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -63,6 +64,7 @@ enum Endpoints {
 
 /// The router behind the checks of a listener. [`serve`] applies them itself; this is for requests that arrive otherwise.
 pub fn guarded(origin_check: OriginCheck, router: Router) -> Router {
+    let router = router.layer(MapRequestLayer::new(grpc::checked));
     let router = match origin_check.gate() {
         Some(gate) => router.layer(middleware::from_fn_with_state(gate.clone(), gate::check)),
         None => router.layer(Extension(Caller::unchecked())),

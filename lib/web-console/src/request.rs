@@ -20,6 +20,9 @@ pub const RELAYED: &str = "proffer-relayed";
 /// The largest form, in bytes.
 pub const FORM_BYTES_MAX: usize = 1 << 20;
 
+/// The most fields of a form. Each takes far more memory than its two bytes.
+const FIELDS_MAX: usize = 1000;
+
 /// A request for a page. An extractor.
 #[derive(Debug, Clone)]
 pub struct PageRequest {
@@ -126,11 +129,16 @@ impl Fields {
     /// The fields of a posted form.
     ///
     /// # Errors
-    /// The form is larger than 1 MiB, or was not sent completely.
+    /// The form is larger than 1 MiB, has too many fields, or was not sent completely.
     pub async fn posted(body: Body) -> Result<Self, Failure> {
         let bytes = axum::body::to_bytes(body, FORM_BYTES_MAX).await;
         let unread = |_| Failure::new(StatusCode::PAYLOAD_TOO_LARGE, "the form is incomplete or larger than 1 MiB");
-        bytes.map(|bytes| Self::parse(&bytes)).map_err(unread)
+        let bytes = bytes.map_err(unread)?;
+        if form_urlencoded::parse(&bytes).nth(FIELDS_MAX).is_some() {
+            let why = format!("the form has more than {FIELDS_MAX} fields");
+            return Err(Failure::new(StatusCode::PAYLOAD_TOO_LARGE, why));
+        }
+        Ok(Self::parse(&bytes))
     }
 
     /// The first value of this name.
@@ -162,6 +170,13 @@ impl<S: Sync> FromRequest<S> for Fields {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn a_form_has_a_limited_number_of_fields() {
+        assert!(Fields::posted("a&".repeat(FIELDS_MAX).into()).await.is_ok());
+        let refused = Fields::posted("a&".repeat(FIELDS_MAX + 1).into()).await.unwrap_err();
+        assert_eq!(refused.message, "the form has more than 1000 fields");
+    }
 
     #[test]
     fn an_id_keeps_its_spaces() {

@@ -3,17 +3,13 @@
 use super::Failure;
 use crate::term::Term;
 use access::Permission;
-use axum::{
-    extract::Request,
-    http::{StatusCode, Uri},
-};
+use axum::{extract::Request, http::Uri};
 use bytes::Bytes;
-use http_body_util::LengthLimitError;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use proffer_server::gate::Caller;
+use proffer_server::{body::Limit, gate::Caller};
 use proto_types::{AgentId, Principal};
 use serde::Deserialize;
-use std::{collections::BTreeMap, error::Error as _, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc};
 use url::form_urlencoded;
 
 /// The largest body that the front reads itself.
@@ -98,15 +94,10 @@ impl Call {
     }
 }
 
-/// Reads the body of a request.
+/// Reads the JSON body of a request.
 pub(crate) async fn body(request: Request) -> Result<Bytes, Failure> {
-    axum::body::to_bytes(request.into_body(), BODY_BYTES_MAX).await.map_err(|error| {
-        if error.source().is_some_and(<dyn std::error::Error>::is::<LengthLimitError>) {
-            let why = format!("the request's body is larger than {} MiB", BODY_BYTES_MAX >> 20);
-            return Failure::new(StatusCode::PAYLOAD_TOO_LARGE, why);
-        }
-        Failure::invalid(format!("the request's body cannot be read: {error}"))
-    })
+    let read = Limit::of(BODY_BYTES_MAX).read(request.into_body()).await;
+    read.map_err(|error| Failure::new(error.status(), error.to_string()))
 }
 
 fn is_true(value: &str) -> bool {
@@ -137,7 +128,7 @@ fn read_filters(text: &str) -> Result<Filters, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use axum::body::Body;
+    use axum::{body::Body, http::StatusCode};
 
     #[test]
     fn filters_are_read_in_both_forms() {
@@ -154,6 +145,12 @@ mod tests {
     #[test]
     fn flags_are_read_as_engines_do() {
         assert_eq!(["1", "True", "yes", "0", "False", " none"].map(is_true), [true, true, true, false, false, false]);
+    }
+
+    #[tokio::test]
+    async fn a_body_with_many_small_values_is_refused() {
+        let wide = format!(r#"{{"Cmd":[{}0]}}"#, r#"{"a":0},"#.repeat(100_000));
+        assert_eq!(body(Request::new(wide.into())).await.unwrap_err().status, StatusCode::PAYLOAD_TOO_LARGE);
     }
 
     #[tokio::test]
