@@ -1,6 +1,6 @@
 //! The routes of the accounting database.
 
-use super::{Api, Failure, caller::Identified, jobs::read, listing, openapi::route};
+use super::{Api, Failure, body, caller::Identified, listing, openapi::route};
 use crate::{
     accounting::{self, Accounting, RECORDS_PATH, RecordBatch, Unread, backup},
     term::Term,
@@ -8,7 +8,7 @@ use crate::{
 use access::{Kind, Permission};
 use axum::{
     Extension, Json, Router,
-    body::Bytes,
+    body::Body,
     extract::{Query, Request},
     http::StatusCode,
     response::{IntoResponse, Response},
@@ -30,9 +30,6 @@ use tokio::sync::Semaphore;
 use utoipa::IntoParams;
 
 const HOUR_MS: u64 = 3_600_000;
-
-/// A batch may end with a record that has the most steps.
-const BATCH_BYTES_MAX: usize = 128 << 20;
 
 /// A listing holds all its records in memory, so only a few are made at a time.
 static LISTINGS: Semaphore = Semaphore::const_new(2);
@@ -124,10 +121,10 @@ async fn jobs(
     Identified(caller): Identified,
     Extension(audited): Extension<gate::Caller>,
     Query(Attempts { all_attempts }): Query<Attempts>,
-    body: Bytes,
+    body: Body,
 ) -> Result<Response, Failure> {
-    caller.require_lists(&term.view())?;
-    let selection: Selection = read(&body, "selection")?;
+    let body = body::allowed(caller.require_lists(&term.view()), body)?;
+    let selection = body::selection(body).await?;
     let permit = LISTINGS.acquire().await;
     let (view, mut listing) = listing::list(&term, (&caller, &audited), &selection).await?;
     let records = match &term.accounting {
@@ -179,9 +176,7 @@ async fn receive(
     if !caller.is_unchecked() && !is_instance() {
         return Err(Failure::new(StatusCode::FORBIDDEN, "only instances of the batch framework can add records"));
     }
-    let body = axum::body::to_bytes(request.into_body(), BATCH_BYTES_MAX).await;
-    let body = body.map_err(|error| Failure::new(StatusCode::BAD_REQUEST, error.to_string()))?;
-    let RecordBatch { store, records, .. } = read(&body, "batch of records")?;
+    let RecordBatch { store, records, .. } = body::json(request.into_body(), body::RECORDS, "batch of records").await?;
     let store = Box::pin(required(&term)?.store.receive(&store, records)).await.map_err(Unread::from)?;
     Ok(Json(RecordBatch { store, ..RecordBatch::default() }))
 }

@@ -1,17 +1,18 @@
 //! Dry runs: where running jobs would go if some agents were taken away.
 
 use super::{
-    Failure,
+    Failure, body,
     jobs::{JsonResult, LeaderTerm},
 };
-use axum::{Extension, Json, body::Bytes, http::StatusCode};
+use axum::{Extension, Json, body::Body, http::StatusCode};
 use framework_durable::{
     dry_run::{self, Permit},
     now,
 };
 use tokio::task::spawn_blocking;
 
-pub(super) async fn answer(Extension(term): LeaderTerm, body: Bytes) -> JsonResult {
+pub(super) async fn answer(Extension(term): LeaderTerm, body: Body) -> JsonResult {
+    let body = body::bytes(body, body::USUAL).await?;
     let permit = Permit::acquire().await;
     let scenario = dry_run::scenario(&mut term.operator.clone(), &body).await;
     let scenario = scenario.map_err(|error| Failure::new(error.status(), error.to_string()))?;

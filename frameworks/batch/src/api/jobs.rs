@@ -1,12 +1,12 @@
 //! Jobs: listed, shown, submitted and changed.
 
-use super::{Failure, audit, caller::Identified, progress::submit_reply};
+use super::{Failure, audit, body, caller::Identified, progress::submit_reply};
 use crate::term::Term;
 use access::Identity;
 use axum::{
     Extension, Json,
-    body::Bytes,
-    extract::{Path, Query, rejection::BytesRejection},
+    body::Body,
+    extract::{Path, Query},
     http::StatusCode,
 };
 use batch_core::{ANONYMOUS, Answer, Command, Job, JobDetail, JobId, JobSummary, Spec, Submitted, View, spec::Array};
@@ -26,9 +26,6 @@ const GUARANTEED: &str = "guaranteed";
 
 /// So many different needs of jobs in one list are looked into: each time the master looks at all agents.
 const EXPLAINED_MAX: usize = 8;
-
-/// The largest submission, in bytes. In JSON, a script may be a few times as long as in its file.
-pub(super) const SUBMISSION_BYTES_MAX: usize = 16 << 20;
 
 pub(super) type LeaderTerm = Extension<Arc<Term>>;
 pub(super) type JsonResult = Result<Json<Value>, Failure>;
@@ -251,14 +248,9 @@ async fn explain(term: &Term, view: &View, id: JobId) -> Option<MasterExplanatio
     Some(MasterExplanation { text: format!("{numbers}, so it will never start"), code: IMPOSSIBLE.to_owned() })
 }
 
-pub(super) fn read_spec(body: Result<Bytes, BytesRejection>) -> Result<Spec, Failure> {
-    let body = body.map_err(|refusal| match refusal.status() {
-        status @ StatusCode::PAYLOAD_TOO_LARGE => {
-            Failure::new(status, "the request is larger than the limit of 16 MiB")
-        }
-        status => Failure::new(status, refusal.body_text()),
-    })?;
-    read(&body, "job")
+pub(super) async fn read_spec(term: &Term, caller: &Identified, body: Body) -> Result<Spec, Failure> {
+    let body = body::allowed(caller.0.require_submission(&term.view()), body)?;
+    body::json(body, body::SUBMISSION, "job").await
 }
 
 pub(crate) async fn submit(
@@ -266,9 +258,9 @@ pub(crate) async fn submit(
     caller: Identified,
     Extension(audited): Extension<proffer_server::gate::Caller>,
     Query(Submitter { user, request_id }): Query<Submitter>,
-    body: Result<Bytes, BytesRejection>,
+    body: Body,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
-    let mut spec = read_spec(body)?;
+    let mut spec = read_spec(&term, &caller, body).await?;
     term.secrets.pin(&caller.0, &mut spec).await?;
     term.await_restore_check().await;
     super::policy::learn_partitions(&term, &spec).await;
@@ -356,9 +348,11 @@ pub(crate) async fn update(
     Extension(term): LeaderTerm,
     caller: Identified,
     Path(job): Path<JobId>,
-    body: Bytes,
+    body: Body,
 ) -> JsonResult {
-    change(&term, caller.command(Command::Update { job, update: read(&body, "update")? })).await
+    let body = body::allowed(caller.0.require_control(&term.view(), job), body)?;
+    let update = body::json(body, body::USUAL, "update").await?;
+    change(&term, caller.command(Command::Update { job, update })).await
 }
 
 pub(super) fn read<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Failure> {

@@ -1,10 +1,10 @@
 //! Lists jobs for Slurm's commands.
 
-use super::{Failure, audit, caller::Identified, jobs::read};
+use super::{Failure, audit, body, caller::Identified};
 use crate::term::Term;
 use axum::{
     Extension, Json,
-    body::Bytes,
+    body::Body,
     http::StatusCode,
     response::{IntoResponse, Response},
 };
@@ -24,10 +24,10 @@ pub(crate) async fn jobs(
     Extension(term): Extension<Arc<Term>>,
     Identified(caller): Identified,
     Extension(audited): Extension<proffer_server::gate::Caller>,
-    body: Bytes,
+    body: Body,
 ) -> Result<Response, Failure> {
-    caller.require_lists(&term.view())?;
-    let selection: Selection = read(&body, "selection")?;
+    let body = body::allowed(caller.require_lists(&term.view()), body)?;
+    let selection = body::selection(body).await?;
     let (_, listing) = list(&term, (&caller, &audited), &selection).await?;
     in_background(move || Ok(Json(listing).into_response())).await
 }

@@ -5,6 +5,7 @@
 
 mod accounting;
 mod audit;
+mod body;
 mod caller;
 mod console;
 mod dry_run;
@@ -29,7 +30,7 @@ pub use routes::routes;
 use crate::term::Term;
 use axum::{
     Router,
-    extract::{DefaultBodyLimit, Request, State},
+    extract::{Request, State},
     http::{HeaderMap, StatusCode},
     middleware::{self, Next},
     response::{IntoResponse, Response},
@@ -54,10 +55,10 @@ pub(crate) struct Api {
 
 pub(crate) fn router(api: Api) -> Router {
     let leader_routes = Router::new()
-        .route("/v1/jobs", get(jobs::list).post(jobs::submit).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
+        .route("/v1/jobs", get(jobs::list).post(jobs::submit))
         .route("/v1/jobs/listing", post(listing::jobs))
         .route("/v1/jobs/pilots", post(pilots::plan))
-        .route("/v1/jobs/test", post(start_estimate::answer).layer(DefaultBodyLimit::max(jobs::SUBMISSION_BYTES_MAX)))
+        .route("/v1/jobs/test", post(start_estimate::answer))
         .route("/v1/jobs/{id}", get(jobs::show).delete(jobs::cancel))
         .route("/v1/jobs/{id}/progress", get(progress::wait))
         .route("/v1/jobs/{id}/hold", post(jobs::hold))

@@ -1,12 +1,12 @@
 //! Lists agents for Slurm's commands, and changes their states.
 
 use super::{
-    Failure,
+    Failure, body,
     caller::Identified,
-    jobs::{JsonResult, LeaderTerm, change, read},
+    jobs::{JsonResult, LeaderTerm, change},
 };
 use crate::{agents::Agent, term::Term};
-use axum::{Extension, Json, body::Bytes};
+use axum::{Extension, Json, body::Body};
 use batch_core::{
     Command, NodeChange, NodeUpdate, View,
     listing::{Amounts, Node, NodeState},
@@ -35,12 +35,12 @@ pub(super) async fn update(
     Extension(term): LeaderTerm,
     caller: Identified,
     Extension(audited): Extension<proffer_server::gate::Caller>,
-    body: Bytes,
+    body: Body,
 ) -> JsonResult {
     let mut wanted = NodeChange::default();
     // A caller who may not do it learns nothing else.
-    wanted.authorise(&caller.0)?;
-    wanted.update = read::<NodeUpdate>(&body, "update")?;
+    let body = body::allowed(wanted.authorise(&caller.0), body)?;
+    wanted.update = body::json::<NodeUpdate>(body, body::USUAL, "update").await?;
     audited.set_audit_object(format!("node {:.200}", wanted.update.nodes));
     let agents = agents(&term).await?;
     wanted.agents = agents.iter().map(|agent| (agent.info.hostname.clone(), agent.record.id.clone())).collect();

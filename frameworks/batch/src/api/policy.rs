@@ -1,13 +1,8 @@
 //! The policy: shown and replaced.
 
-use super::{
-    Failure,
-    caller::Identified,
-    jobs::{LeaderTerm, read},
-    openapi::route,
-};
+use super::{Failure, body, caller::Identified, jobs::LeaderTerm, openapi::route};
 use crate::{agents::Agent, driver::Message, term::Term};
-use axum::{Extension, Json, body::Bytes, http::StatusCode};
+use axum::{Extension, Json, body::Body, http::StatusCode};
 use batch_core::{
     Command, Input, Spec,
     policy::{AgentPartitions, PolicyChange, PolicyEffect, PolicyState},
@@ -36,10 +31,14 @@ pub(super) async fn apply(
     Extension(term): LeaderTerm,
     caller: Identified,
     Extension(audited): Extension<proffer_server::gate::Caller>,
-    body: Bytes,
+    body: Body,
 ) -> Result<Json<PolicyEffect>, Failure> {
-    let change: PolicyChange = read(&body, "policy change")?;
-    audited.set_audit_object(if change.dry_run { "job policy (dry run)" } else { "job policy" }.to_owned());
+    audited.set_audit_object("job policy");
+    let body = body::allowed(caller.0.require_operator(&term.view(), "change the policy"), body)?;
+    let change: PolicyChange = body::json(body, body::POLICY, "policy change").await?;
+    if change.dry_run {
+        audited.set_audit_object("job policy (dry run)");
+    }
     let (before, policy) = (term.view(), change.policy.clone());
     term.ask(caller.command(Command::ApplyPolicy(Box::new(change)))).await?;
     let version = term.view().policy_version;

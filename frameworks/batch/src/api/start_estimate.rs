@@ -6,12 +6,7 @@ use super::{
     jobs::{LeaderTerm, Submitter, read_spec},
 };
 use crate::{agents::Agent, problem_detector};
-use axum::{
-    Extension, Json,
-    body::Bytes,
-    extract::{Query, rejection::BytesRejection},
-    http::StatusCode,
-};
+use axum::{Extension, Json, body::Body, extract::Query, http::StatusCode};
 use batch_core::{Answer, Command, FreeAgent, StartEstimate};
 use framework_durable::now;
 use proffer_proto::{
@@ -30,9 +25,9 @@ pub(super) async fn answer(
     caller: Identified,
     Extension(reader): Extension<proffer_server::gate::Caller>,
     Query(Submitter { user, .. }): Query<Submitter>,
-    body: Result<Bytes, BytesRejection>,
+    body: Body,
 ) -> Result<Json<StartEstimate>, Failure> {
-    let mut spec = read_spec(body)?;
+    let mut spec = read_spec(&term, &caller, body).await?;
     term.secrets.pin(&caller.0, &mut spec).await?;
     super::policy::learn_partitions(&term, &spec).await;
     let owner = caller.0.owner_of_submission(&term.view(), &user);

@@ -1,19 +1,23 @@
 //! Takes the reports of steps from the supervisors of jobs.
 
 use super::{
-    Failure,
-    jobs::{JsonResult, LeaderTerm, change, read},
+    Failure, body,
+    jobs::{JsonResult, LeaderTerm, change},
 };
-use axum::{Extension, body::Bytes, extract::Path, http::StatusCode};
+use axum::{Extension, body::Body, extract::Path, http::StatusCode};
 use batch_core::{CallerIdentity, Command, JobId, View, slurm::StepReport};
+use proffer_server::body::Limit;
+
+/// A report proves itself with a key in its body, so everybody can have one parsed.
+const REPORT: Limit = Limit::of(2 << 20);
 
 pub(crate) async fn record(
     Extension(term): LeaderTerm,
     Extension(caller): Extension<proffer_server::gate::Caller>,
     Path(job): Path<JobId>,
-    body: Bytes,
+    body: Body,
 ) -> JsonResult {
-    let report: Result<StepReport, Failure> = read(&body, "report of steps");
+    let report: Result<StepReport, Failure> = body::json(body, REPORT, "report of steps").await;
     let is_proved = |report: &StepReport| has_stored_key(&term.view(), job, &report.key);
     // Unauthenticated clients must neither learn which jobs exist nor keep the core busy.
     if CallerIdentity::from(&*caller) == CallerIdentity::Unauthenticated && !report.as_ref().is_ok_and(is_proved) {

@@ -1,7 +1,7 @@
 //! The caller of a request, and the authorisation of its commands.
 
 use super::permissions::Checked;
-use crate::{Batch, Command, Job, Refused, Spec, View};
+use crate::{Batch, Command, Job, JobId, Refused, Spec, View};
 use access::{Identity, Permission};
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -56,6 +56,19 @@ impl UnixUser {
 impl Caller {
     pub fn require_lists(&self, view: &View) -> Result<(), Refused> {
         self.checked(view).map_or(Ok(()), Checked::require_lists)
+    }
+
+    /// Checks that the caller may submit any job at all.
+    pub fn require_submission(&self, view: &View) -> Result<(), Refused> {
+        let user = self.checked(view).filter(|checked| checked.parent().is_none());
+        user.map_or(Ok(()), |checked| Ok(checked.identity.require(&Permission::Jobs)?))
+    }
+
+    /// Checks that the caller's credential allows any change of this job.
+    pub fn require_control(&self, view: &View, number: JobId) -> Result<(), Refused> {
+        let Some((job, _)) = view.resolve(number) else { return self.require_lists(view) };
+        let other = self.checked(view).filter(|checked| !checked.controls(job));
+        other.map_or(Ok(()), |checked| Err(checked.not_own(job, &Permission::AllJobs)))
     }
 
     /// Checks that the caller is an operator. `what` completes "only operators can".

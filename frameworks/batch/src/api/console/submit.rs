@@ -45,7 +45,7 @@ pub(super) async fn submit(context: PageContext, audited: Extension<Caller>, fie
         let spec = json!(spec(&fields).map_err(|why| Failure::new(StatusCode::BAD_REQUEST, why))?);
         let submitter = jobs::Submitter::once(request_id(&fields, &spec));
         let (term, caller) = (Extension(Arc::clone(&context.term)), Identified(context.caller.clone()));
-        jobs::submit(term, caller, audited, Query(submitter), Ok(spec.to_string().into())).await
+        jobs::submit(term, caller, audited, Query(submitter), spec.to_string().into()).await
     };
     match Box::pin(submitted).await {
         Ok((_, Json(submitted))) => go_to(&cells::path(submitted.id)),
