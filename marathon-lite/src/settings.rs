@@ -36,7 +36,7 @@ pub struct Settings {
     /// How long a persistent volume is kept after it was detached, or its app was removed.
     #[arg(long, env = "PROFFER_MARATHON_VOLUME_RETENTION", default_value = "7days", value_name = "TIME", value_parser = retention)]
     pub volume_retention: Duration,
-    /// Maximum number of deployments at a time.
+    /// Maximum number of deployments at a time in each top-level group.
     #[arg(long, env = "PROFFER_MARATHON_MAX_RUNNING_DEPLOYMENTS", default_value_t = 100, value_name = "COUNT", value_parser = clap::value_parser!(u32).range(1..))]
     pub max_running_deployments: u32,
     /// Whether to post events to the addresses in /v2/eventSubscriptions.

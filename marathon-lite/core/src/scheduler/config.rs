@@ -14,7 +14,7 @@ pub const VERSIONS_KEPT: usize = 50;
 pub struct Config {
     pub capabilities: Capabilities,
     pub launch: Settings,
-    /// So many deployments at once (`--max_running_deployments`).
+    /// The most deployments at a time in one top-level group (`--max-running-deployments`).
     pub deployments_max: usize,
     /// So many versions of each app, of each pod and of the root are kept; the oldest go first.
     pub versions_kept: usize,

@@ -94,7 +94,8 @@ pub enum Refused {
     Argument(String),
     /// These deployments are in the way.
     Locked(Vec<DeploymentId>),
-    TooManyDeployments,
+    /// The message says which limit is reached.
+    TooManyDeployments(String),
     Forbidden(Forbidden),
 }
 

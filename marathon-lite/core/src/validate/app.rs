@@ -2,7 +2,7 @@
 
 use super::{health, networking, storage, strategy};
 use crate::{
-    app::{AppDefinition, Constraint, PathId, Volume, resource_limits},
+    app::{AppDefinition, Constraint, Operator, PathId, Volume, resource_limits},
     capabilities::Capabilities,
     constraints,
     json::Report,
@@ -75,8 +75,16 @@ fn resources(app: &AppDefinition, at: &str, capabilities: &Capabilities, report:
     }
 }
 
+/// The most constraints with a pattern. Each may take 1 MiB once it is compiled.
+const PATTERNS_MAX: usize = 100;
+
 /// Checks what the form of constraints does not show: whether their patterns can be read.
 pub(crate) fn patterns(constraints: &[Constraint], path: &str, report: &Report) {
+    let has_pattern = |one: &&Constraint| matches!(one.operator, Operator::Like | Operator::Unlike);
+    if constraints.iter().filter(has_pattern).count() > PATTERNS_MAX {
+        let why = format!("must have at most {PATTERNS_MAX} with LIKE or UNLIKE; join their patterns with '|'");
+        return report.refuse(path, why);
+    }
     for (index, constraint) in constraints.iter().enumerate() {
         if let Err(why) = constraints::check(constraint) {
             report.refuse(&format!("{path}({index})"), why.to_string());

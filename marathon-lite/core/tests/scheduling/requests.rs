@@ -71,7 +71,35 @@ fn too_many_deployments_are_refused() {
     let mut world = World::with(Config { deployments_max: 2, ..Config::default() }, &[]);
     world.create(app("/a", 1));
     world.create(app("/b", 1));
-    assert_eq!(world.edit(Edit::CreateApp(app("/c", 1))), Err(Refused::TooManyDeployments));
+    assert_eq!(world.edit(Edit::CreateApp(app("/c", 1))), too_many("apps and pods outside groups may have 2"));
+}
+
+fn too_many(why: &str) -> Result<Answer, Refused> {
+    Err(Refused::TooManyDeployments(why.to_owned()))
+}
+
+#[test]
+fn a_group_with_too_many_deployments_blocks_no_other_group() {
+    let mut world = World::with(Config { deployments_max: 2, ..Config::default() }, &[]);
+    for id in ["/lab/a", "/lab/deep/b", "/shop/a", "/lab-2/a", "/a"] {
+        world.create(app(id, 1));
+    }
+    let full = too_many("the group /lab may have 2");
+    assert_eq!(world.edit(Edit::CreateApp(app("/lab/c", 1))), full);
+    assert_eq!(world.edit(Edit::Apply(json!({"apps": [app("/shop/b", 1), app("/lab/c", 1)]}))), full);
+    // A forced change takes the place of a stuck deployment.
+    let edit = update("/lab/a", json!({"cmd": "other"}));
+    world.command(Command::Edit { edit, force: true, dry_run: false }).unwrap();
+    assert_eq!(world.deployments(), 5);
+}
+
+#[test]
+fn the_deployments_of_all_groups_have_a_limit() {
+    let mut world = World::with(Config { deployments_max: 1, ..Config::default() }, &[]);
+    for group in 0..100 {
+        world.create(app(&format!("/g{group}/a"), 1));
+    }
+    assert_eq!(world.edit(Edit::CreateApp(app("/last/a", 1))), too_many("all groups together may have 100"));
 }
 
 #[test]
@@ -213,4 +241,15 @@ fn unreadable_objects_are_not_passed_over() {
     assert!(error.starts_with("the stored object \"instances/a.1\" cannot be read: "), "{error}");
     let future = Marathon::recover(Config::default(), [("future/a", b"?".as_slice())], 1, proto_types::Now::default());
     assert!(future.is_ok());
+}
+
+#[test]
+fn an_app_has_a_limited_number_of_patterns() {
+    let with = |count| {
+        let constraints: Value = (0..count).map(|at| json!(["hostname", "UNLIKE", format!("h{at}")])).collect();
+        Edit::CreateApp(json!({"id": "/a", "cmd": "x", "constraints": constraints}))
+    };
+    let mut world = World::new(&[]);
+    assert!(format!("{:?}", world.edit(with(101))).contains("at most 100 with LIKE or UNLIKE"));
+    world.edit(with(100)).unwrap();
 }

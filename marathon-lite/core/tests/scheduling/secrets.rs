@@ -283,3 +283,15 @@ fn the_rollback_of_a_later_deployment_keeps_a_value_that_was_rolled_out() {
     world.command(Command::EndDeployment { id: deployment, revert: true }).unwrap();
     assert_eq!((current(&world), values(&world)), (2, vec!["one".to_owned()]));
 }
+
+#[test]
+fn only_the_deployments_of_its_users_groups_block_a_secret() {
+    let mut world = shop(Config { deployments_max: 1, ..Config::default() });
+    let stuck = |id| json!({"id": id, "cmd": "serve", "cpus": 64});
+    world.create(stuck("/lab/large"));
+    set(&mut world, "two").unwrap();
+    assert_eq!(values(&world), ["two"]);
+    world.create(stuck("/shop/large"));
+    assert!(refusal(set(&mut world, "three")).contains("the group /shop may have 1"));
+    assert_eq!(current(&world), 2);
+}

@@ -106,10 +106,10 @@ impl From<Refused> for Failure {
                 headers: Vec::new(),
             },
             Refused::Forbidden(forbidden) => Self::new(StatusCode::FORBIDDEN, forbidden.0),
-            Refused::TooManyDeployments => {
-                let message = "Max number of running deployments reached. Wait for some to finish, or cancel some.";
-                Self::new(StatusCode::FORBIDDEN, message)
-            }
+            Refused::TooManyDeployments(why) => Self::new(
+                StatusCode::FORBIDDEN,
+                format!("Max number of running deployments reached: {why}. Wait for some to finish, or cancel some."),
+            ),
         }
     }
 }
@@ -163,7 +163,7 @@ mod tests {
         let empty =
             r#"{"message":"Please specify data in JSON format","details":"No content to map due to end-of-input"}"#;
         assert_eq!(shown(&Failure::from(Refusal::Empty)), (400, empty.to_owned()));
-        assert_eq!(Failure::from(Refused::TooManyDeployments).status, 403);
+        assert_eq!(Failure::from(Refused::TooManyDeployments(String::new())).status, 403);
         assert_eq!(Failure::from(Refused::Conflict("An app with id [/x] already exists.".into())).status, 409);
         assert_eq!(shown(&Failure::no_such_address()), (404, r#"{"message":"URI not found"}"#.to_owned()));
     }

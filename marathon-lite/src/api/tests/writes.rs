@@ -78,7 +78,7 @@ async fn refusals_are_marathons() {
         (Refused::Locked(vec![DeploymentId("d-1".into())]), 409, "App is locked by one or more deployments."),
         (Refused::Conflict("An app with id [/x] already exists.".into()), 409, "An app with id [/x]"),
         (Refused::Request(Refusal::invalid("/cpus", "must be more")), 422, "Object is not valid"),
-        (Refused::TooManyDeployments, 403, "Max number"),
+        (Refused::TooManyDeployments(String::new()), 403, "Max number"),
         (Refused::NotFound("App '/x' does not exist".into()), 404, "App '/x' does not exist"),
     ] {
         let got = World::answering(Err(refused)).post("/v2/apps", "{}").await;

@@ -3,5 +3,6 @@
 pub(crate) mod dependencies;
 pub(crate) mod deploy;
 pub(crate) mod ended;
+mod limit;
 mod promote;
 pub(crate) mod versions;

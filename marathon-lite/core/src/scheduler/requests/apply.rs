@@ -31,13 +31,11 @@ const SHOWN: [&str; 9] = [
 impl Editor<'_> {
     /// The tree with the `apps`, `groups` and `pods` of a body as they are described there, and the rest as it is. Where the
     /// number of instances is left out it stays as it is: whoever scales by hand or by machine is not overruled. Unlike in
-    /// Marathon's own requests, fields that mean nothing are refused.
+    /// Marathon's own requests, fields that mean nothing are refused. The body has passed [`complete`].
     pub(crate) fn apply(&self, body: &Value) -> Result<Edited, Refused> {
-        let mut body = body.clone();
-        complete(&mut body, &PathId::root(), &self.view.root);
         let report = Report::strict();
         let mut root = self.view.root.clone();
-        if let Some(documents) = Item::body(&body, &report).object() {
+        if let Some(documents) = Item::body(body, &report).object() {
             let list = |key| documents.read(key, Item::list).unwrap_or_default();
             let group = |item: &Item<'_>| group::read(item, &PathId::root(), None, self.capabilities);
             let groups: Vec<GroupUpdate> = list("groups").iter().filter_map(group).collect();
@@ -72,7 +70,7 @@ impl Editor<'_> {
 
 /// Writes into a group, or a body like one, how many instances there are of the apps and pods that do not say it, and takes
 /// out what the server only shows.
-fn complete(group: &mut Value, base: &PathId, root: &Root) {
+pub(super) fn complete(group: &mut Value, base: &PathId, root: &Root) {
     let named = |value: &Value| PathId::resolve(value.get("id")?.as_str()?, base).ok();
     let says = |value: &Value, key: &str| value.get(key).is_some_and(|said| !said.is_null());
     for app in elements(group, "apps") {

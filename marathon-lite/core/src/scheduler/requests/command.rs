@@ -1,6 +1,6 @@
 //! Carries out a client's command and answers it.
 
-use super::{authorise::Intent, edit::Editor};
+use super::{apply, authorise::Intent, edit::Editor};
 use crate::{
     app::PathId,
     capabilities::Capabilities,
@@ -26,7 +26,13 @@ impl Marathon {
         }
         let answer = match command {
             Command::Volume(command) => return self.queue_volume_command(caller, request, command),
-            Command::Edit { edit, force, dry_run } => self.edit(caller, &edit, force, dry_run),
+            Command::Edit { mut edit, force, dry_run } => {
+                // In place, because the body may be large.
+                if let Edit::Apply(body) = &mut edit {
+                    apply::complete(body, &PathId::root(), &self.view.root);
+                }
+                self.edit(caller, &edit, force, dry_run)
+            }
             Command::KillInstances { instances, scale, wipe, force } => {
                 self.kill_instances(caller, &instances, scale, wipe, force)
             }
@@ -43,9 +49,6 @@ impl Marathon {
     }
 
     fn edit(&mut self, caller: Option<&Identity>, edit: &Edit, force: bool, dry_run: bool) -> Result<Answer, Refused> {
-        if !dry_run && self.view.deployments.len() >= self.config.deployments_max {
-            return Err(Refused::TooManyDeployments);
-        }
         let version = self.next_version();
         let user = caller.map(|caller| caller.unix_user.as_deref().unwrap_or(NOBODY).to_owned());
         let capabilities = Capabilities {
@@ -68,6 +71,7 @@ impl Marathon {
             let plan = plan(&self.view.root, &edited.root, &retried, none, version);
             return Ok(Answer::Planned(Box::new(plan)));
         }
+        self.check_deployment_limit(&edited.root, &retried, force)?;
         let (group, created) = (edited.group.unwrap_or_else(|| group_of(edit)), edited.created);
         let before = self.view.clone();
         // The rollback of a group may run a migration, and then has to wait for it.

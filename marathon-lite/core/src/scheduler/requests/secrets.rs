@@ -107,9 +107,6 @@ impl Marathon {
         to: u32,
         force: bool,
     ) -> Result<Answer, Refused> {
-        if self.view.deployments.len() >= self.config.deployments_max {
-            return Err(Refused::TooManyDeployments);
-        }
         let version = self.next_version();
         let editor = Editor { view: &self.view, capabilities: &self.config.capabilities, version };
         let root = editor.finalized(secrets::move_users(&self.view.root, name, to, version))?.root;
@@ -119,6 +116,7 @@ impl Marathon {
         let lacking =
             self.view.specs().filter(|spec| self.version_of_fallback(spec, name).is_some_and(|old| old != to));
         let retried = self.retried_releases(caller, lacking.map(|spec| spec.id().clone()).collect(), &root)?;
+        self.check_deployment_limit(&root, &retried, force)?;
         let deployment = self.deploy_with_retries(caller, root, &retried, force, false)?;
         if entry.current != to {
             entry.rollout = from.map(|from| Rollout { deployment: deployment.clone(), from });
