@@ -4,16 +4,28 @@ use crate::leader::driver::Message;
 use framework_durable::Inbox;
 use marathon_lite_core::{
     health::{Probe, ProbeResult, ProbeTarget, ReadinessError, ReadinessResponse},
+    instances::app_of,
     scheduler::Input,
 };
 use proto_types::TaskId;
 use reqwest::{Client, header};
-use std::{collections::BTreeMap, sync::Arc};
-use tokio::{net::TcpStream, sync::Semaphore, task::AbortHandle, time::Instant};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
+};
+use tokio::{
+    net::TcpStream,
+    sync::{Semaphore, SemaphorePermit},
+    task::AbortHandle,
+    time::Instant,
+};
 
 /// Probes at once. More, and a stall of the network makes thousands of connections; fewer, and ten thousand instances
 /// are not asked in their intervals.
 const PROBES_MAX: usize = 512;
+
+/// The share of one top-level group, so that one team's slow instances leave room for the probes of others.
+const GROUP_PROBES_MAX: usize = 384;
 
 /// What is kept of a readiness check's answer.
 const BODY_BYTES_MAX: usize = 16 * 1024;
@@ -26,6 +38,8 @@ pub(crate) struct Probes {
     client: Client,
     inbox: Inbox<Message>,
     permits: Arc<Semaphore>,
+    /// The permits of each top-level group, while it has probes.
+    groups: BTreeMap<String, Weak<Semaphore>>,
     running: BTreeMap<TaskId, BTreeMap<Check, AbortHandle>>,
 }
 
@@ -43,7 +57,8 @@ impl Probes {
             // A connection kept from before says nothing about whether another opens.
             .pool_max_idle_per_host(0)
             .build()?;
-        Ok(Self { client, inbox, permits: Arc::new(Semaphore::new(PROBES_MAX)), running: BTreeMap::new() })
+        let permits = Arc::new(Semaphore::new(PROBES_MAX));
+        Ok(Self { client, inbox, permits, groups: BTreeMap::new(), running: BTreeMap::new() })
     }
 
     /// Asks an instance for its health again and again.
@@ -76,9 +91,20 @@ impl Probes {
         }
     }
 
-    fn prober(&self, task: &TaskId) -> Prober {
+    fn prober(&mut self, task: &TaskId) -> Prober {
         let (client, inbox, permits) = (self.client.clone(), self.inbox.clone(), Arc::clone(&self.permits));
-        Prober { client, inbox, permits, task: task.clone() }
+        Prober { client, inbox, permits, group_permits: self.group_permits(task), task: task.clone() }
+    }
+
+    fn group_permits(&mut self, task: &TaskId) -> Arc<Semaphore> {
+        let app = app_of(task);
+        let group = app.as_ref().and_then(|app| app.top_level_group()).unwrap_or_default();
+        self.groups.get(group).and_then(Weak::upgrade).unwrap_or_else(|| {
+            let permits = Arc::new(Semaphore::new(GROUP_PROBES_MAX));
+            self.groups.retain(|_, permits| permits.strong_count() > 0);
+            self.groups.insert(group.to_owned(), Arc::downgrade(&permits));
+            permits
+        })
     }
 
     fn put(&mut self, task: &TaskId, check: Check, asking: AbortHandle) {
@@ -99,14 +125,22 @@ struct Prober {
     client: Client,
     inbox: Inbox<Message>,
     permits: Arc<Semaphore>,
+    group_permits: Arc<Semaphore>,
     task: TaskId,
+}
+
+impl Prober {
+    /// The group's permit comes first, so that a group's waiting probes are not ahead of all others.
+    async fn acquire(&self) -> Option<[SemaphorePermit<'_>; 2]> {
+        Some([self.group_permits.acquire().await.ok()?, self.permits.acquire().await.ok()?])
+    }
 }
 
 async fn ask_health(prober: Prober, check: usize, probe: Probe) {
     let mut due = Instant::now() + probe.first_after;
     loop {
         tokio::time::sleep_until(due).await;
-        let Ok(permit) = prober.permits.acquire().await else { return };
+        let Some(permit) = prober.acquire().await else { return };
         // The wait for a permit is not the instance's fault, and does not count.
         let begin = Instant::now();
         let asked = health(&prober.client, &probe.target);
@@ -125,7 +159,7 @@ async fn ask_readiness(prober: Prober, probe: Probe) {
     let mut due = Instant::now() + probe.first_after;
     loop {
         tokio::time::sleep_until(due).await;
-        let Ok(permit) = prober.permits.acquire().await else { return };
+        let Some(permit) = prober.acquire().await else { return };
         let begin = Instant::now();
         let asked = readiness(&prober.client, &probe.target);
         let response = tokio::time::timeout(probe.timeout, asked).await.unwrap_or(Err(ReadinessError::Timeout));
@@ -168,6 +202,7 @@ async fn readiness(client: &Client, target: &ProbeTarget) -> ReadinessResponse {
 mod tests {
     use super::*;
     use axum::{Router, http::StatusCode, routing::get};
+    use futures::FutureExt;
     use std::time::Duration;
     use tokio::{net::TcpListener, sync::mpsc};
 
@@ -206,6 +241,19 @@ mod tests {
             Message::Input(input) => input,
             other => panic!("{other:?}"),
         }
+    }
+
+    #[tokio::test]
+    async fn one_group_cannot_take_all_permits() {
+        let (mut probes, _messages) = probes();
+        let [lab, more, shop] = ["lab_a", "lab_b", "shop_a"]
+            .map(|app| probes.prober(&TaskId::new(format!("{app}.00000000-0000-4000-8000-000000000001")).unwrap()));
+        let mut held = Vec::new();
+        for _ in 0..GROUP_PROBES_MAX {
+            held.push(lab.acquire().await);
+        }
+        let is_free = |prober: &Prober| tokio::task::unconstrained(prober.acquire()).now_or_never().is_some();
+        assert_eq!((is_free(&more), is_free(&shop)), (false, true));
     }
 
     /// Waits until nobody is left who asks, and takes what was said before.
