@@ -6,10 +6,16 @@ use regex::{Regex, RegexBuilder};
 /// Compiled patterns are at most so large: enough for any list of hosts, and a few of them fit into memory.
 const COMPILED_BYTES_MAX: usize = 1 << 20;
 
+/// Parsing a pattern takes memory before the limit above applies: kilobytes for each Unicode class, such as `\w`.
+const PATTERN_BYTES_MAX: usize = 256 << 10;
+const CLASSES_MAX: usize = 1000;
+
 #[derive(Debug, PartialEq, thiserror::Error)]
 pub enum InvalidPattern {
     #[error("A regular expression value must be provided")]
     Missing,
+    #[error("the regular expression has more than 256 KiB or {CLASSES_MAX} classes such as \\w; use a shorter one")]
+    TooLong,
     #[error("'{pattern}' is not a valid regular expression: {}", one_line(.cause))]
     Regex { pattern: String, cause: regex::Error },
 }
@@ -17,10 +23,16 @@ pub enum InvalidPattern {
 /// Checks what the form of a constraint alone does not show: whether its pattern can be read.
 pub fn check(constraint: &Constraint) -> Result<(), InvalidPattern> {
     match (constraint.operator, &constraint.value) {
+        (Operator::Like | Operator::Unlike, Some(pattern)) if is_too_long(pattern) => Err(InvalidPattern::TooLong),
         (Operator::Like | Operator::Unlike, Some(pattern)) => compile(pattern).map(drop),
         (Operator::Like | Operator::Unlike, None) => Err(InvalidPattern::Missing),
         _ => Ok(()),
     }
+}
+
+fn is_too_long(pattern: &str) -> bool {
+    let mut classes = pattern.split('\\').skip(1).filter(|escaped| escaped.starts_with(['d', 'D', 'w', 'W', 'p', 'P']));
+    pattern.len() > PATTERN_BYTES_MAX || classes.nth(CLASSES_MAX).is_some()
 }
 
 /// The pattern, for texts as a whole.
@@ -80,6 +92,13 @@ mod tests {
             assert!(check(&constraint(Operator::Is, wrong)).is_ok());
         }
         assert_eq!(check(&constraint(Operator::Like, "rack-[1-3]")), Ok(()));
+    }
+
+    #[test]
+    fn long_patterns_are_refused_before_they_are_parsed() {
+        for long in ["a".repeat(PATTERN_BYTES_MAX + 1), r"\w".repeat(CLASSES_MAX + 1)] {
+            assert_eq!(check(&constraint(Operator::Like, &long)), Err(InvalidPattern::TooLong));
+        }
     }
 
     #[test]

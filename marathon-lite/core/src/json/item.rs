@@ -138,15 +138,21 @@ impl<'a> Item<'a> {
     /// The elements of an array. Nulls in it are of no type.
     #[must_use]
     pub fn list(&self) -> Option<Vec<Self>> {
+        self.elements().map(Iterator::collect)
+    }
+
+    /// The same one by one, because each element has a copy of the path.
+    #[must_use]
+    pub fn elements(&self) -> Option<impl Iterator<Item = Self>> {
         let Value::Array(elements) = self.value else { return self.wrong_shape("error.expected.jsarray") };
-        let item = |(index, value)| Self { value, path: format!("{}({index})", self.path), report: self.report };
-        Some(elements.iter().enumerate().map(item).collect())
+        let item = move |(index, value)| Self { value, path: format!("{}({index})", self.path), report: self.report };
+        Some(elements.iter().enumerate().map(item))
     }
 
     /// The elements of an array, each read by `read`; those that cannot be read are reported and left out.
     #[must_use]
-    pub fn each<T>(&self, read: impl FnMut(&Self) -> Option<T>) -> Option<Vec<T>> {
-        Some(self.list()?.iter().filter_map(read).collect())
+    pub fn each<T>(&self, mut read: impl FnMut(&Self) -> Option<T>) -> Option<Vec<T>> {
+        Some(self.elements()?.filter_map(|item| read(&item)).collect())
     }
 
     /// Texts by name.

@@ -9,6 +9,9 @@ use std::{
 /// So many errors of one place are told: nobody reads more, and each is compared with those before it.
 const ERRORS_MAX: usize = 100;
 
+/// The most places that are reported. A list may have millions of wrong elements, each with a long message.
+const PLACES_MAX: usize = 1000;
+
 /// What is wrong, by place.
 type Findings = BTreeMap<String, Finding>;
 
@@ -115,6 +118,9 @@ fn push(findings: &mut Findings, path: &str, error: String) {
 /// Adds an error to its place, with the values that are allowed there.
 fn note(findings: &mut Findings, path: &str, error: String, allowed: Vec<String>) {
     let path = if path.is_empty() { "/" } else { path };
+    if findings.len() >= PLACES_MAX && !findings.contains_key(path) {
+        return;
+    }
     let finding = findings.entry(path.to_owned()).or_default();
     if finding.errors.len() < ERRORS_MAX && !finding.errors.contains(&error) {
         finding.errors.push(error);
@@ -131,4 +137,17 @@ fn details(findings: &Findings) -> Vec<Detail> {
         allowed: found.allowed.clone(),
     };
     findings.iter().map(detail).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::json::Item;
+
+    #[test]
+    fn only_the_first_wrong_places_are_reported() {
+        let (body, report) = (vec![0; 2 * PLACES_MAX].into(), Report::default());
+        assert_eq!(Item::body(&body, &report).each(Item::flag), Some(Vec::new()));
+        assert_eq!(report.finish().unwrap_err().details().len(), PLACES_MAX);
+    }
 }

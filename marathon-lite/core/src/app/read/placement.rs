@@ -20,7 +20,7 @@ pub(super) fn read(fields: &Fields<'_>, update: &mut AppUpdate) {
 
 /// `[field, operator]` or `[field, operator, value]`; numbers and truth values are taken as their text.
 fn constraint(item: &Item<'_>) -> Option<Constraint> {
-    let parts = item.list()?;
+    let parts: Vec<Item<'_>> = item.elements()?.take(4).collect();
     if !(2..=3).contains(&parts.len()) {
         item.refuse("Each constraint must have either 2 or 3 fields");
         return None;
