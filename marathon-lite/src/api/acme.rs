@@ -7,18 +7,21 @@ use super::{
         errors::Failure,
     },
 };
-use access::{Forbidden, Kind, Permission};
+use access::{Forbidden, Identity, Kind, Permission};
 
 pub(super) fn answer(term: &Term, call: &Call) -> Answered {
     if call.method != "POST" {
         return Err(Failure::method("POST"));
     }
-    if call.caller.kind != Kind::Service && !call.caller.is_unchecked() {
-        let why = "only load balancers that have joined the cluster get the keys of certificates";
-        return Err(call.refuse(Forbidden(why.into())));
-    }
-    call.caller.require(&Permission::TlsKeys).map_err(|why| call.refuse(why))?;
+    may_exchange(&call.caller).map_err(|why| call.refuse(why))?;
     let report = serde_json::from_value(call.json()?)
         .map_err(|error| Failure::argument(format!("the body is not a load balancer's report: {error}")))?;
     ok(&term.certificates.exchange(report, crate::clock::timestamp()))
+}
+
+pub(super) fn may_exchange(caller: &Identity) -> Result<(), Forbidden> {
+    if caller.kind != Kind::Service && !caller.is_unchecked() {
+        return Err(Forbidden("only load balancers that have joined the cluster get the keys of certificates".into()));
+    }
+    caller.require(&Permission::TlsKeys)
 }

@@ -25,8 +25,9 @@ pub(crate) async fn answer(api: &Api, term: &Term, call: &Call) -> Answered {
     let dry_run = call.query.flag("dryRun", false);
     let edit = Edit::Apply(call.json()?);
     let named: Vec<String> = edit.named().specs.iter().map(ToString::to_string).collect();
+    let notice = Notice::app(call, &edit);
     let command = Command::Edit { edit, force: call.force(), dry_run };
-    match call.ask(term, command, Some(Notice::app(call))).await? {
+    match call.ask(term, command, Some(notice)).await? {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Planned(plan) => {
             let body = json!({"steps": render_steps(&plan.steps), "changes": changes(&plan), "named": named});

@@ -33,6 +33,7 @@ pub use openapi::openapi;
 pub(crate) use permissions::redact;
 pub use permissions::routes::routes;
 pub(crate) use permissions::visibility::VisibleView;
+pub(crate) use request::body::check_definition;
 pub(crate) use request::call::Call;
 pub(crate) use request::errors::Failure;
 
@@ -44,21 +45,17 @@ use axum::{
     http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header, request::Parts},
     response::{IntoResponse, Response},
 };
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use framework_durable::{
     Leadership,
     proxy::{FORWARDED_FOR, Leader, Proxy, find_leader},
 };
-use futures::StreamExt;
 use marathon_lite_core::secrets::Kind;
 use proffer_server::{gate::Caller, serve::Peer};
 use prometheus_client::registry::Registry;
 use request::{call::Answered, query::Query};
 use serde_json::Value;
 use std::sync::Arc;
-
-/// So many bytes are read of a body beyond the most that it may have.
-const DISCARDED_MAX: usize = 256 << 20;
 
 /// Where clients find who leads.
 pub(crate) const LEADER: HeaderName = HeaderName::from_static("x-marathon-leader");
@@ -183,7 +180,7 @@ async fn answer(api: &Api, parts: Parts, body: Body) -> Answered {
     if crate::balancers::asks_for_routes(&call) && term.view().restore.holds_balancers() {
         return Err(Failure::unavailable("the apps were restored from a backup, and their instances do not serve yet"));
     }
-    call.body = read(body, api.shown.body_bytes_max).await?;
+    call.body = request::body::read(&call, body, api.shown.body_bytes_max).await?;
     let version = parts.version;
     match call.segments.get(1).map(String::as_str) {
         Some("acme") if call.segments.len() == 2 => acme::answer(&term, &call),
@@ -239,27 +236,6 @@ fn client(parts: &Parts) -> String {
     let first = forwarded.and_then(|list| list.split(',').next()).map(str::trim).filter(|first| !first.is_empty());
     let peer = || parts.extensions.get().map_or_else(|| "unknown".to_owned(), |Peer(peer)| peer.ip().to_string());
     first.map_or_else(peer, str::to_owned)
-}
-
-/// Reads a body. One that is too long is read on and thrown away as far as that is bearable: most clients listen for an answer only
-/// when they have sent everything.
-async fn read(body: Body, max: usize) -> Result<Bytes, Failure> {
-    let (mut pieces, mut read, mut length) = (body.into_data_stream(), BytesMut::new(), 0);
-    while let Some(piece) = pieces.next().await {
-        let failed = |error| Failure::new(StatusCode::BAD_REQUEST, format!("cannot read the body: {error}"));
-        let piece = piece.map_err(failed)?;
-        length += piece.len();
-        if length <= max {
-            read.extend_from_slice(&piece);
-        } else if length > max.saturating_add(DISCARDED_MAX) {
-            break;
-        }
-    }
-    if length > max {
-        let message = format!("the body has more than {max} bytes; send it in parts, or raise --body-bytes-max");
-        return Err(Failure::new(StatusCode::PAYLOAD_TOO_LARGE, message));
-    }
-    Ok(read.freeze())
 }
 
 /// An answer of the core that does not belong to the question, which is a fault of this program.

@@ -1,5 +1,6 @@
 //! Each resource against a hand-made view, and a driver that answers what it is told to.
 
+mod bodies;
 mod clients;
 mod openapi;
 mod permissions;

@@ -15,7 +15,7 @@ use marathon_lite_core::{
     app::{AppDefinition, PathId, Timestamp},
     events::{Event, api_post, framework_message},
     instances::app_of,
-    scheduler::{Answer, Body, Command, Input, Marathon, Refused, RequestId, View},
+    scheduler::{Answer, Body, Command, Edit, Input, Marathon, Refused, RequestId, View},
 };
 use membership::Member;
 use proffer_framework::{Context, MasterAddress, TaskId};
@@ -80,11 +80,11 @@ enum Subject {
 
 impl Notice {
     /// An app was made or changed.
-    pub(crate) fn app(call: &Call) -> Self {
-        let below: Vec<&str> = call.segments.iter().skip(2).map(String::as_str).collect();
-        let apps = match below.as_slice() {
-            [] => marathon_lite_core::json::parse(&call.body).map(|body| named(&body)).unwrap_or_default(),
-            parts => PathId::parse(&format!("/{}", parts.join("/"))).into_iter().collect(),
+    pub(crate) fn app(call: &Call, edit: &Edit) -> Self {
+        let apps = match edit {
+            Edit::CreateApp(body) | Edit::UpdateApps { body, .. } | Edit::Apply(body) => named(body),
+            Edit::UpdateApp { id, .. } => vec![id.clone()],
+            _ => Vec::new(),
         };
         Self { subject: Subject::Apps(apps), client: call.client.clone(), uri: call.uri.clone() }
     }

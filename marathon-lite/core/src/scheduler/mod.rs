@@ -35,7 +35,7 @@ pub use failover::recover::Unreadable;
 pub use input::{Command, Edit, Input, RequestId};
 pub use marathon::Marathon;
 pub use releases::{ReleaseFailure, Releases};
-pub use requests::authorise::deploys;
+pub use requests::authorise::{deploys, deploys_within, holds_secrets, reports_traffic};
 pub use requests::secrets::{SecretChange, value_stored_under};
 pub use requests::targets::Named;
 pub(crate) use scaling::every_agent::replaced;

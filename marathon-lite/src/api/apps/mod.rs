@@ -206,9 +206,9 @@ fn of_version(view: &VisibleView, id: &PathId, text: &str) -> Answered {
 
 async fn create(term: &Term, call: &Call) -> Answered {
     let edit = Edit::CreateApp(call.json()?);
+    let notice = Notice::app(call, &edit);
     let command = Command::Edit { edit, force: call.force(), dry_run: false };
-    let Answer::Deployed { deployment, version, created } = call.ask(term, command, Some(Notice::app(call))).await?
-    else {
+    let Answer::Deployed { deployment, version, created } = call.ask(term, command, Some(notice)).await? else {
         return Err(unexpected());
     };
     let Some(app) = created else { return deployment_result(StatusCode::CREATED, &deployment, version) };
@@ -223,14 +223,16 @@ async fn create(term: &Term, call: &Call) -> Answered {
 
 async fn change(term: &Term, call: &Call, id: PathId, partial: bool, create: bool) -> Answered {
     let edit = Edit::UpdateApp { id: id.clone(), body: call.json()?, partial, create };
+    let notice = Notice::app(call, &edit);
     let command = Command::Edit { edit, force: call.force(), dry_run: false };
-    deploy(term, call, command, Some(Notice::app(call))).await
+    deploy(term, call, command, Some(notice)).await
 }
 
 async fn change_all(term: &Term, call: &Call, partial: bool, create: bool) -> Answered {
     let edit = Edit::UpdateApps { body: call.json()?, partial, create };
+    let notice = Notice::app(call, &edit);
     let command = Command::Edit { edit, force: call.force(), dry_run: false };
-    deploy(term, call, command, Some(Notice::app(call))).await
+    deploy(term, call, command, Some(notice)).await
 }
 
 /// Has something deployed: 200, or 201 with where it is if that is new.

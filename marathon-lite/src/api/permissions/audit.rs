@@ -50,7 +50,8 @@ pub(crate) fn describe(caller: &Caller, command: &Command) {
     }
 }
 
-fn concern(caller: &Caller, ids: BTreeSet<PathId>) {
+/// Names these apps, pods and groups as the object.
+pub(crate) fn concern(caller: &Caller, ids: BTreeSet<PathId>) {
     let listed = ids.iter().take(IDS_MAX).map(PathId::as_str).collect::<Vec<_>>().join(", ");
     match ids.len() {
         0 => {}

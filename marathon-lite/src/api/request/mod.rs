@@ -1,6 +1,7 @@
 //! Parses requests, and builds responses and errors.
 
 pub(crate) mod accept;
+pub(crate) mod body;
 pub(crate) mod call;
 pub(crate) mod errors;
 pub(crate) mod path;

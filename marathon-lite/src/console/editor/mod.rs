@@ -5,7 +5,7 @@ mod preview;
 
 use super::{PageContext, TABS, page_path, path_id};
 use crate::{
-    api::{Call, DryRunContext},
+    api::{Call, DryRunContext, check_definition},
     leader::{driver::Notice, term::Term},
 };
 use access::{Identity, Permission};
@@ -109,6 +109,7 @@ impl Draft {
         dry_runs: &DryRunContext,
         checked: Option<&str>,
     ) -> Result<Outcome, Failure> {
+        check_definition(call, &self.text)?;
         let (id, mut definition) = self.parse()?;
         let (id, view) = (call.changeable(id)?, term.view());
         let existing = view.root.app(&id);

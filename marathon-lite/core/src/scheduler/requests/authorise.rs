@@ -68,13 +68,9 @@ impl Marathon {
                 let mut actions = self.view.deployments.get(id).into_iter().flat_map(|deployment| deployment.actions());
                 actions.try_for_each(|action| deploys(caller, &action.id))?;
             }
-            Command::HoldSecrets { .. } if caller.kind == Kind::Service && caller.permissions.include_a_framework() => {
-                return Ok(());
-            }
-            Command::HoldSecrets { .. } => return caller.require(&Permission::Operate),
+            Command::HoldSecrets { .. } => return holds_secrets(caller),
             Command::Secret { name, .. } => deploys(caller, &name.path)?,
-            Command::ReportTraffic { .. } if is_balancer(caller) => return Ok(()),
-            Command::ReportTraffic { .. } => caller.require(&Permission::Operate)?,
+            Command::ReportTraffic { .. } => return reports_traffic(caller),
             Command::Rebalance { path, .. } => deploys(caller, path)?,
             Command::Volume(VolumeCommand::Create { app, .. } | VolumeCommand::Attach { app, .. }) => {
                 deploys(caller, app)?
@@ -120,9 +116,20 @@ pub fn deploys(caller: &Identity, id: &PathId) -> Result<(), Forbidden> {
 }
 
 /// Checks that a caller may change at least a part of a group.
-fn deploys_within(caller: &Identity, group: &PathId) -> Result<(), Forbidden> {
+pub fn deploys_within(caller: &Identity, group: &PathId) -> Result<(), Forbidden> {
     let whole = Permission::Deploy(group.to_string());
     if caller.permissions.iter().any(|held| whole.includes(held)) { Ok(()) } else { caller.require(&whole) }
+}
+
+/// Checks that a caller may say which secrets a framework's jobs need.
+pub fn holds_secrets(caller: &Identity) -> Result<(), Forbidden> {
+    let runs_frameworks = caller.kind == Kind::Service && caller.permissions.include_a_framework();
+    if runs_frameworks { Ok(()) } else { caller.require(&Permission::Operate) }
+}
+
+/// Checks that a caller may report the traffic of apps.
+pub fn reports_traffic(caller: &Identity) -> Result<(), Forbidden> {
+    if is_balancer(caller) { Ok(()) } else { caller.require(&Permission::Operate) }
 }
 
 /// Load balancers join as services that only view. What they say only shortens the wait of a task that is being killed,
