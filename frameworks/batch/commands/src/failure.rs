@@ -33,7 +33,9 @@ impl Failure {
         if let Self::Exit(code) = self {
             return code;
         }
-        let _ = io::stderr().write_all(format!("{command}: error: {self}\n").as_bytes());
+        // A refusal may quote the texts of other users.
+        let message = format!("{command}: error: {self}\n");
+        let _ = io::stderr().write_all(proffer_client::printable::lines(&message).as_bytes());
         if matches!(self, Self::Usage(_)) { 255 } else { 1 }
     }
 }

@@ -3,7 +3,10 @@
 use super::{
     arguments,
     entry::{self, Entry},
-    format::notation::{UNITS, Units, clock},
+    format::{
+        layout::one_line,
+        notation::{UNITS, Units, clock},
+    },
     sacct::fetch,
 };
 use crate::{BatchClient, Failure, failure::print};
@@ -35,7 +38,7 @@ pub(crate) async fn seff(arguments: &[String]) -> Result<i32, Failure> {
     lines.extend(job.indices().map(|_| format!("Array Job ID: {}", job.id())));
     lines.extend([
         format!("Cluster: {CLUSTER}"),
-        format!("User/Group: {}/{}", job.request.user, job.owner().group),
+        format!("User/Group: {}/{}", one_line(&job.request.user), job.owner().group),
         format!("State: {}{exit}", state.name()),
         match cpus {
             1 => "Cores: 1".to_owned(),

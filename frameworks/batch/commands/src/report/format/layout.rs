@@ -1,6 +1,7 @@
 //! The `--format`, `--Format` and `--sort` options of `squeue` and `sinfo`.
 
-use std::iter::repeat_n;
+use proffer_client::printable;
+use std::{borrow::Cow, iter::repeat_n};
 
 /// The letter of a column that only `--Format` has.
 pub(crate) const NO_LETTER: char = '\0';
@@ -34,6 +35,16 @@ pub(crate) struct Width {
     pub(crate) is_right: bool,
 }
 
+/// A text without line breaks and other control characters.
+pub(crate) fn one_line(text: &str) -> Cow<'_, str> {
+    printable::line(text, usize::MAX)
+}
+
+/// A value for a line whose fields are separated by `|`.
+pub(super) fn without_bars(value: String) -> String {
+    if value.contains('|') { value.replace('|', "¦") } else { value }
+}
+
 impl Width {
     /// Reads `[.][DIGITS]`, and returns the text after it.
     fn read(text: &str) -> (Self, &str) {
@@ -43,8 +54,9 @@ impl Width {
         (Self { characters, is_right: text.starts_with('.') }, rest)
     }
 
-    /// Appends the value, cut or padded.
+    /// Appends the value, cut or padded, and without control characters.
     pub(crate) fn write(self, output: &mut String, value: &str) {
+        let value = &*one_line(value);
         let cut = value.char_indices().nth(self.characters).filter(|_| self.characters > 0);
         let value = cut.map_or(value, |(end, _)| &value[..end]);
         let padding = self.characters.saturating_sub(value.chars().count());
@@ -101,13 +113,14 @@ impl<T> Layout<T> {
     /// The lines for these rows.
     pub(crate) fn render<'a>(&self, rows: impl IntoIterator<Item = &'a T>, has_header: bool) -> String {
         let mut output = String::new();
+        let has_bars = self.pieces.iter().any(|piece| matches!(piece, Piece::Text(text) if text.contains('|')));
         for row in has_header.then_some(None).into_iter().chain(rows.into_iter().map(Some)) {
             for piece in &self.pieces {
                 match (piece, row) {
                     (Piece::Text(text), _) => output.push_str(text),
                     (Piece::Cell((_, _, heading, _), width), None) => width.write(&mut output, heading),
                     (Piece::Cell((_, name, _, value), width), Some(row)) => {
-                        let text = value(row);
+                        let text = if has_bars { without_bars(value(row)) } else { value(row) };
                         let least = if width.is_right && DURATIONS.contains(name) && text.contains(':') {
                             text.len()
                         } else {
@@ -164,6 +177,12 @@ mod tests {
         assert_eq!(layout.invalid, ["-"]);
         let layout = Layout::of_names("name:.3|,NAME:|,other,Name", COLUMNS);
         assert_eq!(layout.render(&["x"], false), format!("  x|x|{:20}\n", "x"));
+    }
+
+    #[test]
+    fn a_name_adds_no_line_and_no_column() {
+        let render = |format| Layout::of_letters(format, COLUMNS).render(&["a|b\n\x1b[2J"], false);
+        assert_eq!([render("%j|"), render("%j")], ["a¦b␊␛[2J|\n", "a|b␊␛[2J\n"]);
     }
 
     #[test]

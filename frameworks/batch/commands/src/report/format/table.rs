@@ -1,7 +1,7 @@
 //! The tables of `sacct`, `sstat`, `sshare` and `sacctmgr`.
 
 use super::{
-    layout::Width,
+    layout::{Width, without_bars},
     notation::{UNITS, Units},
 };
 use crate::{Failure, failure::print};
@@ -17,6 +17,10 @@ pub(crate) const MEASURES: &str = "MaxVMSize,MaxVMSizeNode,MaxVMSizeTask,AveVMSi
     MaxDiskWriteNode,MaxDiskWriteTask,AveDiskWrite,TRESUsageInAve,TRESUsageInMax,TRESUsageInMaxNode,TRESUsageInMaxTask,\
     TRESUsageInMin,TRESUsageInMinNode,TRESUsageInMinTask,TRESUsageInTot,TRESUsageOutAve,TRESUsageOutMax,\
     TRESUsageOutMaxNode,TRESUsageOutMaxTask,TRESUsageOutMin,TRESUsageOutMinNode,TRESUsageOutMinTask,TRESUsageOutTot";
+
+/// The fields whose text users choose. Others keep a `--delimiter` in their notation, such as `:` in times.
+const FREE_TEXTS: &str = "Account Comment Constraints Descr Group JobName Login Partition QOS Reservation StdErr StdIn \
+    StdOut SystemComment User WCKey WorkDir";
 
 /// A field: its name, its width, which is negative for left alignment, and its value.
 pub(crate) type Field<T> = (&'static str, i16, fn(&T) -> String);
@@ -119,9 +123,21 @@ impl<T> Table<'_, T> {
             }
         }
         for row in rows {
-            self.write(&mut output, true, |(.., value)| value(&row));
+            self.write(&mut output, true, |(name, _, value)| self.without_delimiter(name, value(&row)));
         }
         output
+    }
+
+    /// Keeps a value from adding fields to a parsable line.
+    fn without_delimiter(&self, field: &str, value: String) -> String {
+        match self.style.delimiter.as_deref() {
+            _ if !self.is_parsable() => value,
+            None | Some("|") => without_bars(value),
+            Some(delimiter) if !delimiter.is_empty() && FREE_TEXTS.split(' ').any(|name| name == field) => {
+                value.replace(delimiter, "\u{fffd}")
+            }
+            Some(_) => value,
+        }
     }
 
     const fn is_parsable(&self) -> bool {
@@ -151,6 +167,19 @@ mod tests {
     use super::*;
 
     const FIELDS: &[Field<&str>] = &[("State", 10, |state| (*state).to_owned())];
+
+    #[test]
+    fn a_name_adds_no_line_and_no_field() {
+        const NAMES: &[Field<&str>] = &[("JobName", -9, |name| (*name).to_owned())];
+        let render = |parsable2, delimiter: Option<&str>| {
+            let style =
+                Style { parsable2, noheader: true, delimiter: delimiter.map(str::to_owned), ..Style::default() };
+            style.table(NAMES, "jobname").unwrap().render(["a|b;\n\x1b[2J"])
+        };
+        assert_eq!(render(false, None), "a|b;␊␛[2J \n");
+        assert_eq!(render(true, None), "a¦b;␊␛[2J\n");
+        assert_eq!(render(true, Some(";")), "a|b\u{fffd}␊␛[2J\n");
+    }
 
     #[test]
     fn only_aligned_tables_cut_values() {
