@@ -1,18 +1,19 @@
 //! Passes mail about jobs to the operator's program, one at a time.
 
+mod queue;
+
 use batch_core::MailMessage;
 use clap::Args;
+use queue::Queue;
 use std::{
     io,
     path::{Path, PathBuf},
     process::{ExitStatus, Stdio},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 use tokio::{io::AsyncWriteExt, process::Command, sync::mpsc, time::timeout};
 use tracing::warn;
-
-/// The most mail that waits for the program. More is dropped, because jobs must not wait for it.
-const WAITING_MAX: usize = 10_000;
 
 /// The program is killed after this time.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -37,7 +38,8 @@ enum Error {
 
 /// The queue of mail. What waits when it is dropped is still sent.
 pub(crate) struct Mailer {
-    queue: Option<mpsc::Sender<MailMessage>>,
+    /// With the channel that wakes the task which delivers it.
+    queue: Option<(Arc<Mutex<Queue>>, mpsc::Sender<()>)>,
     /// Whether the log already says that mail is being dropped.
     has_warned: bool,
 }
@@ -57,21 +59,21 @@ impl Mailer {
             if let Err(error) = nix::unistd::access(&program, nix::unistd::AccessFlags::X_OK) {
                 warn!(%error, program = %program.display(), "--mail-program cannot be run; give its path without arguments");
             }
-            let (queue, mut waiting) = mpsc::channel::<MailMessage>(WAITING_MAX);
-            tokio::spawn(async move {
-                while let Some(message) = waiting.recv().await {
-                    if let Err(error) = timeout(TIMEOUT, deliver(&program, &message)).await.unwrap_or(Err(Error::Late)) {
-                        warn!(%error, program = %program.display(), subject = %message.subject, "the mail program failed");
-                    }
-                }
-            });
-            queue
+            let (queue, (wake, woken)) = (Arc::<Mutex<Queue>>::default(), mpsc::channel(1));
+            tokio::spawn(deliver_all(program, Arc::clone(&queue), woken));
+            (queue, wake)
         });
         Self { queue, has_warned: false }
     }
 
     pub(crate) fn send(&mut self, message: MailMessage) {
-        let why = match self.queue.as_ref().map(|queue| queue.try_send(message).is_ok()) {
+        let is_kept = self.queue.as_ref().map(|(queue, wake)| {
+            let is_kept = lock(queue).push(message);
+            // A full channel wakes the task too.
+            let _ = wake.try_send(());
+            is_kept
+        });
+        let why = match is_kept {
             Some(true) => None,
             Some(false) => Some("too much mail waits for the program"),
             None => Some("--mail-program is not set"),
@@ -80,6 +82,21 @@ impl Mailer {
             warn!("mail about jobs is dropped: {why}");
         }
         self.has_warned = why.is_some();
+    }
+}
+
+fn lock(queue: &Mutex<Queue>) -> MutexGuard<'_, Queue> {
+    queue.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+async fn deliver_all(program: PathBuf, queue: Arc<Mutex<Queue>>, mut woken: mpsc::Receiver<()>) {
+    let next = || lock(&queue).pop();
+    while woken.recv().await.is_some() {
+        while let Some(message) = next() {
+            if let Err(error) = timeout(TIMEOUT, deliver(&program, &message)).await.unwrap_or(Err(Error::Late)) {
+                warn!(%error, program = %program.display(), subject = %message.subject, "the mail program failed");
+            }
+        }
     }
 }
 

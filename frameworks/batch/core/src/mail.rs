@@ -15,6 +15,8 @@ const WARNINGS: [(MailType, u64); 3] =
 /// One mail. No text in it has a control character, except for the line ends of the body.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct MailMessage {
+    /// The owner of the job.
+    pub owner: String,
     /// Addresses or user names. Each starts with a letter or a digit.
     pub recipients: Vec<String>,
     pub subject: String,
@@ -207,7 +209,7 @@ impl Topic<'_> {
         let why = end.map(|end| &end.message).or(job.cancelled.as_ref().map(|cancelled| &cancelled.why));
         lines.extend(why.filter(|why| !why.is_empty()).map(|why| format!("Reason: {}\n", one_line(why, 1000))));
         let subject = format!("Slurm Job_id={title} Name={name} {event}, {rest}");
-        MailMessage { recipients, subject, body: lines.concat(), variables }
+        MailMessage { owner: job.user.clone(), recipients, subject, body: lines.concat(), variables }
     }
 }
 
