@@ -19,6 +19,9 @@ const PARTITION: &str = "PartitionName";
 const RESERVATION: &str = "ReservationName";
 const LICENSE: &str = "LicenseName";
 
+/// The most host lists in one command, because each is expanded.
+const HOST_LISTS_MAX: usize = 10;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verb {
     Create,
@@ -49,6 +52,11 @@ impl Request {
                 Err(_) if position == 1 && !words[0].contains('=') => request.name.clone_from(word),
                 Err(rejected) => return Err(rejected.into()),
             }
+        }
+        if request.settings.iter().filter(|one| lookup(&one.name, &["Nodes"]).is_some()).count() > HOST_LISTS_MAX {
+            return Err(Failure::Other(format!(
+                "a command takes Nodes at most {HOST_LISTS_MAX} times; join the lists"
+            )));
         }
         Ok(Some(request))
     }
@@ -165,4 +173,15 @@ fn missing_setting(one: &Reservation) -> Option<&'static str> {
         (one.users.is_empty() && one.accounts.is_empty(), "Users or Accounts"),
     ];
     gaps.into_iter().find_map(|(is_missing, names)| is_missing.then_some(names))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_command_has_few_host_lists() {
+        let words = [vec!["PartitionName=a".to_owned()], vec!["Nodes+=n[1-99999]".to_owned(); 3000]].concat();
+        assert!(Request::read(&words).unwrap_err().to_string().contains("at most 10 times"));
+    }
 }

@@ -31,8 +31,10 @@ pub fn expand_file(text: &str) -> Result<Vec<String>, InvalidHostlist> {
         let invalid = || InvalidHostlist(line.to_owned());
         for entry in expand(line.split('#').next().unwrap_or_default())? {
             let (host, times) = entry.split_once('*').unwrap_or((entry.as_str(), "1"));
-            let times =
-                times.parse::<usize>().ok().filter(|times| *times <= HOSTS_MAX - hosts.len() && !host.is_empty());
+            let times = times
+                .parse::<usize>()
+                .ok()
+                .filter(|times| (1..=HOSTS_MAX - hosts.len()).contains(times) && !host.is_empty());
             hosts.extend(std::iter::repeat_n(host.to_owned(), times.ok_or_else(invalid)?));
         }
     }
@@ -118,7 +120,7 @@ mod tests {
     fn host_files_have_comments_and_repetitions() {
         let hosts = expand_file("\u{feff}# ranks\r\nn2*2 # first\r\n\r\nn[1,3],x").unwrap();
         assert_eq!(hosts, ["n2", "n2", "n1", "n3", "x"]);
-        assert!(["n*x", "*2", "n*100001"].iter().all(|text| expand_file(text).is_err()));
+        assert!(["n*x", "*2", "n*100001", "n[1-99999]*0"].iter().all(|text| expand_file(text).is_err()));
     }
 
     #[test]
