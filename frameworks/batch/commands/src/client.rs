@@ -264,6 +264,23 @@ impl BatchClient {
         self.ask(Method::POST, &[&job, "update"], &[], Some(&body)).await
     }
 
+    /// Holds a job so that its owner can release it.
+    pub(crate) async fn hold_for_owner(&self, job: JobId, elements: Option<&Array>) -> Result<(), Refusal> {
+        if !self.try_update(job, &Update { user_hold: true, elements: elements.cloned(), ..Update::default() }).await? {
+            self.hold(job, elements, true).await?;
+        }
+        Ok(())
+    }
+
+    /// Sends an update. Returns false if the framework is too old for one of its fields.
+    pub(crate) async fn try_update(&self, job: JobId, update: &Update) -> Result<bool, Refusal> {
+        let body = serde_json::to_value(update).unwrap_or_default();
+        match self.ask::<Value>(Method::POST, &[&job.to_string(), "update"], &[], Some(&body)).await {
+            Err(Refusal::Refused { status: 400, message }) if message.contains("unknown field") => Ok(false),
+            answer => answer.map(|_| true),
+        }
+    }
+
     /// The job's progress as soon as it is `running` or `over`, or after about 20 seconds. `now` does not wait.
     pub async fn progress(&self, job: JobId, until: &str) -> Result<Progress, Refusal> {
         self.get(&[&job.to_string(), "progress"], &[("until", until.to_owned())]).await

@@ -78,6 +78,8 @@ pub struct View {
     /// By partition, the first job that only waits for room. Empty without a policy and without partitions.
     pub(crate) first_waiting: OrdMap<String, JobId>,
     pub(crate) counts: crate::scheduler::counts::Counts,
+    /// None until an agent is offered.
+    pub(crate) least_memory: Option<crate::scheduler::size::LeastMemory>,
     /// The demands of waiting jobs.
     pub(crate) demands: Arc<Vec<DemandName>>,
     /// Set while the framework has periods, but lacks the permission for them.

@@ -89,6 +89,7 @@ pub(super) async fn submit_reply(term: &Term, job: &Job) -> Submitted {
             break;
         }
     }
-    let warnings = view.unused_options(&job.spec).into_iter().chain(submit_reply.warning);
+    let warnings = view.unused_options(&job.spec).into_iter().chain(view.shortened_grace(&job.spec));
+    let warnings = warnings.chain(submit_reply.warning);
     Submitted { warning: warnings.reduce(|first, second| format!("{first}; {second}")), ..submit_reply }
 }

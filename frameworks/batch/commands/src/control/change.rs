@@ -11,8 +11,9 @@ use crate::{
 };
 use batch_core::{
     Update,
-    listing::{Reason, Selection, State},
+    listing::{Selection, State},
 };
+use proffer_client::printable;
 use reqwest::Method;
 use serde_json::Value;
 
@@ -20,6 +21,8 @@ use serde_json::Value;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Change {
     Hold,
+    /// A hold that the owner can release.
+    UserHold,
     Release,
     Requeue,
     RequeueHold,
@@ -41,7 +44,7 @@ pub(super) async fn apply(client: &BatchClient, words: &[String], change: &Chang
             None => send(client, &id, &parts, change).await,
         };
         if let Err(why) = done {
-            eprintln!("{why} for job {}", id.text);
+            eprintln!("{} for job {}", printable::lines(&why.to_string()), id.text);
             code = 1;
         }
     }
@@ -91,7 +94,7 @@ fn refusal_reason(id: &Id, parts: &[Entry], change: &Change) -> Option<&'static 
 async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -> Result<(), Failure> {
     let requeue = ("requeue", id.target.elements.as_ref().map(|elements| ("elements", elements.to_string())));
     let priority = |value: i32| ("priority", Some(("value", value.to_string())));
-    let is_held = parts.iter().any(|part| part.row.reason == Reason::JobHeldUser);
+    let is_held = parts.iter().any(|part| part.row.reason.is_hold());
     let body = match change {
         Change::Settings(update) => serde_json::to_value(update).ok(),
         Change::Suspend(suspends) => {
@@ -103,6 +106,7 @@ async fn send(client: &BatchClient, id: &Id, parts: &[Entry], change: &Change) -
     };
     let requests = match *change {
         Change::Settings(_) | Change::Suspend(_) => vec![("update", None)],
+        Change::UserHold => return Ok(client.hold_for_owner(id.target.number, id.target.elements.as_ref()).await?),
         Change::Hold | Change::Release => Vec::new(),
         Change::Requeue | Change::RequeueHold => vec![requeue],
         Change::Priority(value) if is_held => vec![priority(value), ("release", None)],

@@ -27,6 +27,8 @@ pub(super) fn partition(Group { name, partition, nodes }: &Group) -> Vec<String>
     let accounts = if accounts.is_empty() { "ALL".to_owned() } else { accounts.join(",") };
     let default_time = partition.default_time.map_or_else(|| "NONE".to_owned(), |time| clock(time.0));
     let max_time = limit(partition.longest_time().map(|time| time.0), clock);
+    let max_nodes = partition.limits.lowest(partition.per_user).max_nodes;
+    let max_nodes = limit(max_nodes.map(u64::from), |nodes| nodes.to_string());
     let (preemption, state) = (partition.preemption.as_ref(), state_name(partition));
     let grace = preemption.and_then(|one| one.grace_time).map_or(0, |time| time.0);
     vec![
@@ -34,7 +36,7 @@ pub(super) fn partition(Group { name, partition, nodes }: &Group) -> Vec<String>
         format!("AllowGroups=ALL AllowAccounts={accounts} AllowQos=ALL"),
         format!("AllocNodes=ALL Default={} QoS=N/A", if partition.default { "YES" } else { "NO" }),
         format!("DefaultTime={default_time} DisableRootJobs=NO ExclusiveUser=NO GraceTime={grace} Hidden=NO"),
-        format!("MaxNodes=UNLIMITED MaxTime={max_time} MinNodes=0 LLN=NO MaxCPUsPerNode=UNLIMITED"),
+        format!("MaxNodes={max_nodes} MaxTime={max_time} MinNodes=0 LLN=NO MaxCPUsPerNode=UNLIMITED"),
         format!("Nodes={}", or_null(&nodes::host_list(nodes))),
         format!("PriorityJobFactor=1 PriorityTier={} RootOnly=NO ReqResv=NO OverSubscribe=NO", partition.priority),
         format!("OverTimeLimit=NONE PreemptMode={}", preempt_mode_name(preemption)),

@@ -10,7 +10,7 @@ use crate::{
     },
 };
 use batch_core::{
-    JobId,
+    JobId, Update,
     listing::{Part, Selection, State, ranges},
     spec::Array,
 };
@@ -62,7 +62,7 @@ struct Options {
     /// Only jobs on these agents
     #[arg(short = 'w', long)]
     nodelist: Option<String>,
-    /// Send this signal to the steps instead of cancelling the job
+    /// Send this signal to the steps instead of cancelling the job. KILL cancels it without a grace period
     #[arg(short, long)]
     signal: Option<String>,
     /// Signal only the script
@@ -130,8 +130,9 @@ impl Options {
             entries.iter().for_each(|job| eprintln!("scancel: Terminating job {}", job.id()));
         }
         for requests in pending.chunks(REQUESTS_MAX).chain(running.chunks(REQUESTS_MAX)) {
+            let at_once = self.signal.is_some();
             let sent: JoinSet<_> =
-                requests.iter().map(|(job, some)| delete(client.clone(), *job, some.clone())).collect();
+                requests.iter().map(|(job, some)| delete(client.clone(), *job, some.clone(), at_once)).collect();
             sent.join_all().await.into_iter().collect::<Result<(), _>>()?;
         }
         Ok(())
@@ -184,7 +185,14 @@ fn indices(parts: &[Entry]) -> Vec<u32> {
     indices
 }
 
-async fn delete(client: BatchClient, job: JobId, elements: Option<String>) -> Result<(), Refusal> {
+async fn delete(client: BatchClient, job: JobId, elements: Option<String>, at_once: bool) -> Result<(), Refusal> {
+    if at_once && let Ok(elements) = elements.as_deref().map(str::parse).transpose() {
+        // A framework of an earlier release can only cancel with the job's grace period.
+        if client.try_update(job, &Update { kill: true, elements, ..Update::default() }).await? {
+            return Ok(());
+        }
+        eprintln!("scancel: warning: job {job} keeps its grace period; upgrade the batch framework");
+    }
     let query = elements.map(|elements| ("elements", elements));
     client.ask::<Value>(Method::DELETE, &[&job.to_string()], query.as_slice(), None).await.map(drop)
 }

@@ -49,13 +49,14 @@ const HELP: &str = "Commands:
   show hostnames|hostlist|hostlistsorted [HOSTS]
   ping
   wait_job JOB
-  hold|release|requeue|requeuehold|suspend|resume JOBS
+  hold|uhold|release|requeue|requeuehold|suspend|resume JOBS
   update JobId=JOB SETTING=VALUE...
     Settings: JobName TimeLimit Dependency StartTime ArrayTaskThrottle Requeue Priority Nice Comment Partition Account QOS
     NumTasks NumNodes NumCPUs CPUsPerTask TasksPerNode MinMemoryNode MinMemoryCPU Gres Licenses ReservationName
   update NodeName=NODES State=DRAIN|DOWN|RESUME [Reason=TEXT]
   create|update|delete PartitionName=NAME [SETTING=VALUE...]
-    Settings: Nodes Default DefaultTime MaxTime DefMemPerCPU PriorityTier AllowAccounts State PreemptMode GraceTime
+    Settings: Nodes Default DefaultTime MaxTime MaxNodes DefMemPerCPU PriorityTier AllowAccounts State PreemptMode
+    GraceTime
   create|update|delete ReservationName=NAME [SETTING=VALUE...]
     Settings: StartTime EndTime Duration Nodes Users Accounts
   create|update|delete LicenseName=NAME [Total=NUMBER]
@@ -105,7 +106,8 @@ pub(crate) async fn scontrol(arguments: &[String]) -> Result<i32, Failure> {
         Some("version") => print(&format!("slurm {SLURM_VERSION}\n")).map(|()| 0),
         Some(name) if words.is_empty() => Err(plain_failure(format!("too few arguments for keyword:{name}"))),
         Some("show") => show::show(&client, &words[0], &words[1..], Form { oneliner, json, details }).await.map(|()| 0),
-        Some("hold" | "uhold") => change::apply(&client, words, &Change::Hold).await,
+        Some("hold") => change::apply(&client, words, &Change::Hold).await,
+        Some("uhold") => change::apply(&client, words, &Change::UserHold).await,
         Some("release") => change::apply(&client, words, &Change::Release).await,
         Some("requeue") => change::apply(&client, words, &Change::Requeue).await,
         Some("requeuehold") => change::apply(&client, words, &Change::RequeueHold).await,

@@ -8,7 +8,7 @@ use crate::{
     report::{
         arguments::{self, plain_failure, variable},
         entry::{self, INVALID_JOB},
-        format::{json, notation},
+        format::{json, layout::one_line, notation},
         nodes,
         partitions::{self, Group},
         step_records,
@@ -45,8 +45,13 @@ pub(super) struct Form {
 
 impl Form {
     fn print(self, records: impl IntoIterator<Item = Vec<String>>) -> Result<(), Failure> {
+        print(&self.render(records))
+    }
+
+    fn render(self, records: impl IntoIterator<Item = Vec<String>>) -> String {
         let (separator, end) = if self.oneliner { (" ", "\n") } else { ("\n   ", "\n\n") };
-        print(&records.into_iter().map(|lines| lines.join(separator) + end).collect::<String>())
+        let record = |lines: Vec<String>| Vec::from_iter(lines.iter().map(|line| one_line(line))).join(separator) + end;
+        records.into_iter().map(record).collect()
     }
 }
 
@@ -187,15 +192,20 @@ async fn configuration(client: &BatchClient) -> Result<(), Failure> {
     let policy = client.policy().await?.policy;
     let preempts = policy.qos.values().any(|qos| !qos.preempts.is_empty())
         || policy.partitions.values().any(|partition| partition.preemption.is_some());
+    let enforced = match (policy.require_account, policy.accounts.is_empty()) {
+        (true, _) => "associations,limits,qos",
+        (false, false) => "limits,qos",
+        (false, true) => "none",
+    };
     let settings: [(&str, &str); 16] = [
-        ("AccountingStorageEnforce", if policy.accounts.is_empty() { "none" } else { "associations,limits,qos" }),
+        ("AccountingStorageEnforce", enforced),
         ("AccountingStorageType", "accounting_storage/slurmdbd"),
         ("ClusterName", CLUSTER),
         ("DependencyParameters", "kill_invalid_depend"),
         ("GresTypes", "gpu"),
         ("JobAcctGatherType", "jobacct_gather/cgroup"),
         ("JobRequeue", "1"),
-        ("KillWait", "30 sec"),
+        ("KillWait", &format!("{} sec", policy.max_kill_grace_seconds())),
         ("MaxArraySize", &ELEMENTS_MAX.to_string()),
         ("MaxMemPerNode", "UNLIMITED"),
         ("MinJobAge", &format!("{RECENT_SECONDS} sec")),
@@ -223,4 +233,16 @@ fn status_line(state: &str) -> String {
 /// Looks up a number that no job has. Unlike `/health`, this needs a leader.
 async fn probe_leader(client: &BatchClient) -> Result<(), Failure> {
     entry::find(client, &Target { number: JobId(0), elements: None }).await.map(drop)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_adds_no_line_to_a_record() {
+        let record = vec!["JobName=a\n   UserId=root\x1b[2J".to_owned(), "UserId=ann".to_owned()];
+        let text = Form { oneliner: true, json: false, details: false }.render([record]);
+        assert_eq!(text, "JobName=a␊   UserId=root␛[2J UserId=ann\n");
+    }
 }

@@ -10,7 +10,7 @@ use crate::{
     },
 };
 use batch_core::{
-    policy::{Partition, Policy},
+    policy::{ENTRIES_MAX, HOSTS_MAX, KILL_WAIT_SECONDS, Partition, Policy, Time},
     slurm::hostlist,
 };
 use lines::Line;
@@ -70,6 +70,8 @@ struct Conversion {
     /// The host lists with each feature.
     features: BTreeMap<String, Vec<String>>,
     node_sets: BTreeMap<String, Vec<Setting>>,
+    /// The number of hosts in all lists that were expanded.
+    hosts_read: usize,
 }
 
 impl Conversion {
@@ -83,7 +85,7 @@ impl Conversion {
             "partitionname" if first.has_value(DEFAULT) => inherit(&mut self.defaults, rest),
             "partitionname" => self.read_partition(line)?,
             "nodename" => self.read_nodes(line),
-            "nodeset" => drop(self.node_sets.insert(first.value.clone(), rest.clone())),
+            "nodeset" => self.read_node_set(line),
             "downnodes" => self.read_general(line, first)?,
             _ => std::iter::once(first).chain(rest).try_for_each(|setting| self.read_general(line, setting))?,
         }
@@ -99,6 +101,8 @@ impl Conversion {
                     self.import.policy.licenses.insert(name.to_owned(), count);
                 }
             }
+            "accountingstorageenforce" => self.read_enforcement(line, setting)?,
+            "killwait" => self.read_kill_wait(line, setting.number()?),
             "defmempercpu" | "preemptmode" => inherit(&mut self.defaults, std::slice::from_ref(setting)),
             "preempttype" if setting.has_value("preempt/partition_prio") => self.preempts_by_partition = true,
             "preempttype" if setting.has_value("preempt/none") => {}
@@ -110,6 +114,40 @@ impl Conversion {
             }
         }
         Ok(())
+    }
+
+    /// Each check in Slurm implies that users need an association.
+    fn read_enforcement(&mut self, line: &Line, setting: &Setting) -> Result<(), Rejected> {
+        for item in items(&setting.value) {
+            let (requires_account, lack) = match item.to_ascii_lowercase().as_str() {
+                "0" | "no" | "none" => (false, None),
+                "1" | "2" | "associations" | "limits" | "qos" | "safe" => (true, None),
+                "all" | "wckeys" => (true, Some("wckeys are not checked")),
+                "nojobs" | "nosteps" => (false, Some("jobs and steps are always recorded")),
+                _ => return Err(setting.invalid("write none, or a list such as associations,limits,qos")),
+            };
+            self.import.policy.require_account |= requires_account;
+            lack.into_iter().for_each(|why| self.leave_out(line, &format!("{}={item}", setting.name), why));
+        }
+        Ok(())
+    }
+
+    fn read_kill_wait(&mut self, line: &Line, seconds: u32) {
+        let seconds = u64::from(seconds);
+        self.import.policy.max_kill_grace = (seconds != KILL_WAIT_SECONDS).then_some(Time(seconds));
+        if seconds > KILL_WAIT_SECONDS {
+            let why = format!("it becomes the maximum; jobs need --kill-grace for more than {KILL_WAIT_SECONDS} s");
+            self.leave_out(line, "KillWait as a default", &why);
+        }
+    }
+
+    fn read_node_set(&mut self, line: &Line) {
+        let (known, others): (Vec<Setting>, Vec<Setting>) =
+            line.rest.iter().cloned().partition(|part| part.is("Nodes") || part.is("Feature"));
+        for other in others {
+            self.leave_out(line, &line.first.to_string(), &format!("{other} is not supported"));
+        }
+        self.node_sets.insert(line.first.value.clone(), known);
     }
 
     fn read_nodes(&mut self, line: &Line) {
@@ -128,22 +166,35 @@ impl Conversion {
     }
 
     /// A host list in which the names of node sets are replaced by their hosts.
-    fn hosts(&self, setting: &Setting) -> Result<String, Rejected> {
-        let expand = |list: &str| hostlist::expand(list).map_err(|why| setting.invalid(why));
-        let mut lists = Vec::new();
+    fn hosts(&mut self, setting: &Setting) -> Result<String, Rejected> {
+        let mut expand = |list: &str| {
+            let hosts = hostlist::expand(list).map_err(|why| setting.invalid(why))?;
+            self.hosts_read += hosts.len().max(1);
+            if self.hosts_read > HOSTS_MAX {
+                let limit = format!("the host lists of all partitions together can have at most {HOSTS_MAX} hosts");
+                return Err(setting.invalid(limit));
+            }
+            Ok(hosts)
+        };
+        let mut hosts = Vec::new();
         for name in expand(&setting.value)? {
             let Some(parts) = self.node_sets.get(&name) else {
-                lists.push(name);
+                hosts.push(name);
                 continue;
             };
-            lists.extend(parts.iter().filter(|part| part.is("Nodes")).map(|part| part.value.clone()));
+            let listed = parts.iter().filter(|part| part.is("Nodes")).map(|part| &part.value);
             let featured = parts.iter().filter(|part| part.is("Feature"));
-            lists.extend(featured.filter_map(|part| self.features.get(&part.value)).flatten().cloned());
+            for list in listed.chain(featured.filter_map(|part| self.features.get(&part.value)).flatten()) {
+                hosts.extend(expand(list)?);
+            }
         }
-        Ok(lists.join(","))
+        Ok(hosts.join(","))
     }
 
     fn read_partition(&mut self, line: &Line) -> Result<(), Rejected> {
+        if self.import.policy.partitions.len() >= ENTRIES_MAX {
+            return Err(line.first.invalid(format!("a policy can have at most {ENTRIES_MAX} partitions")));
+        }
         let (name, mut settings) = (&line.first.value, self.defaults.clone());
         let what = format!("partition {name}");
         inherit(&mut settings, &line.rest);
@@ -206,7 +257,7 @@ mod tests {
     fn partitions_inherit_defaults_and_the_rest_is_listed() {
         let main = "\u{feff}AccountingStoragePass=secret # no\r\n\r\ninclude nodes*.conf\r\n\
             PartitionName=DEFAULT MaxTime=2-0 OverSubscribe=NO\r\n\
-            partitionname=low Nodes=ALL Default=YES GraceTime=60 \\\r\n  DefaultTime=30 MaxNodes=2\r\n\
+            partitionname=low Nodes=ALL Default=YES GraceTime=60 \\\r\n  DefaultTime=30 MaxNodes=2 LLN=YES\r\n\
             PartitionName=gpu Nodes=cards,n1 PriorityTier=5 PreemptMode=off AllowAccounts=lab MaxTime=INFINITE\r\n\
             PreemptType = preempt/partition_prio\r\nPreemptMode=CANCEL\r\nLicenses=matlab:2,ansys\r\nDefMemPerCPU=500";
         let nodes = "NodeName=g[1-2] CPUs=8 Features=a100\nNodeSet=cards Feature=a100";
@@ -214,6 +265,7 @@ mod tests {
         let low = json!({
             "agents": "ALL", "default": true, "default_time": "00:30:00", "max_time": "2-00:00:00", "priority": 1,
             "default_mem_per_cpu": 500, "preemption": {"mode": "cancel", "grace_time": "00:01:00"},
+            "limits": {"max_nodes": 2},
         });
         let gpu =
             json!({"agents": "g[1-2],n1", "priority": 5, "default_mem_per_cpu": 500, "allowed_accounts": ["lab"]});
@@ -222,11 +274,29 @@ mod tests {
         let starts = [
             "slurm.conf:1: AccountingStoragePass: the",
             "nodes-gpu.conf:1: NodeName=g[1-2]: agents report their own resources; give them --attributes 'a100:yes'",
-            "slurm.conf:5: partition low: MaxNodes=2 is not supported",
+            "slurm.conf:5: partition low: LLN=YES is not supported",
             "slurm.conf:7: the users of account lab",
         ];
         assert_eq!(left_out.len(), starts.len(), "{left_out:?}");
         assert!(left_out.iter().zip(starts).all(|(line, start)| line.starts_with(start)), "{left_out:?}");
+    }
+
+    #[test]
+    fn enforcement_and_the_wait_before_sigkill_are_kept() {
+        let policy = |text| json!(convert(&[("a.conf", text)]).unwrap().policy);
+        assert_eq!(policy("AccountingStorageEnforce=limits,qos"), json!({"require_account": true}));
+        assert_eq!(policy("AccountingStorageEnforce=none\nKillWait=10"), json!({"max_kill_grace": "00:00:10"}));
+    }
+
+    #[test]
+    fn too_many_hosts_are_refused_before_they_are_expanded() {
+        let lines = |line: fn(u32) -> String| (0..3000).map(line).collect::<String>();
+        let partitions = lines(|number| format!("PartitionName=p{number} Nodes=n[1-99999]\n"));
+        let nodes = lines(|_| "NodeName=n[1-99999] Feature=f\n".to_owned());
+        for text in [partitions, nodes + "NodeSet=s Feature=f\nPartitionName=p Nodes=s"] {
+            let said = convert(&[("a.conf", &text)]).unwrap_err();
+            assert!(said.starts_with("a.conf:") && said.contains("at most 500000 hosts"), "{said}");
+        }
     }
 
     #[test]

@@ -1,10 +1,24 @@
 //! The policy's limits under the names that `sacctmgr` has for them.
 
 use super::setting::{Rejected, Setting, items};
-use batch_core::policy::Limits;
+use crate::{options::values::Mebibytes, report::format::notation::Units};
+use batch_core::policy::{Limits, Policy};
 
-/// The settings for all jobs of an account, a user or a QOS together.
-pub(crate) const GROUP: [&str; 5] = ["GrpJobs", "GrpSubmitJobs", "GrpTRES", "GrpCPUs", "MaxWallDurationPerJob"];
+/// The settings for all jobs of an account, a user or a QOS together, and for each of these jobs.
+pub(crate) const GROUP: [&str; 12] = [
+    "GrpJobs",
+    "GrpSubmitJobs",
+    "GrpTRES",
+    "GrpCPUs",
+    "GrpMemory",
+    "MaxWallDurationPerJob",
+    "MaxTRES",
+    "MaxTRESPerJob",
+    "MaxCPUs",
+    "MaxCPUsPerJob",
+    "MaxNodes",
+    "MaxNodesPerJob",
+];
 
 /// The settings for each user.
 pub(crate) const PER_USER: [&str; 9] = [
@@ -21,34 +35,72 @@ pub(crate) const PER_USER: [&str; 9] = [
 
 /// Applies a setting whose `key` is in one of these lists.
 pub(crate) fn set(limits: &mut Limits, key: &str, setting: &Setting) -> Result<(), Rejected> {
+    let Limits { cpus, mem, gpus, max_cpus, max_mem, max_gpus, max_nodes, .. } = limits;
     match key {
-        "MaxWallDurationPerJob" => limits.max_time = setting.time()?,
-        "GrpCPUs" => limits.cpus = setting.limit()?,
-        // In Slurm, this is no abbreviation of MaxTRESPerUser.
-        _ if setting.is("MaxTRES") => {
-            return Err(setting.unsupported("limit a user's jobs together with MaxTRESPerUser"));
+        "MaxWallDurationPerJob" if !setting.is_unlimited() && setting.time()?.is_none() => {
+            return Err(setting.unsupported("write -1 for no limit, or keep jobs from starting with MaxJobs=0"));
         }
-        _ if key.contains("TRES") => set_resources(limits, setting)?,
+        "MaxWallDurationPerJob" => limits.max_time = setting.time()?,
+        "GrpCPUs" => *cpus = setting.limit()?,
+        "GrpMemory" => *mem = memory(setting)?,
+        "MaxCPUs" | "MaxCPUsPerJob" => *max_cpus = setting.limit()?,
+        "MaxNodes" | "MaxNodesPerJob" => *max_nodes = setting.limit()?,
+        "MaxTRES" | "MaxTRESPerJob" => set_resources(&mut [max_cpus, max_mem, max_gpus, max_nodes], setting)?,
+        _ if key.contains("TRES") => set_resources(&mut [cpus, mem, gpus], setting)?,
         _ if key.contains("Submit") => limits.waiting_jobs = setting.limit()?,
         _ => limits.running_jobs = setting.limit()?,
     }
     Ok(())
 }
 
-fn set_resources(limits: &mut Limits, setting: &Setting) -> Result<(), Rejected> {
-    for item in items(setting.text()?) {
-        let resource: Setting = item.parse().map_err(|_| setting.invalid("write cpu=NUMBER,gres/gpu=NUMBER"))?;
-        match resource.name.to_ascii_lowercase().as_str() {
-            "cpu" => limits.cpus = resource.limit()?,
-            "gres/gpu" => limits.gpus = resource.limit()?,
-            _ => return Err(setting.unsupported("limits count cpu and gres/gpu")),
-        }
+/// The resources that limits count. Only limits on one job have the last.
+const RESOURCES: [&str; 4] = ["cpu", "mem", "gres/gpu", "node"];
+
+/// `limits` are in the order of [`RESOURCES`].
+fn set_resources(limits: &mut [&mut Option<u32>], setting: &Setting) -> Result<(), Rejected> {
+    let names = &RESOURCES[..limits.len()];
+    let invalid = || setting.invalid("write cpu=NUMBER,mem=SIZE,gres/gpu=NUMBER; -1 removes a limit");
+    if items(setting.text()?).next().is_none() {
+        return Err(invalid());
+    }
+    for item in items(&setting.value) {
+        let resource: Setting = item.parse().map_err(|_| invalid())?;
+        let position = names.iter().position(|name| resource.is(name));
+        let position = position.ok_or_else(|| setting.unsupported(format!("it counts {}", names.join(", "))))?;
+        *limits[position] = if resource.is("mem") { memory(&resource)? } else { resource.limit()? };
     }
     Ok(())
 }
 
-/// The limits of resources, such as `cpu=8,gres/gpu=1`.
+/// MiB, or none for `-1` and `UNLIMITED`.
+fn memory(setting: &Setting) -> Result<Option<u32>, Rejected> {
+    if setting.is_unlimited() {
+        return Ok(None);
+    }
+    let Mebibytes(amount) = setting.text()?.parse().map_err(|why| setting.invalid(why))?;
+    u32::try_from(amount.ceil() as u64).map(Some).map_err(|_| setting.invalid("it is too large; write -1 for no limit"))
+}
+
+/// The lowest limits that an account and those above it set for each user and each job.
+pub(crate) fn per_user_in(policy: &Policy, account: Option<&str>) -> Limits {
+    let tables = policy.account_and_above(account).flat_map(|account| [account.per_user, account.limits.per_job()]);
+    tables.fold(Limits::default(), Limits::lowest)
+}
+
+/// The limits of resources, such as `cpu=8,mem=4G,gres/gpu=1`.
 pub(crate) fn resources(limits: &Limits) -> String {
-    let named = [("cpu", limits.cpus), ("gres/gpu", limits.gpus)];
-    named.into_iter().filter_map(|(name, most)| Some(format!("{name}={}", most?))).collect::<Vec<_>>().join(",")
+    listed([limits.cpus, limits.mem, limits.gpus, None])
+}
+
+/// The same for one job.
+pub(crate) fn resources_per_job(limits: &Limits) -> String {
+    listed([limits.max_cpus, limits.max_mem, limits.max_gpus, limits.max_nodes])
+}
+
+fn listed(limits: [Option<u32>; 4]) -> String {
+    let item = |(name, most): (&str, Option<u32>)| match name {
+        "mem" => Some(format!("mem={}", Units::Exact.mib(most?.into()))),
+        _ => Some(format!("{name}={}", most?)),
+    };
+    RESOURCES.into_iter().zip(limits).filter_map(item).collect::<Vec<_>>().join(",")
 }

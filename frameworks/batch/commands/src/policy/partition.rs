@@ -3,11 +3,12 @@
 use super::setting::{Operator, Rejected, Setting};
 use batch_core::policy::{Partition, PartitionState, PreemptMode, Preemption, Time};
 
-const NAMES: [&str; 11] = [
+const NAMES: [&str; 12] = [
     "Nodes",
     "Default",
     "DefaultTime",
     "MaxTime",
+    "MaxNodes",
     "DefMemPerCPU",
     "PriorityTier",
     "AllowAccounts",
@@ -19,7 +20,7 @@ const NAMES: [&str; 11] = [
 
 /// Settings that the policy lacks, with the values that describe what Proffer does anyway.
 const TRUE_ANYWAY: &str = "AllocNodes=ALL AllowGroups=ALL AllowQos=ALL DisableRootJobs=NO ExclusiveUser=NO Hidden=NO \
-    LLN=NO MaxCPUsPerNode=UNLIMITED MaxMemPerNode=UNLIMITED MaxNodes=UNLIMITED MaxNodes=INFINITE MinNodes=0 MinNodes=1 \
+    LLN=NO MaxCPUsPerNode=UNLIMITED MaxMemPerNode=UNLIMITED MinNodes=0 MinNodes=1 \
     OverSubscribe=NO Shared=NO PriorityJobFactor=1 ReqResv=NO RootOnly=NO";
 
 const STATES: [(&str, PartitionState); 4] = [
@@ -47,6 +48,7 @@ fn set(partition: &mut Partition, setting: &Setting) -> Result<(), Rejected> {
         "Default" => partition.default = setting.flag()?,
         "DefaultTime" => partition.default_time = setting.time()?,
         "MaxTime" => partition.max_time = setting.time()?,
+        "MaxNodes" => partition.limits.max_nodes = setting.limit()?,
         "DefMemPerCPU" => partition.default_mem_per_cpu = setting.limit()?.filter(|mem| *mem > 0),
         "AllowAccounts" => set_accounts(&mut partition.allowed_accounts, setting)?,
         "State" => {

@@ -140,7 +140,7 @@ impl Entry {
 
     /// In Slurm, priorities are positive, and 0 means held.
     pub(crate) fn priority(&self) -> i32 {
-        if self.row.reason == Reason::JobHeldUser { 0 } else { self.request.priority.max(1) }
+        if self.row.reason.is_hold() { 0 } else { self.request.priority.max(1) }
     }
 
     pub(crate) fn nice(&self) -> u32 {
@@ -264,9 +264,8 @@ impl Entry {
     /// Since when it may start. The end of a hold or dependency is not recorded, so this is the submission afterwards.
     pub(crate) const fn eligible_ms(&self) -> Option<u64> {
         match self.row.reason {
-            Reason::JobHeldUser | Reason::Dependency | Reason::DependencyNeverSatisfied | Reason::JobArrayTaskLimit => {
-                None
-            }
+            reason if reason.is_hold() => None,
+            Reason::Dependency | Reason::DependencyNeverSatisfied | Reason::JobArrayTaskLimit => None,
             Reason::BeginTime => self.row.start_ms,
             _ => Some(self.row.submitted_ms),
         }

@@ -11,14 +11,12 @@ use crate::{
 };
 use batch_core::{
     Spec,
+    policy::KILL_WAIT_SECONDS,
     slurm::Slurm,
     spec::{JobStrategy, RetryGrowth, Schedule, Source},
 };
 use batch_steps::process::inherited;
 use std::collections::BTreeMap;
-
-/// Seconds between SIGTERM and SIGKILL in Slurm.
-const KILL_WAIT_SECONDS: u64 = 30;
 
 /// What `--nice` means without a number.
 const NICE: i32 = 100;

@@ -1,9 +1,54 @@
-//! Holds and releases single elements of an array. The hold of a whole job is part of its description.
+//! Holds and releases jobs and elements of arrays. The hold of a whole job is part of its description.
 
-use crate::{Answer, Batch, Job, JobId, Refused, spec::Array};
+use crate::{Answer, Batch, Caller, Job, JobId, Refused, spec::Array};
+use access::Permission;
+use imbl::OrdSet;
 use std::sync::Arc;
 
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum HoldChange {
+    Hold,
+    /// A hold that the owner can release, whoever asks for it.
+    UserHold,
+    Release,
+}
+
+/// The holds of a job that its owner cannot release.
+#[derive(Debug, Clone, Default, PartialEq)]
+pub(crate) struct AdminHolds {
+    pub(crate) all: bool,
+    pub(crate) elements: OrdSet<u32>,
+}
+
+impl AdminHolds {
+    pub(crate) fn has(&self, index: u32) -> bool {
+        self.all || self.elements.contains(&index)
+    }
+}
+
 impl Job {
+    pub(crate) fn has_admin_holds(&self) -> bool {
+        self.admin_holds.all || !self.admin_holds.elements.is_empty()
+    }
+
+    /// Marks these elements as held by an administrator, or removes the mark. None means all.
+    fn set_admin_holds(&mut self, indices: Option<&[u32]>, is_held: bool) {
+        let Some(indices) = indices else {
+            self.admin_holds = AdminHolds { all: is_held, elements: OrdSet::new() };
+            return;
+        };
+        if self.admin_holds.all && !is_held {
+            self.admin_holds = AdminHolds { all: false, elements: self.indices().collect() };
+        }
+        for index in indices {
+            if is_held {
+                self.admin_holds.elements.insert(*index);
+            } else {
+                self.admin_holds.elements.remove(index);
+            }
+        }
+    }
+
     /// Whether an element is held, by itself or with its job.
     #[must_use]
     pub fn is_held(&self, index: u32) -> bool {
@@ -59,21 +104,58 @@ impl Job {
     }
 }
 
+/// Whether a caller has a say over the jobs of all users.
+fn is_administrator(caller: &Caller) -> bool {
+    match caller {
+        Caller::Unknown => true,
+        Caller::Local(user) => user.is_operator,
+        Caller::Checked(identity) => identity.may(&Permission::AllJobs),
+    }
+}
+
+/// Whether a caller is known to be another than the job's owner.
+fn is_other_user(caller: &Caller, job: &Job) -> bool {
+    match caller {
+        Caller::Unknown => false,
+        Caller::Local(user) => user.name != job.user,
+        Caller::Checked(identity) => crate::owner(identity) != job.user,
+    }
+}
+
 impl Batch {
     /// Holds or releases a job, or some elements of its array.
-    pub(crate) fn hold(&mut self, id: JobId, elements: Option<&Array>, is_held: bool) -> Result<Answer, Refused> {
+    pub(super) fn hold(
+        &mut self,
+        caller: &Caller,
+        number: JobId,
+        elements: Option<Array>,
+        change: HoldChange,
+    ) -> Result<Answer, Refused> {
+        let (id, elements) = self.resolve_target(number, elements);
         let job = self.unended_job(id)?;
-        let Some(elements) = elements else {
-            self.change_job(id, |job| job.hold_all(is_held));
-            self.drop_held_successors(id);
-            return Ok(Answer::Done(1));
-        };
-        if job.spec.schedule.is_some() {
+        if elements.is_some() && job.spec.schedule.is_some() {
             return Err(Refused::Conflict(format!("job {id} has a schedule; name elements of one of its runs")));
         }
-        let indices = self.chosen(&job, elements)?;
-        self.change_job(id, |job| job.hold_some(&indices, is_held));
+        let indices = elements.as_ref().map(|elements| self.chosen(&job, elements)).transpose()?;
+        let (is_held, is_administrator) = (change != HoldChange::Release, is_administrator(caller));
+        let is_locked = match &indices {
+            Some(indices) => indices.iter().any(|index| job.admin_holds.has(*index)),
+            None => job.has_admin_holds(),
+        };
+        if is_locked && !is_held && !is_administrator {
+            return Err(Refused::Forbidden(format!("an administrator holds job {id}; ask one to release it")));
+        }
+        let locks = change == HoldChange::Hold && is_other_user(caller, &job);
+        self.change_job(id, |job| {
+            if is_administrator && (locks || change != HoldChange::Hold) {
+                job.set_admin_holds(indices.as_deref(), locks);
+            }
+            match &indices {
+                Some(indices) => job.hold_some(indices, is_held),
+                None => job.hold_all(is_held),
+            }
+        });
         self.drop_held_successors(id);
-        Ok(Answer::Done(elements.count()))
+        Ok(Answer::Done(elements.map_or(1, |elements| elements.count())))
     }
 }

@@ -1,15 +1,16 @@
 //! Carries out the commands of clients: submit, cancel, requeue, hold and update.
 
-mod hold;
+pub(crate) mod hold;
 pub(crate) mod resize;
 mod suspend;
 pub(crate) mod update;
 
 use crate::{
-    Answer, Batch, Cancelled, Command, ElementId, Ending, Job, JobId, Phase, Refused, Spec,
+    Answer, Batch, Caller, Cancelled, Command, ElementId, Ending, Job, JobId, Phase, Refused, Spec,
     slurm::is_credential,
     spec::{Array, Dependencies, Dependency, InvalidSpec},
 };
+use hold::HoldChange;
 use std::sync::Arc;
 
 /// The longest name of a user, in bytes.
@@ -39,17 +40,17 @@ impl Job {
 
 impl Batch {
     pub(crate) fn command(&mut self, command: Command) -> Result<Answer, Refused> {
-        self.command_of(None, command)
+        self.command_of(&Caller::Unknown, command)
     }
 
-    /// Carries out a command of the user with this id.
-    fn command_of(&mut self, uid: Option<u32>, command: Command) -> Result<Answer, Refused> {
+    /// Carries out a command that its caller may give.
+    fn command_of(&mut self, caller: &Caller, command: Command) -> Result<Answer, Refused> {
         match command {
             Command::As { caller, mut command } => {
                 self.authorise(&caller, &mut command)?;
-                self.command_of(caller.uid(), *command)
+                self.command_of(&caller, *command)
             }
-            Command::Once { id, command } => self.submit_once(uid, id, *command),
+            Command::Once { id, command } => self.submit_once(caller, id, *command),
             Command::Submit { user, spec } => {
                 let spec = self.checked_spec(&user, *spec)?;
                 Ok(Answer::Submitted(self.add_job(user, spec)))
@@ -57,18 +58,15 @@ impl Batch {
             Command::Test { user, spec } => {
                 self.checked_spec(&user, *spec).map(|_| Answer::Submitted(JobId(self.last.0 + 1)))
             }
-            Command::Cancel { job, elements } => match self.resolve_target(job, elements) {
-                (job, None) => self.cancel_all(job, uid),
-                (job, Some(elements)) => self.cancel_some(job, &elements, uid),
-            },
-            Command::Hold(number) => self.hold_number(number, true),
-            Command::Release(number) => self.hold_number(number, false),
+            Command::Cancel { job, elements } => self.cancel(caller, job, elements),
+            Command::Hold(number) => self.hold(caller, number, None, HoldChange::Hold),
+            Command::Release(number) => self.hold(caller, number, None, HoldChange::Release),
             Command::UpdateNodes(change) => self.update_nodes(*change),
             Command::ApplyPolicy(change) => self.apply_policy(*change),
             Command::ReleaseQueue => Ok(self.release_queue()),
             Command::Prioritise { job, priority } => self.set(job, |spec| spec.priority = priority),
             Command::RecordSteps { job, report } => self.record_steps(job, report),
-            Command::Update { job, update } => self.update(job, *update),
+            Command::Update { job, update } => self.update(caller, job, *update),
             Command::Requeue { job, elements } => {
                 let (job, elements) = self.resolve_target(job, elements);
                 self.requeue(job, elements.as_ref())
@@ -76,11 +74,11 @@ impl Batch {
         }
     }
 
-    fn submit_once(&mut self, uid: Option<u32>, id: String, command: Command) -> Result<Answer, Refused> {
+    fn submit_once(&mut self, caller: &Caller, id: String, command: Command) -> Result<Answer, Refused> {
         if let Some(job) = self.submissions.get(&id) {
             return Ok(Answer::Submitted(*job));
         }
-        let answer = self.command_of(uid, command)?;
+        let answer = self.command_of(caller, command)?;
         if let Answer::Submitted(job) = answer {
             self.submissions.insert(id.clone(), job);
             self.change_job(job, |job| job.submission = Some(id));
@@ -146,15 +144,33 @@ impl Batch {
         if job.is_over() { Err(Refused::Conflict(format!("job {id} has already ended"))) } else { Ok(job) }
     }
 
-    fn hold_number(&mut self, number: JobId, is_held: bool) -> Result<Answer, Refused> {
-        let (job, elements) = self.resolve_target(number, None);
-        self.hold(job, elements.as_ref(), is_held)
-    }
-
     fn set(&mut self, id: JobId, change: impl FnOnce(&mut Spec)) -> Result<Answer, Refused> {
         self.unended_job(id)?;
         self.change_job(id, |job| change(Arc::make_mut(&mut job.spec)));
         Ok(Answer::Done(1))
+    }
+
+    fn cancel(&mut self, caller: &Caller, number: JobId, elements: Option<Array>) -> Result<Answer, Refused> {
+        match self.resolve_target(number, elements) {
+            (job, None) => self.cancel_all(job, caller.uid()),
+            (job, Some(elements)) => self.cancel_some(job, &elements, caller.uid()),
+        }
+    }
+
+    /// Cancels with SIGKILL, which also ends a grace period that has begun.
+    fn cancel_at_once(&mut self, caller: &Caller, number: JobId, elements: Option<Array>) -> Result<Answer, Refused> {
+        let (job, elements) = self.resolve_target(number, elements);
+        if let Some(elements) = &elements {
+            self.chosen(&*self.known_job(job)?, elements)?;
+        }
+        let is_meant = |id: &ElementId| elements.as_ref().is_none_or(|elements| elements.has(id.index));
+        for id in self.active_elements(job).filter(is_meant).collect::<Vec<_>>() {
+            let Some(element) = self.element(id).cloned() else { continue };
+            let phase = Phase::Active { ending: Some(Ending::Cancelled) };
+            self.control(id, crate::Element { phase, ..element }, |control| control.skips_grace = true);
+            self.kill(id);
+        }
+        self.cancel(caller, job, elements)
     }
 
     fn cancel_all(&mut self, id: JobId, uid: Option<u32>) -> Result<Answer, Refused> {

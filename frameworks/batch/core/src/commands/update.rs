@@ -1,8 +1,8 @@
 //! Changes the description of a job that has not ended, as `scontrol update` does.
 
 use crate::{
-    Answer, Batch, Element, ElementId, Job, JobId, Phase, Refused, Resize, Spec,
-    commands::invalid,
+    Answer, Batch, Caller, Element, ElementId, Job, JobId, Phase, Refused, Resize, Spec,
+    commands::{hold::HoldChange, invalid},
     scheduler::placement::Shape,
     spec::{Array, Dependencies},
 };
@@ -34,7 +34,13 @@ pub struct Update {
     /// Suspends the running job, or resumes it if false. This goes without other settings, except `elements`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspended: Option<bool>,
-    /// The elements of its array that `suspended` means. Default: all that run.
+    /// Cancels the job with SIGKILL, without a grace period. This goes without other settings, except `elements`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub kill: bool,
+    /// Holds the job so that its owner can release it. This goes without other settings, except `elements`.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub user_hold: bool,
+    /// The elements of its array that `suspended`, `kill` or `user_hold` means. Default: all.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>)]
     pub elements: Option<Array>,
@@ -129,22 +135,37 @@ impl Job {
 }
 
 impl Batch {
-    /// Changes all of these settings or none.
-    pub(crate) fn update(&mut self, id: JobId, mut update: Update) -> Result<Answer, Refused> {
-        let hold = update.hold.take().map(|elements| (elements, true));
-        if let Some((elements, is_held)) = hold.or_else(|| Some((update.release.take()?, false))) {
+    pub(crate) fn update(&mut self, caller: &Caller, id: JobId, mut update: Update) -> Result<Answer, Refused> {
+        let hold = update.hold.take().map(|elements| (elements, HoldChange::Hold));
+        if let Some((elements, change)) = hold.or_else(|| Some((update.release.take()?, HoldChange::Release))) {
             if update != Update::default() {
                 return Err(invalid("hold", "hold and release cannot be combined with other settings"));
             }
-            return self.hold(id, Some(&elements), is_held);
+            return self.hold(caller, id, Some(elements), change);
         }
-        let (suspended, elements) = (update.suspended.take(), update.elements.take());
-        match suspended {
-            Some(suspends) if update == Update::default() => return self.suspend(id, elements.as_ref(), suspends),
-            Some(_) => return Err(invalid("suspended", "cannot be combined with other settings")),
-            None if elements.is_some() => return Err(invalid("elements", "only goes with suspended")),
-            None => {}
+        let elements = update.elements.take();
+        let alone = |field, expected: Update| match update == expected {
+            true => Ok(()),
+            false => Err(invalid(field, "cannot be combined with other settings")),
+        };
+        if let suspended @ Some(suspends) = update.suspended {
+            alone("suspended", Update { suspended, ..Update::default() })?;
+            self.suspend(id, elements.as_ref(), suspends)
+        } else if update.kill {
+            alone("kill", Update { kill: true, ..Update::default() })?;
+            self.cancel_at_once(caller, id, elements)
+        } else if update.user_hold {
+            alone("user_hold", Update { user_hold: true, ..Update::default() })?;
+            self.hold(caller, id, elements, HoldChange::UserHold)
+        } else if elements.is_some() {
+            Err(invalid("elements", "only goes with suspended, kill or user_hold"))
+        } else {
+            self.change_settings(id, update)
         }
+    }
+
+    /// Changes all of these settings or none.
+    fn change_settings(&mut self, id: JobId, mut update: Update) -> Result<Answer, Refused> {
         let job = self.known_job(id)?;
         if let Some(why) = self.refusal_reason(&job, &update) {
             return Err(Refused::Conflict(why));

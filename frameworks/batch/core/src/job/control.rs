@@ -16,6 +16,9 @@ pub struct Control {
     pub suspended_ms: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub preempted: Option<Preempted>,
+    /// Whether it was cancelled with SIGKILL.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub skips_grace: bool,
 }
 
 /// That an attempt has to make room for another job.

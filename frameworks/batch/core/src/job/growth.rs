@@ -57,7 +57,7 @@ impl Batch {
         match outcome {
             _ if element.failures >= retries => None,
             Outcome::OutOfMemory => {
-                Some(Grown { mem: Some(self.more_memory(&spec, element, spec.retry_mem?)?), ..before })
+                Some(Grown { mem: Some(self.more_memory(&job.user, &spec, element, spec.retry_mem?)?), ..before })
             }
             Outcome::Timeout => {
                 let most = self.view.policy.max_time(&job.user, &spec).map_or(u32::MAX.into(), |time| time.0);
@@ -77,8 +77,8 @@ impl Batch {
         self.idle.extend(self.known.iter().map(|(agent, info)| (agent.clone(), (self.now.wall.0, Arc::clone(info)))));
     }
 
-    /// It grows no further than the largest suitable agent allows, or the job would wait for ever.
-    fn more_memory(&self, spec: &Spec, element: &Element, growth: RetryGrowth) -> Option<u64> {
+    /// It grows no further than the largest suitable agent and the limits allow, or the job would wait for ever.
+    fn more_memory(&self, user: &str, spec: &Spec, element: &Element, growth: RetryGrowth) -> Option<u64> {
         let fullest = element.ranks.iter().max_by_key(|rank| rank.mem)?;
         let same_agent = element.ranks.iter().filter(|rank| rank.agent == fullest.agent);
         let tasks = u64::from(same_agent.map(|rank| rank.slots).sum::<u32>().max(1));
@@ -102,6 +102,9 @@ impl Batch {
         // A job on several agents needs that much on each.
         let agents = element.ranks.chunk_by(|one, next| one.agent == next.agent).count();
         let most = sizes.get(agents - 1).filter(|size| **size > 0).map_or(u32::MAX.into(), |size| size / sharing);
-        growth.after(before, most)
+        let is_per_node = spec.slurm.as_ref().is_some_and(|slurm| matches!(slurm.memory, Memory::PerNode(_)));
+        let parts = if is_per_node { agents as u64 } else { spec.tasks().max(1).into() };
+        let allowed = self.view.policy.max_memory(user, spec, spec.partitions().next());
+        growth.after(before, allowed.map_or(most, |allowed| most.min(allowed / parts)))
     }
 }

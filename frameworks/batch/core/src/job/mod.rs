@@ -41,7 +41,8 @@ pub struct Job {
     pub(crate) held_elements: OrdSet<u32>,
     /// Those of them that would be in `ready`.
     pub(crate) ready_when_released: OrdSet<u32>,
-    /// Those that were begun at least once, or are over.
+    pub(crate) admin_holds: crate::commands::hold::AdminHolds,
+    /// The elements that were begun at least once, or are over.
     pub elements: OrdMap<u32, Arc<Element>>,
     pub tally: ElementCounts,
     /// What its running elements have requested.
@@ -170,6 +171,7 @@ impl Job {
             ready: OrdSet::new(),
             held_elements: OrdSet::new(),
             ready_when_released: OrdSet::new(),
+            admin_holds: Default::default(),
             elements: OrdMap::new(),
             tally: ElementCounts::default(),
             requested: Requested::default(),

@@ -18,7 +18,7 @@ pub struct ShareRow {
     pub shares: u32,
     /// Its part of the shares of all rows with the same parent, from 0 to 1.
     pub normalized_shares: f64,
-    /// What its ended jobs still count, in seconds of a cpu.
+    /// What its ended jobs still count, and what its running jobs have used, in seconds of a cpu.
     pub used_cpu_seconds: f64,
     /// What its running jobs cost, in cpus.
     pub running_cpus: f64,

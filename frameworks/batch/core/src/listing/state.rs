@@ -74,7 +74,7 @@ impl State {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub enum Reason {
     JobHeldUser,
-    /// The whole queue is held after a restore.
+    /// An administrator holds it, or the whole queue is held after a restore.
     JobHeldAdmin,
     /// It waits for another job.
     Dependency,
@@ -123,6 +123,18 @@ pub enum Reason {
     QOSMaxWallDurationPerJobLimit,
     QOSMaxSubmitJobPerUserLimit,
     QOSGrpSubmitJobsLimit,
+    AssocGrpMemLimit,
+    AssocMaxCpuPerJobLimit,
+    AssocMaxMemPerJob,
+    AssocMaxGRESPerJob,
+    AssocMaxNodePerJobLimit,
+    QOSGrpMemLimit,
+    QOSMaxMemoryPerUser,
+    QOSMaxCpuPerJobLimit,
+    QOSMaxMemoryPerJob,
+    QOSMaxGRESPerJob,
+    QOSMaxNodePerJobLimit,
+    PartitionNodeLimit,
     /// Another job of its partition goes first.
     Priority,
     /// It waits for free resources.
@@ -141,6 +153,11 @@ pub enum Reason {
 }
 
 impl Reason {
+    #[must_use]
+    pub const fn is_hold(self) -> bool {
+        matches!(self, Self::JobHeldUser | Self::JobHeldAdmin)
+    }
+
     /// The text that Slurm's commands print.
     #[must_use]
     pub fn text(self) -> String {
@@ -156,6 +173,7 @@ impl Reason {
     pub(super) fn of_waiting(job: &Job, index: u32, element: Option<&Element>, now_ms: u64) -> Option<Self> {
         let retry_ms = element.and_then(retry_ms);
         Some(match job.unmet_dependency() {
+            _ if job.admin_holds.has(index) => Self::JobHeldAdmin,
             _ if job.is_held(index) => Self::JobHeldUser,
             Some((DependencyState::Never, _)) => Self::DependencyNeverSatisfied,
             Some(_) => Self::Dependency,

@@ -1,12 +1,13 @@
 //! Checks a job against the policy, and fills in its defaults. The first words of each refusal are Slurm's.
 
 use super::{
-    NORMAL_QOS, Partition, Policy, Time,
+    KILL_WAIT_SECONDS, NORMAL_QOS, Partition, Policy, Time,
     check::{listed, missing},
 };
 use crate::{
     Batch, Job, Refused, Spec, View,
     commands::invalid,
+    scheduler::size::Size,
     slurm::{Memory, PARTITION},
 };
 use std::{
@@ -21,6 +22,7 @@ impl Batch {
     pub(crate) fn admit(&self, user: &str, spec: &mut Spec) -> Result<(), Refused> {
         self.view.complete(user, spec, self.now.wall.0)?;
         self.view.policy.require_time(user, spec)?;
+        self.view.require_size(user, spec)?;
         self.check_waiting_limit(user, spec)
     }
 
@@ -34,6 +36,9 @@ impl Batch {
         if is_moved {
             view.complete(user, spec, self.now.wall.0)?;
             self.check_waiting_move(job, spec)?;
+        }
+        if is_moved || Size::least(spec) != Size::least(before) {
+            view.require_size(user, spec)?;
         }
         // Only operators can give a running job more time, and they may exceed the maximum.
         let has_new_limit = spec.time_limit_seconds != before.time_limit_seconds && job.tally.active == 0;
@@ -87,6 +92,14 @@ impl View {
         Ok(())
     }
 
+    /// Warns if a job gets less time after SIGTERM than it has asked for, unless that is the default of `sbatch`.
+    #[must_use]
+    pub fn shortened_grace(&self, spec: &Spec) -> Option<String> {
+        let most = self.policy.max_kill_grace_seconds();
+        let is_longer = spec.kill_grace_seconds? > most.max(KILL_WAIT_SECONDS);
+        is_longer.then(|| format!("--kill-grace is shortened to the policy's max_kill_grace of {}", Time(most)))
+    }
+
     /// Names the options of a job that mean nothing, because the cluster has nothing of their kind.
     #[must_use]
     pub fn unused_options(&self, spec: &Spec) -> Option<String> {
@@ -104,11 +117,20 @@ impl View {
 }
 
 impl Policy {
+    /// Says so if a user needs an account, and has none.
+    pub(crate) fn missing_account(&self, user: &str) -> Option<String> {
+        (self.require_account && self.default_account(user).is_none())
+            .then(|| format!("the policy requires an account, and {user} is in none; ask an operator for one"))
+    }
+
     fn choose_account(&self, user: &str, spec: &mut Spec) -> Result<(), Refused> {
+        let refuse = |why: String| invalid("account", format!("{WRONG_ACCOUNT}: {why}"));
+        if let Some(why) = self.missing_account(user) {
+            return Err(refuse(why));
+        }
         if self.accounts.is_empty() {
             return Ok(());
         }
-        let refuse = |why: String| invalid("account", format!("{WRONG_ACCOUNT}: {why}"));
         let Some(asked) = spec.account().or_else(|| self.default_account(user)) else { return Ok(()) };
         let (name, account) =
             find(&self.accounts, asked).ok_or_else(|| refuse(missing("account", asked, self.accounts.keys())))?;
@@ -143,15 +165,15 @@ impl Policy {
             return Ok(());
         }
         let refuse = |why: String| invalid("qos", format!("Invalid qos specification: {why}"));
-        let asked = spec.qos().or_else(|| self.users.get(user)?.default_qos.as_deref()).unwrap_or(NORMAL_QOS);
+        let asked = spec.qos().unwrap_or_else(|| self.usual_qos(user, spec.account()));
         let name = match find(&self.qos, asked) {
-            Some((name, qos)) => match self.bars(&qos.allowed_accounts, spec.account()) {
-                Some(why) => return Err(refuse(format!("the QOS {name} {why}"))),
-                None => name.as_str(),
-            },
+            Some((name, _)) => name.as_str(),
             None if asked.eq_ignore_ascii_case(NORMAL_QOS) => NORMAL_QOS,
             None => return Err(refuse(missing("QOS", asked, self.qos.keys()))),
         };
+        if let Some(why) = self.qos_refusal(user, spec.account(), name) {
+            return Err(refuse(why));
+        }
         spec.set_name("qos", name.to_owned());
         Ok(())
     }

@@ -14,10 +14,10 @@ const BYTES_MAX: usize = 1 << 20;
 const DEPTH_MAX: usize = 16;
 
 /// The most partitions, the most QOS and the most reservations.
-const ENTRIES_MAX: usize = 500;
+pub const ENTRIES_MAX: usize = 500;
 
 /// The most hosts in all host lists together.
-const HOSTS_MAX: usize = 500_000;
+pub const HOSTS_MAX: usize = 500_000;
 
 /// What is wrong with a policy.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
@@ -104,6 +104,8 @@ impl Policy {
             if account.description.contains(char::is_control) {
                 return wrong(at("description"), "must be one line without control characters");
             }
+            account.qos.lists().try_for_each(|names| self.require_qos(&at("qos"), names))?;
+            self.require_qos(&at("default_qos"), account.default_qos.as_slice())?;
             check_shares(&at("shares"), account.shares)?;
             check_user_names(&at("users"), account.users.iter())?;
             check_limits(&at("limits"), &account.limits)?;
@@ -121,6 +123,7 @@ impl Policy {
                 return wrong(at("default_account"), format!("accounts.{account}.users does not have {name}"));
             }
             self.require_qos(&at("default_qos"), user.default_qos.as_slice())?;
+            user.qos.lists().try_for_each(|names| self.require_qos(&at("qos"), names))?;
             check_shares(&at("shares"), user.shares)?;
             check_limits(&at("limits"), &user.limits)?;
         }

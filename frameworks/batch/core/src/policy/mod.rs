@@ -7,16 +7,20 @@ mod apply;
 mod check;
 mod effect;
 mod hosts;
+mod limits;
 mod partitions;
+mod qos;
 mod time;
 
 pub use apply::{AffectedJob, PolicyChange, PolicyEffect, PolicyState};
-pub use check::{InvalidPolicy, NAME_BYTES_MAX};
+pub use check::{ENTRIES_MAX, HOSTS_MAX, InvalidPolicy, NAME_BYTES_MAX};
 pub use hosts::{ALL_AGENTS, lists_host};
+pub use limits::Limits;
 pub use partitions::{AgentPartitions, PARTITION_ATTRIBUTE};
+pub use qos::QosGrants;
 pub use time::{InvalidTime, Time, UtcTime};
 
-use crate::spec::NodeConstraint;
+use crate::{Spec, spec::NodeConstraint};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
@@ -24,10 +28,13 @@ use utoipa::ToSchema;
 /// The QOS that Slurm shows for jobs without one. Jobs may name it without a definition.
 pub const NORMAL_QOS: &str = "normal";
 
+/// The default of `max_kill_grace`, which is that of Slurm's `KillWait`.
+pub const KILL_WAIT_SECONDS: u64 = 30;
+
 /// The signals for preemption, with Linux's numbers. Others would end the job's supervisor.
 const SIGNALS: [(&str, i32); 5] = [("HUP", 1), ("INT", 2), ("USR1", 10), ("USR2", 12), ("TERM", 15)];
 
-/// The rules for all jobs. An empty policy allows everything.
+/// The rules for all jobs. An empty policy lets every job run.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 #[schema(example = json!({"partitions": {"cpu": {"agents": "ALL", "default": true, "max_time": "04:00:00"}}}))]
@@ -53,27 +60,12 @@ pub struct Policy {
     /// The limits of each user in the whole cluster, unless the user's own `limits` say otherwise.
     #[serde(skip_serializing_if = "is_default")]
     pub per_user: Limits,
-}
-
-/// Upper limits for a group of jobs. Each element of an array counts as a job. What is left out is unlimited.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct Limits {
-    /// Jobs that run at the same time.
+    /// Whether only the users of accounts can run jobs, as with Slurm's `AccountingStorageEnforce`. Default: false.
     #[serde(skip_serializing_if = "is_default")]
-    pub running_jobs: Option<u32>,
-    /// Jobs that wait. Further submissions are refused.
+    pub require_account: bool,
+    /// The longest time between SIGTERM and SIGKILL that a job can ask for. Default: 30 seconds.
     #[serde(skip_serializing_if = "is_default")]
-    pub waiting_jobs: Option<u32>,
-    /// CPUs in use at the same time.
-    #[serde(skip_serializing_if = "is_default")]
-    pub cpus: Option<u32>,
-    /// GPUs in use at the same time.
-    #[serde(skip_serializing_if = "is_default")]
-    pub gpus: Option<u32>,
-    /// The longest time limit of one job.
-    #[serde(skip_serializing_if = "is_default")]
-    pub max_time: Option<Time>,
+    pub max_kill_grace: Option<Time>,
 }
 
 /// A set of agents with rules for the jobs on them. Without `agents` and `constraints`, it has the agents whose
@@ -151,6 +143,12 @@ pub struct Account {
     /// The users who may submit jobs to it.
     #[serde(skip_serializing_if = "is_default")]
     pub users: Vec<String>,
+    /// The QOS that its jobs may use. Default: as in the account above it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub qos: QosGrants,
+    /// The QOS of its jobs that name none. Default: as in the account above it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub default_qos: Option<String>,
     /// A text for people.
     #[serde(skip_serializing_if = "is_default")]
     pub description: String,
@@ -169,7 +167,10 @@ pub struct User {
     /// The account of jobs that name none. Default: the first of the user's accounts in alphabetical order.
     #[serde(skip_serializing_if = "is_default")]
     pub default_account: Option<String>,
-    /// The QOS of jobs that name none. Default: `normal`.
+    /// The QOS that the user's jobs may use. Default: as in the job's account.
+    #[serde(skip_serializing_if = "is_default")]
+    pub qos: QosGrants,
+    /// The QOS of jobs that name none. Default: that of the job's account, or `normal`.
     #[serde(skip_serializing_if = "is_default")]
     pub default_qos: Option<String>,
     /// The user's weight within an account. Default: 1.
@@ -196,6 +197,9 @@ pub struct Qos {
     /// Only these accounts and those below them may use it. Default: all.
     #[serde(skip_serializing_if = "is_default")]
     pub allowed_accounts: Vec<String>,
+    /// Whether only `allowed_accounts`, and accounts and users whose `qos` grants it, may use it. Default: false.
+    #[serde(skip_serializing_if = "is_default")]
+    pub needs_grant: bool,
     /// Limits for all its jobs together.
     #[serde(skip_serializing_if = "is_default")]
     pub limits: Limits,
@@ -282,14 +286,18 @@ impl Policy {
     /// A user's limits in the whole cluster.
     #[must_use]
     pub fn user_limits(&self, user: &str) -> Limits {
-        let (own, all) = (self.users.get(user).map(|user| user.limits).unwrap_or_default(), self.per_user);
-        Limits {
-            running_jobs: own.running_jobs.or(all.running_jobs),
-            waiting_jobs: own.waiting_jobs.or(all.waiting_jobs),
-            cpus: own.cpus.or(all.cpus),
-            gpus: own.gpus.or(all.gpus),
-            max_time: own.max_time.or(all.max_time),
-        }
+        self.users.get(user).map_or(self.per_user, |user| user.limits.or(self.per_user))
+    }
+
+    /// The longest time between SIGTERM and SIGKILL that a job can ask for, in seconds.
+    #[must_use]
+    pub fn max_kill_grace_seconds(&self) -> u64 {
+        self.max_kill_grace.map_or(KILL_WAIT_SECONDS, |time| time.0)
+    }
+
+    /// The time between SIGTERM and SIGKILL that a job gets, in seconds. None: the agent decides.
+    pub(crate) fn kill_grace_seconds(&self, spec: &Spec) -> Option<u64> {
+        spec.kill_grace_seconds.map(|asked| asked.min(self.max_kill_grace_seconds()))
     }
 
     /// Whether a list of accounts has this account or one above it.

@@ -1,7 +1,7 @@
 //! Bounds the wait of a wide job that the smaller jobs of lighter users keep passing. Each partition promotes one such
 //! job at a time, and for at most half of the time, so fair share still decides in between.
 
-use super::{backfill::could_fit, limits::Size, order::Next, placement::Needs, queue::Group};
+use super::{backfill::could_fit, order::Next, placement::Needs, queue::Group, size::Size};
 use crate::{Batch, JobId, Spec};
 use proto_types::time::Monotonic;
 use std::{

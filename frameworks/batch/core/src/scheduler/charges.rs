@@ -2,8 +2,9 @@
 
 use super::{
     counts::{Claim, Counts, Shortage},
-    limits::{Counter, Need, Size},
+    limits::{Counter, Need},
     queue::Level,
+    size::Size,
 };
 use crate::{Batch, Element, ElementId, Job, JobId, Refused, Spec, View, policy::Policy, spec::Array};
 use std::{collections::BTreeMap, sync::Arc};
@@ -43,10 +44,11 @@ impl View {
 impl Batch {
     /// Counts a new attempt. A successor names the element before it in its chain.
     pub(crate) fn count_begin(&mut self, id: ElementId, before: Option<ElementId>) {
-        let (Some(job), Some(attempt)) = (self.view.jobs.get(&id.job), self.attempts.get(&id)) else { return };
+        let (Some(job), Some(attempt)) = (self.view.jobs.get(&id.job), self.attempts.get_mut(&id)) else { return };
         let Some(element) = job.elements.get(&id.index) else { return };
         if !element.waits_on_agent() {
-            self.view.shares.begin(&self.view.policy, job, attempt.cost);
+            attempt.counted_from_ms = element.running_ms.filter(|_| element.is_successor).unwrap_or(element.begun_ms);
+            self.view.shares.begin(&self.view.policy, job, attempt, self.now.wall.0);
         }
         if let Some(shared) = before.and_then(|before| self.charges.running.get(&before)).cloned() {
             self.charges.running.insert(id, shared);

@@ -2,7 +2,6 @@
 
 use super::{
     fair_share::key_of,
-    limits::Size,
     placement::Shape,
     queue::{Group, GroupId, Level},
 };
@@ -49,16 +48,29 @@ impl Batch {
         times.filter(|at| *at > now_ms).for_each(|at| self.queue.wake_at(at, ElementId { job: id, index: 0 }));
         let mut partitions = self.view.partitions_for(&spec);
         partitions.retain(|partition| policy.obstacle(&job.user, &spec, *partition, now_ms).is_none());
-        let group = |partition: Option<&str>| Group {
-            level: policy.level(&spec, partition),
-            share: key_of(policy, job).into_owned(),
-            partition: partition.map(Arc::from),
-            qos: spec.qos().filter(|name| policy.qos.contains_key(*name)).map(str::to_owned),
-            needs: policy.running_needs(&job.user, &spec, partition, || Size::least(&spec)),
+        let mut excesses = Vec::new();
+        let group = |partition: Option<&str>| {
+            let mut needs = policy.running_needs(&job.user, &spec, partition, || self.view.expected_size(&spec));
+            // A smaller agent may yet be offered, so the job stays in the rounds.
+            excesses.extend(needs.iter().find(|need| need.is_too_large()).cloned());
+            needs.retain(|need| !need.is_too_large());
+            Group {
+                level: policy.level(&spec, partition),
+                share: key_of(policy, job).into_owned(),
+                partition: partition.map(Arc::from),
+                qos: spec.qos().filter(|name| policy.qos.contains_key(*name)).map(str::to_owned),
+                needs,
+            }
         };
         let groups: Vec<Group> = partitions.into_iter().map(group).collect();
         let shape = if Arc::ptr_eq(&spec, &job.spec) { Arc::clone(&job.shape) } else { Arc::new(Shape::of(&spec)) };
         self.end_waiting(id);
+        if excesses.len() == groups.len()
+            && let Some(need) = excesses.into_iter().next()
+        {
+            // It must neither collect room nor preempt others.
+            self.view.counts.oversized.insert(id, need);
+        }
         for changed in self.queue.insert(id, spec, shape, groups) {
             let first = self.queue.next(changed, JobId(0)).map(|(group, job, _)| (Arc::clone(group), job));
             if first.is_some_and(|(group, job)| !self.hold_if_limited(changed, &group, job)) {

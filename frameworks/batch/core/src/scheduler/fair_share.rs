@@ -4,6 +4,7 @@ use crate::{
     Batch, Job, View,
     policy::Policy,
     store::{self, Key},
+    tasks::attempts::Attempt,
 };
 use imbl::OrdMap;
 use proto_types::{Now, ResourceName, Resources};
@@ -31,12 +32,23 @@ pub(crate) struct Usage {
     pub(crate) at_ms: u64,
 }
 
+/// The sum of somebody's running attempts. It is not stored, because it follows from their starts.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Running {
+    attempts: u32,
+    /// In processors.
+    pub(super) cost: f64,
+    /// What they had used at `at_ms`, in seconds of a processor.
+    cpu_seconds: f64,
+    at_ms: u64,
+}
+
 /// What everybody used, and what they have, by `USER`, `ACCOUNT/USER` or `ACCOUNT/`. The last is the sum of all below the
 /// account. It is not stored, because the tree may change.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Shares {
     pub(super) used: OrdMap<String, Usage>,
-    pub(super) running: OrdMap<String, f64>,
+    pub(super) running: OrdMap<String, Running>,
 }
 
 #[derive(Debug, Clone, Default, PartialEq)]
@@ -44,7 +56,7 @@ pub struct Share {
     pub user: String,
     /// The user with the lowest score goes first. In seconds of a processor.
     pub score: f64,
-    /// What their ended runs still count, in seconds of a processor.
+    /// What their runs so far still count, in seconds of a processor.
     pub used_cpu_seconds: f64,
     /// What their running jobs cost, in processors.
     pub running_cpus: f64,
@@ -61,8 +73,10 @@ impl View {
         for (user, usage) in self.shares.used.iter().filter_map(|(key, usage)| Some((user(key.as_str())?, usage))) {
             shares.entry(user).or_default().used_cpu_seconds += usage.at(now.wall.0);
         }
-        for (user, cost) in self.shares.running.iter().filter_map(|(key, cost)| Some((user(key.as_str())?, cost))) {
-            shares.entry(user).or_default().running_cpus += cost;
+        for (user, running) in self.shares.running.iter().filter_map(|(key, one)| Some((user(key.as_str())?, one))) {
+            let share = shares.entry(user).or_default();
+            share.running_cpus += running.cost;
+            share.used_cpu_seconds += running.used_at(now.wall.0);
         }
         for job in self.unended() {
             let share = shares.entry(&job.user).or_default();
@@ -89,11 +103,33 @@ impl Usage {
     }
 }
 
+impl Running {
+    /// What they have used until now.
+    fn used_at(self, now_ms: u64) -> f64 {
+        (self.cpu_seconds + self.cost * seconds_between(self.at_ms, now_ms)).max(0.0)
+    }
+
+    /// Adds the cost of an attempt from its start on. A negative cost takes that back.
+    fn add(&mut self, cost: f64, from_ms: u64, now_ms: u64) {
+        self.cpu_seconds += self.cost * seconds_between(self.at_ms, now_ms) + cost * seconds_between(from_ms, now_ms);
+        (self.cost, self.at_ms) = ((self.cost + cost).max(0.0), now_ms);
+    }
+}
+
+/// Negative if the clock was set back, so that an attempt's end takes back exactly what it has added.
+fn seconds_between(from_ms: u64, to_ms: u64) -> f64 {
+    (to_ms as f64 - from_ms as f64) / 1000.0
+}
+
 /// What resources cost, in processors: whatever there is most of counts.
 pub(crate) fn cost(resources: &Resources) -> f64 {
     let amount = |name| resources.scalar(&name).as_f64();
-    let gpus = amount(ResourceName::Gpus) * CPUS_PER_GPU;
-    amount(ResourceName::Cpus).max(amount(ResourceName::Mem) / MEM_PER_CPU).max(gpus)
+    cost_of_amounts(amount(ResourceName::Cpus), amount(ResourceName::Mem), amount(ResourceName::Gpus))
+}
+
+/// The same for processors, MiB and GPUs.
+pub(crate) fn cost_of_amounts(cpus: f64, mem: f64, gpus: f64) -> f64 {
+    cpus.max(mem / MEM_PER_CPU).max(gpus * CPUS_PER_GPU)
 }
 
 /// The name under which a job's usage is kept.
@@ -124,12 +160,12 @@ pub(super) fn shares_of(policy: &Policy, key: &str) -> u32 {
 
 impl Batch {
     /// Charges and stores the usage of an attempt that ends now.
-    pub(crate) fn end_share(&mut self, job: &Job, cost: f64, held_ms: u64) {
+    pub(crate) fn end_share(&mut self, job: &Job, attempt: &Attempt, held_ms: u64) {
         let (key, now_ms) = (key_of(&self.view.policy, job), self.now.wall.0);
         for account in keys_above(&self.view.policy, &key) {
-            self.view.shares.end(&account, cost, held_ms, now_ms);
+            self.view.shares.end(&account, attempt, held_ms, now_ms);
         }
-        let usage = self.view.shares.end(&key, cost, held_ms, now_ms);
+        let usage = self.view.shares.end(&key, attempt, held_ms, now_ms);
         self.outbox.put(&Key::Usage(key.into_owned()), store::usage(usage));
     }
 }
@@ -160,10 +196,15 @@ impl Shares {
         self.used.insert(user, usage);
     }
 
-    /// The past and the running usage together.
+    /// What the ended and the running attempts have used until now.
+    pub(super) fn used_at(&self, key: &str, now_ms: u64) -> f64 {
+        let ended = self.used.get(key).map_or(0.0, |usage| usage.at(now_ms));
+        ended + self.running.get(key).map_or(0.0, |running| running.used_at(now_ms))
+    }
+
+    /// The usage so far, and what the running attempts are expected to add.
     pub(crate) fn score(&self, user: &str, now_ms: u64) -> f64 {
-        let used = self.used.get(user).map_or(0.0, |usage| usage.at(now_ms));
-        used + self.running.get(user).map_or(0.0, |cost| cost * AHEAD_SECONDS)
+        self.used_at(user, now_ms) + self.running.get(user).map_or(0.0, |running| running.cost * AHEAD_SECONDS)
     }
 
     /// Forgets the users whose usage has faded to less than one second, and returns them.
@@ -177,25 +218,27 @@ impl Shares {
     }
 
     /// An attempt of this job has started.
-    pub(crate) fn begin(&mut self, policy: &Policy, job: &Job, cost: f64) {
+    pub(crate) fn begin(&mut self, policy: &Policy, job: &Job, attempt: &Attempt, now_ms: u64) {
         let key = key_of(policy, job);
         for key in keys_above(policy, &key).chain([key.to_string()]) {
-            *self.running.entry(key).or_default() += cost;
+            let running = self.running.entry(key).or_default();
+            running.attempts += 1;
+            running.add(attempt.cost, attempt.counted_from_ms, now_ms);
         }
     }
 
-    /// It is over; tells what they used in all.
-    fn end(&mut self, user: &str, cost: f64, held_ms: u64, now_ms: u64) -> Usage {
+    /// It is over; tells what their ended attempts have used in all.
+    fn end(&mut self, user: &str, attempt: &Attempt, held_ms: u64, now_ms: u64) -> Usage {
         if let Some(running) = self.running.get_mut(user) {
-            *running -= cost;
-            // What is left of floating point arithmetic is nothing.
-            if *running < 0.001 {
+            running.attempts -= 1;
+            running.add(-attempt.cost, attempt.counted_from_ms, now_ms);
+            if running.attempts == 0 {
                 self.running.remove(user);
             }
         }
         let before = self.used.get(user).map_or(0.0, |usage| usage.at(now_ms));
         let seconds = held_ms as f64 / 1000.0;
-        let usage = Usage { cpu_seconds: before + cost * seconds, at_ms: now_ms };
+        let usage = Usage { cpu_seconds: before + attempt.cost * seconds, at_ms: now_ms };
         self.used.insert(user.to_owned(), usage);
         usage
     }
@@ -209,9 +252,10 @@ mod tests {
     fn use_fades_and_what_runs_counts_at_once() {
         let mut shares = Shares::default();
         let job = Job::new(crate::JobId(1), "ann".to_owned(), 0, crate::Spec::default());
-        shares.begin(&Policy::default(), &job, 2.0);
+        let attempt = Attempt::new(1, 2.0);
+        shares.begin(&Policy::default(), &job, &attempt, 0);
         assert!(shares.score("ann", 0) > shares.score("ben", 0));
-        let usage = shares.end("ann", 2.0, 100_000, 100_000);
+        let usage = shares.end("ann", &attempt, 100_000, 100_000);
         assert_eq!(usage.cpu_seconds, 200.0);
         assert_eq!(shares.score("ann", 100_000), 200.0);
         let week = 7 * 86_400_000;

@@ -1,10 +1,10 @@
 //! Which limits of the policy apply to a job, and how much of each an element needs.
 
+use super::size::Size;
 use crate::{
-    Element, Job, Spec,
+    Spec,
     policy::{Limits, Policy},
 };
-use proto_types::{ResourceName, resources::Quantities};
 
 /// The part of the policy that sets a limit.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -22,8 +22,16 @@ pub(crate) enum Measure {
     WaitingJobs,
     /// In thousandths.
     Cpus,
+    /// In MiB.
+    Mem,
     Gpus,
     Seconds,
+    /// In thousandths.
+    JobCpus,
+    /// In MiB.
+    JobMem,
+    JobGpus,
+    JobNodes,
     Licenses,
 }
 
@@ -45,44 +53,21 @@ pub(crate) struct Need {
     pub(crate) most: u64,
 }
 
-/// The cpus and GPUs of one element on all its agents.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Size {
-    cpus_milli: u64,
-    gpus: u64,
+impl Measure {
+    /// Whether it limits each job by itself.
+    pub(crate) const fn is_per_job(self) -> bool {
+        matches!(self, Self::Seconds | Self::JobCpus | Self::JobMem | Self::JobGpus | Self::JobNodes)
+    }
+
+    pub(crate) const fn is_memory(self) -> bool {
+        matches!(self, Self::Mem | Self::JobMem)
+    }
 }
 
-impl Size {
-    /// The least that an element gets. It may get more if it takes whole agents, or GPUs on each of more agents.
-    pub(crate) fn least(spec: &Spec) -> Self {
-        let (each, once) = spec.needs();
-        let nodes = spec.nodes.unwrap_or_else(|| spec.tasks().div_ceil(spec.tasks_per_node.unwrap_or(u32::MAX).max(1)));
-        let total = |name| {
-            let of_pieces = each.scalar(&name).milli().saturating_mul(spec.pieces().into());
-            of_pieces.saturating_add(once.scalar(&name).milli().saturating_mul(nodes.into()))
-        };
-        Self { cpus_milli: total(ResourceName::Cpus), gpus: total(ResourceName::Gpus) / 1000 }
-    }
-
-    /// Whether this has more cpus or more GPUs.
-    pub(crate) const fn exceeds(self, other: Self) -> bool {
-        self.cpus_milli > other.cpus_milli || self.gpus > other.gpus
-    }
-
-    /// The sum of what an element would get on each of its agents.
-    pub(crate) fn of_amounts(amounts: impl Iterator<Item = Quantities>) -> Self {
-        amounts.fold(Self::default(), |sum, one| Self {
-            cpus_milli: sum.cpus_milli + one.get(&ResourceName::Cpus).milli(),
-            gpus: sum.gpus + one.get(&ResourceName::Gpus).milli() / 1000,
-        })
-    }
-
-    /// What an active element has. The tasks that are adopted after a restore have no recorded amounts.
-    pub(crate) fn of_element(job: &Job, element: &Element) -> Self {
-        let least = Self::least(&job.spec);
-        let cpus_milli: u64 = element.ranks.iter().map(|rank| job.requested_by(rank).cpus_milli).sum();
-        let gpus: u64 = element.ranks.iter().map(|rank| u64::from(rank.gpus)).sum();
-        Self { cpus_milli: cpus_milli.max(least.cpus_milli), gpus: gpus.max(least.gpus) }
+impl Need {
+    /// Whether it exceeds the limit by itself.
+    pub(crate) const fn is_too_large(&self) -> bool {
+        self.amount > self.most
     }
 }
 
@@ -99,6 +84,25 @@ impl Table<'_> {
         let most = most.filter(|_| amount > 0)?;
         let (name, user) = (self.name.to_owned(), self.user.map(str::to_owned));
         Some(Need { counter: Counter { measure, scope: self.scope, name, user }, amount, most })
+    }
+
+    /// A limit on one job has no count, so it is only listed if the job exceeds it.
+    fn running_needs(&self, size: Size) -> [Option<Need>; 8] {
+        let Limits { running_jobs, cpus, mem, gpus, max_cpus, max_mem, max_gpus, max_nodes, .. } = self.limits;
+        let all = [
+            (Measure::JobCpus, max_cpus, 1000, size.cpus_milli),
+            (Measure::JobMem, max_mem, 1, size.mem),
+            (Measure::JobGpus, max_gpus, 1, size.gpus),
+            (Measure::JobNodes, max_nodes, 1, size.nodes),
+            (Measure::RunningJobs, running_jobs, 1, 1),
+            (Measure::Cpus, cpus, 1000, size.cpus_milli),
+            (Measure::Mem, mem, 1, size.mem),
+            (Measure::Gpus, gpus, 1, size.gpus),
+        ];
+        all.map(|(measure, most, unit, amount)| {
+            let most = most.map(|most| u64::from(most) * unit).filter(|most| !measure.is_per_job() || amount > *most);
+            self.need(measure, most, amount)
+        })
     }
 }
 
@@ -138,19 +142,27 @@ impl Policy {
     ) -> Vec<Need> {
         let tables = self.tables(user, spec, partition);
         let size = if tables.is_empty() { Size::default() } else { size() };
-        let of_tables = tables.iter().flat_map(|table| {
-            let Limits { running_jobs, cpus, gpus, .. } = table.limits;
-            [
-                table.need(Measure::RunningJobs, running_jobs.map(u64::from), 1),
-                table.need(Measure::Cpus, cpus.map(|cpus| u64::from(cpus) * 1000), size.cpus_milli),
-                table.need(Measure::Gpus, gpus.map(u64::from), size.gpus),
-            ]
-        });
+        let of_tables = tables.iter().flat_map(|table| table.running_needs(size));
         let licenses = spec.licenses.iter().filter(|_| !self.licenses.is_empty()).map(|(name, count)| {
             let table = Table { scope: Scope::License, name, user: None, limits: Limits::default() };
             table.need(Measure::Licenses, Some(self.licenses.get(name).copied().unwrap_or(0).into()), (*count).into())
         });
         of_tables.chain(licenses).flatten().collect()
+    }
+
+    /// The most MiB that the limits allow one element in a partition.
+    pub(crate) fn max_memory(&self, user: &str, spec: &Spec, partition: Option<&str>) -> Option<u64> {
+        let tables = self.tables(user, spec, partition);
+        tables.iter().flat_map(|table| [table.limits.mem, table.limits.max_mem]).flatten().min().map(u64::from)
+    }
+
+    /// Whether any table limits memory.
+    pub(super) fn limits_memory(&self) -> bool {
+        let pairs = (self.qos.values().map(|one| [one.limits, one.per_user]))
+            .chain(self.partitions.values().map(|one| [one.limits, one.per_user]))
+            .chain(self.accounts.values().map(|one| [one.limits, one.per_user]));
+        let mut all = pairs.flatten().chain(self.users.values().map(|one| one.limits)).chain([self.per_user]);
+        all.any(|limits| limits.mem.or(limits.max_mem).is_some())
     }
 
     /// What so many waiting elements count for. They wait in all the job's partitions.

@@ -24,5 +24,6 @@ mod reserve;
 pub(crate) mod round;
 mod set_aside;
 mod share_tree;
+pub(crate) mod size;
 pub(crate) mod start_estimate;
 mod timers;

@@ -33,6 +33,7 @@ impl Batch {
         // Together with a new agent there may be room for what did not fit on the others.
         self.has_changes |= self.known.insert(offer.agent.clone(), Arc::clone(&offer.agent_info)).is_none();
         self.note_partitions(&offer.agent_info);
+        self.note_memory(&offer.agent_info);
         self.compare_with_declined(offer);
         self.view.maintenance.offered(offer);
         let node = self.nodes.add(offer, self.now.monotonic);

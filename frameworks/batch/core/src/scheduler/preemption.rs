@@ -183,7 +183,7 @@ impl Batch {
         let (Some(job), Some(element)) = (self.job(id.job), self.element(id)) else { return };
         let requeues = how.mode == PreemptMode::Requeue && job.spec.requeue && !job.is_interactive();
         let ending = if requeues { Ending::Requeued } else { Ending::Cancelled };
-        let usual_grace = job.spec.kill_grace_seconds.unwrap_or(KILL_GRACE_SECONDS);
+        let usual_grace = self.view.policy.kill_grace_seconds(&job.spec).unwrap_or(KILL_GRACE_SECONDS);
         let preempted = Preempted {
             by,
             at_ms: self.now.wall.0,

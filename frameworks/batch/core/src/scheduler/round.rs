@@ -1,12 +1,12 @@
 //! A scheduling round: goes through the queue in order, and starts the jobs that fit.
 
 mod answer;
+mod limits;
 mod strategy;
 
 use super::{
     backfill::{NEVER, Reservation},
     counts::Shortage,
-    limits::Size,
     nodes::Node,
     order::Order,
     placement::{Needs, NodeResources, Shape},
@@ -50,6 +50,8 @@ pub(crate) struct Round {
     /// Single tasks of the same partition and shape, and the first node where another may fit.
     searches: Vec<(Option<Arc<str>>, Arc<Shape>, usize)>,
     rankings: Rankings,
+    /// The limits that jobs of a group and shape would exceed at their places.
+    oversized: BTreeMap<(GroupId, Arc<Shape>), Shortage>,
     /// Whether a gang has no place because agents were used for others in this round.
     is_gang_blocked: bool,
     /// Whether the offers of some nodes are declined.
@@ -201,11 +203,9 @@ impl Batch {
         let search = Search { spec: &spec, needs: &needs, turn, ends_ms };
         // A strategy is a preference, so it must not make a job wait that could start on fewer or other agents.
         let preferred = spec.strategy.and_then(|strategy| round.find_by(strategy.0, &self.view, &search));
-        let preferred = preferred.filter(|places| self.excess(round, (&job, &needs), &turn.group, places).is_none());
+        let preferred = preferred.filter(|places| self.excess(round, &job, &search, places).is_none());
         if let Some(places) = preferred.or_else(|| round.find(&self.view, &search)) {
-            if self.is_oversized(round, (&job, &needs), &turn.group, &places) {
-                return StartResult::Done;
-            }
+            let Some(places) = self.within_limits(round, &job, &search, places) else { return StartResult::Done };
             self.end_waiting(job.id);
             self.aging.note_start(&turn.group, &spec, self.now.monotonic);
             if self.choose_partition(&job, partition.as_deref()) {
@@ -228,7 +228,7 @@ impl Batch {
         let Search { spec, needs, turn, .. } = *search;
         let Group { partition, level, .. } = &*turn.group;
         let places = round.find_with_declined(&self.view, search);
-        let places = places.filter(|places| self.excess(round, (job, needs), &turn.group, places).is_none());
+        let places = places.filter(|places| self.excess(round, job, search, places).is_none());
         for (index, _) in places.into_iter().flatten() {
             (round.nodes[index].is_awaited, round.nodes[index].is_taken) = (true, true);
         }
@@ -241,41 +241,6 @@ impl Batch {
             }
             self.protect_kept_room(round, turn, (spec, needs));
         }
-    }
-
-    /// The limit that an element would exceed at these places, where it may get more than its least size.
-    fn excess(
-        &self,
-        round: &Round,
-        (job, needs): (&Job, &Needs<'_>),
-        group: &Group,
-        places: &[(usize, u32)],
-    ) -> Option<Shortage> {
-        if needs.tasks == 1 && !needs.exclusive {
-            return None;
-        }
-        let amounts = places.iter().map(|(index, tasks)| match needs.exclusive {
-            true => round.free[*index].clone(),
-            false => needs.amounts_on(&round.nodes[*index].info, *tasks),
-        });
-        let size = || Size::of_amounts(amounts);
-        let charges = self.view.policy.running_needs(&job.user, &job.spec, group.partition.as_deref(), size);
-        self.view.counts.shortage(job.id, group.level, &charges)
-    }
-
-    /// Whether an element would exceed a limit at these places. If so, it waits for that limit.
-    fn is_oversized(
-        &mut self,
-        round: &Round,
-        (job, needs): (&Job, &Needs<'_>),
-        group: &Group,
-        places: &[(usize, u32)],
-    ) -> bool {
-        let Some(shortage) = self.excess(round, (job, needs), group, places) else { return false };
-        self.give_up_reservation(job.id);
-        self.claim_against(job, group.level, &shortage);
-        self.view.counts.oversized.insert(job.id, shortage.need);
-        true
     }
 
     /// A job with several partitions stays in the one in which it first starts. Returns whether it had several.
@@ -307,6 +272,7 @@ impl Round {
             turns: 0,
             searches: Vec::new(),
             rankings: Rankings::default(),
+            oversized: BTreeMap::new(),
             is_gang_blocked: false,
         }
     }

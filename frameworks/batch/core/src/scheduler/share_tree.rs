@@ -32,8 +32,8 @@ impl View {
                     depth,
                     shares,
                     normalized_shares: f64::from(shares) / all_shares.max(1.0),
-                    used_cpu_seconds: self.shares.used.get(key).map_or(0.0, |usage| usage.at(now_ms)),
-                    running_cpus: self.shares.running.get(key).copied().unwrap_or_default(),
+                    used_cpu_seconds: self.shares.used_at(key, now_ms),
+                    running_cpus: self.shares.running.get(key).map_or(0.0, |running| running.cost),
                     effective_usage: self.shares.score(key, now_ms) / all_usage.max(f64::MIN_POSITIVE),
                     fair_share: ranks.get(key.as_str()).copied(),
                 }

@@ -19,7 +19,10 @@ impl View {
             return cancelled(job);
         }
         if job.spec.held || (job.ready.is_empty() && !job.ready_when_released.is_empty()) {
-            return Some(format!("it is held; release it with `proffer job release {id}`"));
+            return Some(match job.has_admin_holds() {
+                true => format!("it is held, and only an administrator can release it with `proffer job release {id}`"),
+                false => format!("it is held; release it with `proffer job release {id}`"),
+            });
         }
         if let Some(next) = job.next_ms {
             let last = job.last_run.map(|last| format!("; the last run was job {last}")).unwrap_or_default();

@@ -7,7 +7,8 @@ use crate::{
     policy::{NORMAL_QOS, PartitionState, Policy, Time},
     scheduler::{
         counts::Shortage,
-        limits::{Counter, Measure, Need, Scope, Size},
+        limits::{Counter, Measure, Need, Scope},
+        size::Size,
     },
 };
 use proto_types::{Scalar, wording::count};
@@ -21,7 +22,7 @@ impl View {
         let (spec, policy) = (job.next_spec(), &self.policy);
         let in_partition = |partition: Option<&str>| {
             policy.obstacle(&job.user, &spec, partition, now_ms).or_else(|| {
-                let needs = policy.running_needs(&job.user, &spec, partition, || Size::least(&spec));
+                let needs = policy.running_needs(&job.user, &spec, partition, || self.expected_size(&spec));
                 let level = policy.level(&spec, partition);
                 let shortage = self.counts.shortage(job.id, level, &needs);
                 shortage.or_else(|| self.counts.shortage_if_placed(job.id, level)).map(|one| one.explain())
@@ -86,7 +87,7 @@ impl Policy {
     fn bar(&self, user: &str, spec: &Spec, partition: Option<&str>, now_ms: u64) -> Option<(Reason, String)> {
         let too_large = || {
             let needs = self.running_needs(user, spec, partition, || Size::least(spec));
-            needs.into_iter().find(|need| need.amount > need.most)
+            needs.into_iter().find(Need::is_too_large)
         };
         self.lost_access(user, spec, partition).or_else(|| self.lost_reservation(user, spec, now_ms)).or_else(|| {
             let need = self.exceeded_time(user, spec, partition).or_else(too_large)?;
@@ -99,20 +100,25 @@ impl Policy {
         if let Some(name) = spec.account().filter(|name| !self.accounts.is_empty() && !is_member(name)) {
             return Some((Reason::InvalidAccount, format!("the policy has no account {name} with the user {user}")));
         }
+        // A job that has an account has been checked above, unless the policy has none.
+        let is_unchecked = spec.account().is_none() || self.accounts.is_empty();
+        if let Some(why) = is_unchecked.then(|| self.missing_account(user)).flatten() {
+            return Some((Reason::InvalidAccount, why));
+        }
         let is_known = |name: &str| self.qos.is_empty() || name == NORMAL_QOS || self.qos.contains_key(name);
         if let Some(name) = spec.qos().filter(|name| !is_known(name)) {
             return Some((Reason::InvalidQOS, format!("the policy has no QOS {name}")));
         }
-        let bars = |kind: &str, name: &str, allowed: &[String]| {
-            (!allowed.is_empty() && !self.lists_account(allowed, spec.account())).then(|| {
-                let own = spec.account().unwrap_or("none");
-                format!("the {kind} {name} is only for {:.200}, and the job's account is {own}", allowed.join(", "))
-            })
-        };
-        let of_qos = spec.qos().and_then(|name| bars("QOS", name, &self.qos.get(name)?.allowed_accounts));
-        let of_partition =
-            partition.and_then(|name| bars("partition", name, &self.partitions.get(name)?.allowed_accounts));
-        of_qos.map(|why| (Reason::QOSNotAllowed, why)).or(of_partition.map(|why| (Reason::AccountNotAllowed, why)))
+        if let Some(why) = spec.qos().and_then(|name| self.qos_refusal(user, spec.account(), name)) {
+            return Some((Reason::QOSNotAllowed, why));
+        }
+        let (name, own) = (partition?, spec.account().unwrap_or("none"));
+        let allowed = &self.partitions.get(name)?.allowed_accounts;
+        (!allowed.is_empty() && !self.lists_account(allowed, spec.account())).then(|| {
+            let why =
+                format!("the partition {name} is only for {:.200}, and the job's account is {own}", allowed.join(", "));
+            (Reason::AccountNotAllowed, why)
+        })
     }
 
     fn lost_reservation(&self, user: &str, spec: &Spec, now_ms: u64) -> Option<(Reason, String)> {
@@ -148,6 +154,18 @@ impl Counter {
             (Measure::Cpus, true, true) => Reason::QOSMaxCpuPerUserLimit,
             (Measure::Cpus, true, false) => Reason::QOSGrpCpuLimit,
             (Measure::Cpus, false, _) => Reason::AssocGrpCpuLimit,
+            (Measure::Mem, true, true) => Reason::QOSMaxMemoryPerUser,
+            (Measure::Mem, true, false) => Reason::QOSGrpMemLimit,
+            (Measure::Mem, false, _) => Reason::AssocGrpMemLimit,
+            (Measure::JobCpus, true, _) => Reason::QOSMaxCpuPerJobLimit,
+            (Measure::JobCpus, false, _) => Reason::AssocMaxCpuPerJobLimit,
+            (Measure::JobMem, true, _) => Reason::QOSMaxMemoryPerJob,
+            (Measure::JobMem, false, _) => Reason::AssocMaxMemPerJob,
+            (Measure::JobGpus, true, _) => Reason::QOSMaxGRESPerJob,
+            (Measure::JobGpus, false, _) => Reason::AssocMaxGRESPerJob,
+            (Measure::JobNodes, ..) if self.scope == Scope::Partition => Reason::PartitionNodeLimit,
+            (Measure::JobNodes, true, _) => Reason::QOSMaxNodePerJobLimit,
+            (Measure::JobNodes, false, _) => Reason::AssocMaxNodePerJobLimit,
             (Measure::Gpus, true, true) => Reason::QOSMaxGRESPerUser,
             (Measure::Gpus, true, false) => Reason::QOSGrpGRES,
             (Measure::Gpus, false, _) => Reason::AssocGrpGRES,
@@ -175,7 +193,8 @@ impl fmt::Display for Shortage {
             Scope::License => write!(f, "the cluster has ")?,
         }
         let number = |value: u64| match measure {
-            Measure::Cpus => Scalar::from_milli(value).to_string(),
+            Measure::Cpus | Measure::JobCpus => Scalar::from_milli(value).to_string(),
+            Measure::Mem | Measure::JobMem => format!("{value} MiB"),
             Measure::Seconds if value == u64::MAX => "unlimited time".to_owned(),
             Measure::Seconds => Time(value).to_string(),
             _ => value.to_string(),
@@ -183,11 +202,16 @@ impl fmt::Display for Shortage {
         f.write_str(&match measure {
             Measure::RunningJobs => count(*most, "running job"),
             Measure::WaitingJobs => count(*most, "waiting job"),
-            Measure::Cpus => count(most / 1000, "cpu"),
-            Measure::Gpus => count(*most, "GPU"),
-            Measure::Seconds => format!("{} per job", number(*most)),
+            Measure::Cpus | Measure::JobCpus => count(most / 1000, "cpu"),
+            Measure::Mem | Measure::JobMem => format!("{most} MiB of memory"),
+            Measure::Gpus | Measure::JobGpus => count(*most, "GPU"),
+            Measure::JobNodes => count(*most, "agent"),
+            Measure::Seconds => number(*most),
             Measure::Licenses => format!("{} of {name}", count(*most, "licence")),
         })?;
+        if measure.is_per_job() {
+            f.write_str(" per job")?;
+        }
         match measure {
             Measure::WaitingJobs => write!(f, ": {} waiting, and this would add {amount}", self.used)?,
             _ if amount > most => write!(f, ", and the job needs {}, so it cannot start", number(*amount))?,

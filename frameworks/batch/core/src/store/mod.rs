@@ -53,6 +53,12 @@ pub(crate) struct StoredJob<'a> {
     /// The indices of the elements that are held by themselves.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(crate) held_elements: String,
+    /// Whether an administrator holds the whole job.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) admin_held: bool,
+    /// The indices of the elements that an administrator holds by themselves.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(crate) admin_held_elements: String,
 }
 
 impl Key {
@@ -116,6 +122,8 @@ pub(crate) fn job(job: &Job) -> Vec<u8> {
         last_run: job.last_run,
         submission: job.submission.clone(),
         held_elements: ranges(&job.held_elements.iter().copied().collect::<Vec<_>>()),
+        admin_held: job.admin_holds.all,
+        admin_held_elements: ranges(&job.admin_holds.elements.iter().copied().collect::<Vec<_>>()),
     })
 }
 

@@ -119,6 +119,10 @@ impl Batch {
                     let held = stored.held_elements.parse::<Array>()?;
                     held.indices().for_each(|index| job.set_held(index, true));
                 }
+                job.admin_holds.all = stored.admin_held;
+                if !stored.admin_held_elements.is_empty() {
+                    job.admin_holds.elements = stored.admin_held_elements.parse::<Array>()?.indices().collect();
+                }
                 self.view.jobs.insert(id, Arc::new(job));
             }
             Key::Record(key) => self.recover_record(key, from_slice(bytes)?),

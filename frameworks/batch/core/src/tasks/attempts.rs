@@ -25,6 +25,8 @@ pub(crate) struct Attempt {
     pub(crate) drop_asked: Option<Monotonic>,
     /// What it costs while it runs, in processors.
     pub(crate) cost: f64,
+    /// Since when it counts for the fair share, in milliseconds since 1970.
+    pub(crate) counted_from_ms: u64,
     /// When its first task started, by the clock of that task's agent.
     pub(crate) started: Option<Wall>,
     /// The number of tasks in the chain of successors whose last one it is. None: it is not, or an earlier leader launched it.
@@ -88,6 +90,7 @@ impl Attempt {
             controlled: None,
             drop_asked: None,
             cost,
+            counted_from_ms: 0,
             started: None,
             ends_chain: None,
             chain: None,

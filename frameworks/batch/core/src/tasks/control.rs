@@ -86,14 +86,22 @@ impl Batch {
     /// How the tasks of an element are killed.
     pub(super) fn kill_policy(&self, id: ElementId) -> KillPolicy {
         let (Some(job), Some(element)) = (self.job(id.job), self.element(id)) else { return KillPolicy::default() };
+        let control = element.control.as_deref();
+        if control.is_some_and(|control| control.skips_grace) {
+            return KillPolicy::HARD;
+        }
+        let allowed = self.view.policy.kill_grace_seconds(&job.spec);
+        // The tasks may have been launched under another policy.
+        let shortened = allowed.filter(|_| allowed != job.spec.kill_grace_seconds).map(Duration::from_secs);
+        let usual = KillPolicy { drain: None, grace: shortened };
         match element.preemption() {
-            Some(preempted) => preempted.signal().kill_policy(),
+            Some(preempted) => preempted.signal().kill_policy().or(usual),
             // A cancellation does not wait for the grace period of a preemption.
-            None if element.control.as_ref().is_some_and(|control| control.preempted.is_some()) => {
-                let grace = Duration::from_secs(job.spec.kill_grace_seconds.unwrap_or(KILL_GRACE_SECONDS));
+            None if control.is_some_and(|control| control.preempted.is_some()) => {
+                let grace = Duration::from_secs(allowed.unwrap_or(KILL_GRACE_SECONDS));
                 KillPolicy { grace: Some(grace), ..KillPolicy::UNDRAINED }
             }
-            None => KillPolicy::default(),
+            None => usual,
         }
     }
 }

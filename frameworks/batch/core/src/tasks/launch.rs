@@ -86,7 +86,8 @@ impl Batch {
             ..before.next_attempt(self.view.restore.next_attempt(id.job, before.attempt), self.now.wall.0)
         };
         let key = (self.config.derive_key)(&element.key);
-        let attempt = Attempt { job, id, element: &element, placements, address: &self.config.address, key: &key };
+        let (address, grace_seconds) = (&self.config.address, self.view.policy.kill_grace_seconds(&job.spec));
+        let attempt = Attempt { job, id, element: &element, placements, address, key: &key, grace_seconds };
         let mut last = None;
         for (mut task, index) in attempt.tasks().zip(at) {
             if let Some(first) = first {

@@ -71,6 +71,8 @@ pub(crate) struct Attempt<'a> {
     pub(crate) address: &'a str,
     /// The key that admits a process to its agents.
     pub(crate) key: &'a str,
+    /// The job's time between SIGTERM and SIGKILL, within the policy's maximum.
+    pub(crate) grace_seconds: Option<u64>,
 }
 
 impl Attempt<'_> {
@@ -91,7 +93,7 @@ impl Attempt<'_> {
         };
         command.user.clone_from(&spec.run_as);
         command.uris.extend(self.job.secret_files());
-        let grace = spec.kill_grace_seconds.map(Duration::from_secs);
+        let grace = self.grace_seconds.map(Duration::from_secs);
         TaskInfo {
             id: id.task(spec.array.is_some()),
             name: spec.title().to_owned(),

@@ -249,6 +249,7 @@ impl Batch {
             self.want_step_file(id, end_ms);
         }
         let Some(job) = self.job(id.job).cloned() else { return };
+        self.end_share(&job, &attempt, end_ms.saturating_sub(element.begun_ms));
         let is_unasked = element.phase == Phase::Active { ending: None } || element.preemption().is_some();
         let verdict = attempt.cause.as_ref().map_or(Verdict::Succeeded, |cause| cause.verdict);
         let is_unstarted = verdict == Verdict::NeverRan || (element.is_successor && attempt.was_killed_unstarted());
@@ -271,7 +272,6 @@ impl Batch {
         if is_unstarted && element.is_successor {
             element.ranks.clear();
         }
-        self.end_share(&job, attempt.cost, end_ms.saturating_sub(element.begun_ms));
         self.count_end(id);
         // While it is shared, changing the job would copy it.
         drop(job);
@@ -338,7 +338,12 @@ impl Attempt {
     pub(crate) fn of(element: &Element, spec: &crate::Spec) -> Self {
         let (each, per_node) = spec.needs();
         let (each, per_node) = (fair_share::cost(&each), fair_share::cost(&per_node));
-        let cost = |rank: &crate::Rank| (each * f64::from(spec.pieces_at(rank))).max(per_node).max(rank.cpus.into());
+        let cost = |rank: &crate::Rank| {
+            let cpus = if spec.lacks_cpus() { rank.cpus.max(rank.slots) } else { rank.cpus };
+            // The record also has what depends on the agent.
+            let recorded = fair_share::cost_of_amounts(cpus.into(), rank.mem.into(), rank.gpus.into());
+            (each * f64::from(spec.pieces_at(rank))).max(per_node).max(recorded)
+        };
         let controlled = element.control.as_ref().map(|_| proto_types::time::Monotonic::default());
         Self { controlled, ..Self::new(element.ranks.len(), element.ranks.iter().map(cost).sum()) }
     }

@@ -143,8 +143,9 @@ impl Batch {
 
     /// A successor has started or is ending. From now on it counts for its user's share.
     pub(crate) fn on_successor_start(&mut self, id: ElementId) {
-        if let Some((job, attempt)) = self.view.jobs.get(&id.job).zip(self.attempts.get(&id)) {
-            self.view.shares.begin(&self.view.policy, job, attempt.cost);
+        if let Some((job, attempt)) = self.view.jobs.get(&id.job).zip(self.attempts.get_mut(&id)) {
+            attempt.counted_from_ms = self.now.wall.0;
+            self.view.shares.begin(&self.view.policy, job, attempt, self.now.wall.0);
         }
         self.dependencies.touch_element(id);
     }

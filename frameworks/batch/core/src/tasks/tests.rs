@@ -15,9 +15,17 @@ fn tasks(spec: &str, placements: &[(u32, &str, u32)]) -> Vec<Arc<TaskInfo>> {
     };
     let placements: Vec<Placement> = placements.iter().map(placement).collect();
     let element = &Element { attempt: 1, ..Element::new(0) };
-    Attempt { job: &job, id: ElementId { job: job.id, index }, element, placements: &placements, address: "", key: "k" }
-        .tasks()
-        .collect()
+    Attempt {
+        job: &job,
+        id: ElementId { job: job.id, index },
+        element,
+        placements: &placements,
+        address: "",
+        key: "k",
+        grace_seconds: job.spec.kill_grace_seconds,
+    }
+    .tasks()
+    .collect()
 }
 
 fn shown(tasks: &[Arc<TaskInfo>], names: &[&str]) -> Vec<String> {

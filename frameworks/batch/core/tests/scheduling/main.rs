@@ -1,6 +1,7 @@
 //! The framework in a small cluster: what begins when, and what becomes of it.
 
 mod accounting;
+mod associations;
 mod begins;
 mod callers;
 mod crashes;
@@ -8,6 +9,8 @@ mod demands;
 mod dry_runs;
 mod ends;
 mod events;
+mod grace;
+mod holds;
 mod hostnames;
 mod limits;
 mod mail;
@@ -23,6 +26,7 @@ mod reservations;
 mod restores;
 mod secrets;
 mod sharing;
+mod sizes;
 mod slurm;
 mod start_estimates;
 mod strategies;

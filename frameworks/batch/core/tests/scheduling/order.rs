@@ -84,6 +84,29 @@ fn the_past_usage_of_an_account_counts_for_all_its_users_after_a_failover() {
 }
 
 #[test]
+fn the_elapsed_time_of_a_job_counts_once_while_it_runs_and_after_a_failover() {
+    let mut world = World::new(&[("a", "cpus:4;mem:4000")]);
+    apply(&mut world, json!({"accounts": {"lab": {"users": ["ann", "ben"]}}}));
+    let used = |world: &World| {
+        let rows = world.view().share_rows(&Caller::Unknown, world.now);
+        rows.iter().map(|row| row.used_cpu_seconds.round()).collect::<Vec<_>>()
+    };
+    let long = submit(&mut world, "ann", json!({"cpus": 2}));
+    world.pass(100);
+    submit(&mut world, "ben", json!({"cpus": 2}));
+    let waiting = ["ann", "ben"].map(|user| submit(&mut world, user, json!({"cpus": 4})));
+    world.pass(10);
+    assert_eq!(world.view().priorities(&Caller::Unknown, world.now)[0].job, waiting[1]);
+    assert_eq!(used(&world), [240.0, 220.0, 20.0]);
+    world.crash();
+    world.pass(5);
+    assert_eq!(used(&world), [260.0, 230.0, 30.0]);
+    finish(&mut world, long);
+    world.pass(5);
+    assert_eq!(used(&world), [270.0, 230.0, 40.0]);
+}
+
+#[test]
 fn a_job_with_two_partitions_takes_the_one_that_has_room() {
     let mut world = two_partitions();
     let array = submit(&mut world, "ann", json!({"array": "1-4"}));

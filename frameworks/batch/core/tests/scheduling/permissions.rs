@@ -11,7 +11,7 @@ use std::sync::Arc;
 const SCRIPT: &str = r##"{"script": "#!/bin/sh", "slurm": {}, "environment": {"SLURM_X": "1", "PROFFER_TOKEN": "t"}}"##;
 
 /// A user whose Unix user has the same name with a prefix.
-fn user(name: &str, permissions: &str) -> Caller {
+pub(crate) fn user(name: &str, permissions: &str) -> Caller {
     let (permissions, unix_user) = (permissions.parse().unwrap(), Some(format!("unix-{name}")));
     Caller::Checked(Arc::new(Identity { permissions, unix_user, ..Identity::new(Kind::User, name) }))
 }
@@ -21,7 +21,7 @@ fn task(framework: &str, task: &str) -> Caller {
     Caller::Checked(Arc::new(Identity::of_task(key)))
 }
 
-fn ask(world: &mut World, caller: &Caller, command: Command) -> Result<Answer, Refused> {
+pub(crate) fn ask(world: &mut World, caller: &Caller, command: Command) -> Result<Answer, Refused> {
     world.ask(Command::As { caller: caller.clone(), command: Box::new(command) })
 }
 
@@ -161,4 +161,11 @@ fn a_job_sees_the_records_of_its_owner() {
     let view = with_two_jobs().view();
     assert_eq!(["ann", "bob"].map(|name| task("f", "1.1.0").sees_user(&view, name)), [true, false]);
     assert!(!task("other", "1.1.0").sees_user(&view, "ann"));
+}
+
+#[test]
+fn a_request_can_be_refused_before_its_body_is_known() {
+    let (view, ann, viewer) = (with_two_jobs().view(), user("ann", "jobs"), user("vic", "view"));
+    assert!(ann.require_submission(&view).is_ok() && viewer.require_submission(&view).is_err());
+    assert!(ann.require_control(&view, JobId(1)).is_ok() && ann.require_control(&view, JobId(2)).is_err());
 }

@@ -24,6 +24,12 @@ pub(crate) fn submit(world: &mut World, user: &str, fields: Value) -> JobId {
     world.submit(user, &spec(fields).to_string())
 }
 
+/// Why a submission is refused.
+pub(crate) fn refusal(world: &mut World, user: &str, fields: Value) -> String {
+    let spec = serde_json::from_value(spec(fields)).unwrap();
+    world.ask(Command::Submit { user: user.to_owned(), spec }).unwrap_err().to_string()
+}
+
 /// The reason and the explanation in a job's last row.
 pub(crate) fn reason(world: &World, job: JobId) -> (String, String) {
     let jobs = vec![Target { number: job, elements: None }];
@@ -77,6 +83,12 @@ fn each_limit_holds_a_job_until_another_ends_and_names_itself() {
             "AssocGrpGRES",
             "ann in the account all is limited to 1 GPU: 1 in use",
         ),
+        (
+            account(json!({"limits": {"mem": 1}})),
+            "AssocGrpMemLimit",
+            "the account all is limited to 1 MiB of memory: 1 MiB in use, and the job needs 1 MiB",
+        ),
+        (partition("per_user", json!({"mem": 1})), "QOSMaxMemoryPerUser", "ann in the partition p is limited to 1 MiB"),
         (partition("limits", json!({"cpus": 2})), "QOSGrpCpuLimit", "the partition p is limited to 2 cpus"),
         (partition("per_user", json!({"running_jobs": 1})), "QOSMaxJobsPerUserLimit", "ann in the partition p is"),
         (json!({"qos": {"normal": {"per_user": {"cpus": 3}}}}), "QOSMaxCpuPerUserLimit", "ann in the QOS normal is"),

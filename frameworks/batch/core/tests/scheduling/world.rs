@@ -85,6 +85,8 @@ pub(crate) struct World {
     /// What was sent to executors.
     pub(crate) controls: Vec<batch_core::TaskControl>,
     pub(crate) loses_controls: bool,
+    /// The grace period of each kill, in seconds.
+    pub(crate) graces: Vec<Option<u64>>,
     pub(crate) demands: Vec<Demand>,
     /// The tasks that no demand replaced when they were told of their preemption.
     pub(crate) unreplaced: Vec<TaskId>,
@@ -125,6 +127,7 @@ impl World {
             mail: Vec::new(),
             controls: Vec::new(),
             loses_controls: false,
+            graces: Vec::new(),
             demands: Vec::new(),
             unreplaced: Vec::new(),
             offered: 0,
@@ -216,6 +219,9 @@ impl World {
                 action
             }
         };
+        if let Body::Kill(_, policy) = &action {
+            self.graces.push(policy.grace.map(|grace| grace.as_secs()));
+        }
         match action {
             Body::Accept { acceptances, all_or_nothing } => self.accept(&acceptances, all_or_nothing),
             Body::Decline(offers, refuse) => {

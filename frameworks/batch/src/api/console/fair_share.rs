@@ -10,7 +10,7 @@ use web_console::{Body, Cell, List, Page, Section, places::encode};
 /// How the order comes about.
 const RULES: [&str; 3] = [
     "Among jobs of the same priority, the user with the smallest share goes first.",
-    "Past usage loses half its weight every week. Running jobs count as if they will run for another hour.",
+    "Past usage loses half its weight every week. Running jobs count with their time so far, and another hour.",
     "4 GiB of memory count as one CPU, and one GPU as eight CPUs. Only the largest of CPUs, memory and GPUs is charged.",
 ];
 

@@ -62,6 +62,7 @@ fn sacctmgr_sets_the_limits_and_shares_that_jobs_get() {
         sacctmgr -iQ add account lab Parent=science MaxJobs=1
         echo n | sacctmgr add qos low | tail -n 1 | grep -c Discarded
         echo y | sacctmgr add qos high Priority=9 >/dev/null
+        sacctmgr -iQ modify account science set QOS+=high
         for user in $me u{1..6}; do sacctmgr -iQ add user $user Account=lab & done; wait
         sacctmgr -nP list user format=user | wc -l
         sacctmgr -nP -s list user $me format=account,maxjobs,qos

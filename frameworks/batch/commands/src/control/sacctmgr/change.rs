@@ -1,22 +1,24 @@
 //! `sacctmgr add`, `modify` and `delete`.
 
-use super::request::{Entity, Request, Verb};
+use super::{
+    grants,
+    request::{Entity, Request, Verb},
+};
 use crate::{
     Failure,
     policy::{
         limits::{self, GROUP, PER_USER},
         partition::set_preempt_mode,
-        setting::{Operator, Rejected, Setting, items, lookup},
+        setting::{Rejected, Setting, lookup},
     },
 };
 use batch_core::policy::{Limits, NORMAL_QOS, Policy, Time, User};
-use std::collections::BTreeSet;
 
 /// The account above all others in Slurm.
 pub(super) const ROOT: &str = "root";
 
-const ACCOUNT: [&str; 5] = ["Parent", "Description", "Fairshare", "Shares", "QOS"];
-const USER: [&str; 4] = ["DefaultAccount", "DefaultQOS", "Fairshare", "Shares"];
+const ACCOUNT: [&str; 6] = ["Parent", "Description", "Fairshare", "Shares", "QOSLevel", "DefaultQOS"];
+const USER: [&str; 5] = ["DefaultAccount", "DefaultQOS", "Fairshare", "Shares", "QOSLevel"];
 const QOS: [&str; 4] = ["Priority", "Preempt", "PreemptMode", "GraceTime"];
 
 /// Applies a request to one of its names.
@@ -34,7 +36,9 @@ pub(super) fn apply(policy: &mut Policy, request: &Request) -> Result<String, Fa
         Entity::Account => ("Account(s)", edit_account),
         Entity::User => ("User(s)", edit_user),
         Entity::Qos => ("QOS(s)", edit_qos),
-        Entity::Cluster if request.verb == Verb::Add => return Ok(" There is one cluster already.\n".to_owned()),
+        Entity::Cluster if request.verb == Verb::Add && request.settings.is_empty() => {
+            return Ok(" There is one cluster already.\n".to_owned());
+        }
         _ => return Err(Failure::Other("only accounts, users and QOS can be changed".to_owned())),
     };
     let mut names = request.names.clone();
@@ -48,7 +52,11 @@ pub(super) fn apply(policy: &mut Policy, request: &Request) -> Result<String, Fa
     if request.verb == Verb::Modify && request.settings.is_empty() {
         return Err(Failure::Other("write the changes after `set`".to_owned()));
     }
+    let unusable = grants::unusable_defaults(policy);
     names.iter().try_for_each(|name| edit(policy, request, name))?;
+    if let Some(why) = grants::unusable_defaults(policy).difference(&unusable).next() {
+        return Err(Failure::Other(format!("{why}; change DefaultQOS too")));
+    }
     let verb = match request.verb {
         Verb::Add => "Adding",
         Verb::Delete => "Deleting",
@@ -58,6 +66,11 @@ pub(super) fn apply(policy: &mut Policy, request: &Request) -> Result<String, Fa
     lines.extend(names.iter().map(|name| format!("  {name}")));
     lines.extend((!request.settings.is_empty()).then(|| " Settings".to_owned()));
     lines.extend(request.settings.iter().map(|setting| format!("  {setting}")));
+    lines.extend(request.settings.iter().flat_map(|setting| grants::open_anyway(policy, setting)));
+    if request.verb == Verb::Delete && request.entity != Entity::Qos && !policy.require_account {
+        lines
+            .push(" Users without an account can still run jobs, because the policy lacks require_account.".to_owned());
+    }
     Ok(lines.join("\n") + "\n")
 }
 
@@ -74,21 +87,44 @@ fn key(setting: &Setting, own: &[&'static str]) -> Result<&'static str, Rejected
     setting.key(&[own, &GROUP, &PER_USER].concat())
 }
 
+fn sets_default_qos(settings: &[Setting], own: &[&'static str]) -> bool {
+    settings.iter().any(|setting| key(setting, own) == Ok("DefaultQOS"))
+}
+
 fn set_limit(group: &mut Limits, each: &mut Limits, key: &str, setting: &Setting) -> Result<(), Rejected> {
     limits::set(if GROUP.contains(&key) { group } else { each }, key, setting)
 }
 
+/// Slurm lets a `Max` setting replace a lower one of an account above. Here both would apply.
+fn require_effect(policy: &Policy, account: Option<&str>, key: &str, setting: &Setting) -> Result<(), Rejected> {
+    let mut given = Limits::default();
+    limits::set(&mut given, key, setting)?;
+    let inherited = limits::per_user_in(policy, account);
+    if key.starts_with("Max") && given.or(inherited) != given.lowest(inherited) {
+        let account = account.unwrap_or_default();
+        return Err(setting.unsupported(format!("the lower limit in account {account} would still apply; raise that")));
+    }
+    Ok(())
+}
+
 fn edit_account(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Failure> {
+    if name == ROOT && request.verb == Verb::Modify && !policy.accounts.contains_key(ROOT) {
+        return Ok(request.settings.iter().try_for_each(|setting| grants::edit_root(policy, setting))?);
+    }
     check_presence(request.verb, policy.accounts.contains_key(name), &format!("account {name}"))?;
     let mut account = policy.accounts.remove(name).unwrap_or_default();
     if request.verb == Verb::Delete {
-        // An emptied list would allow all. The framework refuses the dangling name instead.
-        let shared = policy.qos.values_mut().filter(|qos| qos.allowed_accounts.len() > 1);
-        shared.for_each(|qos| qos.allowed_accounts.retain(|one| one != name));
+        for qos in policy.qos.values_mut().filter(|qos| qos.allowed_accounts.iter().any(|one| one == name)) {
+            qos.allowed_accounts.retain(|one| one != name);
+            qos.needs_grant = true;
+        }
         account.users.iter().for_each(|user| forget_account(policy, user, name));
         return Ok(());
     }
-    for setting in &request.settings {
+    let mut settings: Vec<&Setting> = request.settings.iter().collect();
+    // Limits are compared with those of the new parent.
+    settings.sort_by_key(|setting| key(setting, &ACCOUNT) != Ok("Parent"));
+    for setting in settings {
         match key(setting, &ACCOUNT)? {
             "Parent" => {
                 account.parent =
@@ -96,41 +132,18 @@ fn edit_account(policy: &mut Policy, request: &Request, name: &str) -> Result<()
             }
             "Description" => setting.text()?.clone_into(&mut account.description),
             "Fairshare" | "Shares" => account.shares = setting.limit()?,
-            "QOS" => grant(policy, name, setting)?,
-            key => set_limit(&mut account.limits, &mut account.per_user, key, setting)?,
-        }
-    }
-    policy.accounts.insert(name.to_owned(), account);
-    Ok(())
-}
-
-/// Sets the QOS that an account may use. The policy stores this the other way round.
-fn grant(policy: &mut Policy, account: &str, setting: &Setting) -> Result<(), Rejected> {
-    let named: BTreeSet<&str> = items(&setting.value).collect();
-    if let Some(unknown) = named.iter().find(|name| **name != NORMAL_QOS && !policy.qos.contains_key(**name)) {
-        return Err(setting.invalid(format!("QOS {unknown} does not exist")));
-    }
-    let stays_open =
-        |name: &str| setting.invalid(format!("QOS {name} would be open to all; grant it to another account first"));
-    if setting.operator == Operator::Remove && named.contains(NORMAL_QOS) && !policy.qos.contains_key(NORMAL_QOS) {
-        return Err(stays_open(NORMAL_QOS));
-    }
-    for (name, qos) in &mut policy.qos {
-        let (allowed, is_named) = (&mut qos.allowed_accounts, named.contains(name.as_str()));
-        let is_listed = allowed.iter().any(|one| one == account);
-        match (setting.operator, is_named) {
-            // Naming one account would take the usual QOS from all others.
-            (Operator::Set | Operator::Add, true) if is_listed || (name == NORMAL_QOS && allowed.is_empty()) => {}
-            (Operator::Set | Operator::Add, true) => allowed.push(account.to_owned()),
-            (Operator::Set, false) if !is_listed => {}
-            (Operator::Set, false) | (Operator::Remove, true) => {
-                allowed.retain(|one| one != account);
-                if allowed.is_empty() {
-                    return Err(stays_open(name));
-                }
+            "QOSLevel" => grants::edit(policy, &mut account.qos, setting)?,
+            "DefaultQOS" => account.default_qos = setting.optional_text()?,
+            key => {
+                require_effect(policy, account.parent.as_deref(), key, setting)?;
+                set_limit(&mut account.limits, &mut account.per_user, key, setting)?;
             }
-            (Operator::Add | Operator::Remove, false) => {}
         }
+    }
+    let default = account.default_qos.clone().filter(|_| sets_default_qos(&request.settings, &ACCOUNT));
+    policy.accounts.insert(name.to_owned(), account);
+    if let Some(qos) = default.filter(|qos| !policy.allows_qos("", Some(name), qos)) {
+        grants::add(&mut policy.accounts.entry(name.to_owned()).or_default().qos, &qos);
     }
     Ok(())
 }
@@ -166,11 +179,14 @@ fn edit_user(policy: &mut Policy, request: &Request, name: &str) -> Result<(), F
         policy.users.retain(|user, _| user != name || !own.is_empty());
         return Ok(());
     }
-    let (other, user) = (own.iter().find(|one| !is_selected(one)), policy.users.entry(name.to_owned()).or_default());
-    for setting in &request.settings {
-        if lookup(&setting.name, &["QOSLevel"]).is_some() {
-            return Err(setting.unsupported("grant the QOS to the user's account").into());
-        }
+    let other = own.iter().find(|one| !is_selected(one));
+    set_user(policy, name, &request.settings, other.map(String::as_str))
+}
+
+/// Applies the settings of a user. `other` is an account of the user that the command leaves out.
+fn set_user(policy: &mut Policy, name: &str, settings: &[Setting], other: Option<&str>) -> Result<(), Failure> {
+    let mut user = policy.users.get(name).cloned().unwrap_or_default();
+    for setting in settings {
         match (key(setting, &USER)?, other) {
             ("DefaultAccount", _) => user.default_account = setting.optional_text()?,
             (_, Some(other)) => {
@@ -178,10 +194,23 @@ fn edit_user(policy: &mut Policy, request: &Request, name: &str) -> Result<(), F
                     format!("it would also apply to {name} in account {other}; modify the user without Account=");
                 return Err(setting.unsupported(remedy).into());
             }
+            ("QOSLevel", _) => grants::edit(policy, &mut user.qos, setting)?,
             ("DefaultQOS", _) => user.default_qos = setting.optional_text()?,
             ("Fairshare" | "Shares", _) => user.shares = setting.limit()?,
-            (key, _) => limits::set(&mut user.limits, key, setting)?,
+            (key, _) => {
+                policy.accounts_of(name).try_for_each(|account| require_effect(policy, Some(account), key, setting))?;
+                limits::set(&mut user.limits, key, setting)?;
+            }
         }
+    }
+    let default = user.default_qos.clone().filter(|_| sets_default_qos(settings, &USER));
+    policy.users.insert(name.to_owned(), user);
+    let lacks = |qos: &String| {
+        let mut accounts = policy.accounts_of(name).map(Some).chain([policy.default_account(name)]);
+        accounts.any(|account| !policy.allows_qos(name, account, qos))
+    };
+    if let Some(qos) = default.filter(lacks) {
+        grants::add(&mut policy.users.entry(name.to_owned()).or_default().qos, &qos);
     }
     policy.users.retain(|one, user| one != name || *user != User::default());
     Ok(())
@@ -211,9 +240,15 @@ fn edit_qos(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Fa
     let mut qos = policy.qos.remove(name).unwrap_or_default();
     if request.verb == Verb::Delete {
         policy.qos.values_mut().for_each(|other| other.preempts.retain(|one| one != name));
-        policy.users.values_mut().for_each(|user| drop(user.default_qos.take_if(|one| one == name)));
+        let of_users = policy.users.values_mut().map(|user| (&mut user.qos, &mut user.default_qos));
+        let of_accounts = policy.accounts.values_mut().map(|account| (&mut account.qos, &mut account.default_qos));
+        for (grants, default) in of_users.chain(of_accounts) {
+            grants.forget(name);
+            default.take_if(|one| one == name);
+        }
         return Ok(());
     }
+    qos.needs_grant |= request.verb == Verb::Add && name != NORMAL_QOS;
     for setting in &request.settings {
         match key(setting, &QOS)? {
             "Priority" => qos.priority = setting.limit()?.unwrap_or(0),
@@ -222,7 +257,9 @@ fn edit_qos(policy: &mut Policy, request: &Request, name: &str) -> Result<(), Fa
                 return Err(setting.unsupported(format!("remove {name} from the Preempt lists of other QOS")).into());
             }
             "PreemptMode" if setting.has_value("cluster") => {
-                qos.preemption.get_or_insert_default().mode = Default::default()
+                qos.preemption.iter_mut().for_each(|preemption| preemption.mode = Default::default());
+                // Without settings of its own, the QOS follows the job's partition.
+                qos.preemption.take_if(|preemption| *preemption == Default::default());
             }
             "PreemptMode" => set_preempt_mode(&mut qos.preemption, setting)?,
             "GraceTime" => qos.preemption.get_or_insert_default().grace_time = grace_time(setting)?,
@@ -280,21 +317,56 @@ mod tests {
     }
 
     #[test]
-    fn a_qos_never_opens_or_closes_by_accident() {
+    fn memory_and_the_size_of_one_job_can_be_limited() {
         let mut policy = lab();
-        run(&mut policy, "modify qos normal set priority=1\nmodify account zoo set qos=normal,high").unwrap();
-        assert!(policy.qos["normal"].allowed_accounts.is_empty());
-        assert!(run(&mut policy, "modify account zoo set qos-=high").unwrap_err().contains("open to all"));
-        run(&mut policy, "modify account art set qos+=high\nmodify account zoo set qos=normal").unwrap();
-        assert_eq!(policy.qos["high"].allowed_accounts, ["art"]);
+        run(&mut policy, "modify qos high set GrpTRES=mem=2G MaxTRES=cpu=4,node=2 MaxTRESPU=mem=500").unwrap();
+        run(&mut policy, "modify user ann set GrpMem=2000 MaxNodes=1 MaxTRESPerJob=mem=1G").unwrap();
+        let (high, ann) = (&policy.qos["high"], &policy.users["ann"].limits);
+        assert_eq!(high.limits, Limits { mem: Some(2048), max_cpus: Some(4), max_nodes: Some(2), ..Limits::default() });
+        assert_eq!(high.per_user, Limits { mem: Some(500), ..Limits::default() });
+        assert_eq!([limits::resources(ann), limits::resources_per_job(ann)], ["mem=2000M", "mem=1G,node=1"]);
+    }
+
+    #[test]
+    fn a_qos_is_only_for_the_associations_that_were_granted_it() {
+        let mut policy = lab();
+        run(&mut policy, "add account cats parent=zoo\nadd user ben account=cats").unwrap();
+        // Whether ben may use normal and high, and whether ann in art may use high.
+        let steps = [
+            ("modify qos high set priority=1", [true, false, false]),
+            ("modify account zoo set qos+=high", [true, true, false]),
+            ("modify account cats set qos=normal", [true, false, false]),
+            ("modify user ben set qos=high", [false, true, false]),
+            ("modify user ben set qos=\nmodify account cats set qos=", [true, true, false]),
+            ("modify account zoo set qos-=high", [true, false, false]),
+            ("modify user ben set defaultqos=high", [true, true, false]),
+            ("modify account root set qos+=high\nmodify account zoo set qos+=high", [true, true, true]),
+            ("modify account root set qos-=high\nmodify account art set defaultqos=high", [true, true, true]),
+            ("delete qos high\nadd qos high", [true, false, false]),
+        ];
+        for (lines, expected) in steps {
+            run(&mut policy, lines).unwrap();
+            policy.check().unwrap();
+            let asked = [("ben", "cats", "normal"), ("ben", "cats", "high"), ("ann", "art", "high")];
+            assert_eq!(
+                asked.map(|(user, account, qos)| policy.allows_qos(user, Some(account), qos)),
+                expected,
+                "{lines}"
+            );
+        }
     }
 
     #[test]
     fn changes_that_would_mean_something_else_are_refused() {
         let cases = [
             ("modify user ann account=zoo set maxjobs=1", "also apply to ann in account art"),
-            ("modify qos high set maxtres=cpu=2", "MaxTRESPerUser"),
-            ("modify qos high set grptres=mem=2G", "cpu and gres/gpu"),
+            ("modify qos high set grptres=node=2", "it counts cpu, mem, gres/gpu"),
+            ("modify qos high set maxwall=0", "write -1 for no limit"),
+            ("modify account zoo set maxjobs=1\nmodify user ann set maxjobs=2", "lower limit in account zoo"),
+            ("modify account zoo set maxwall=5\nadd account cats maxwall=9 parent=zoo", "lower limit in account zoo"),
+            ("modify user ann set defaultqos=high\nmodify user ann set qos=normal", "the default QOS high"),
+            ("modify account root set maxjobs=1", "only takes QOS+="),
+            ("add cluster real maxjobs=1", "only accounts, users and QOS"),
             ("modify account zoo maxjobs=1", "after `set`"),
             ("add user bob account=none", "user bob: account none"),
             ("add user ann account=zoo", "exists already"),

@@ -7,7 +7,7 @@ use super::{
 use crate::{
     Failure,
     policy::{
-        limits::resources,
+        limits::{per_user_in, resources, resources_per_job},
         partition::preempt_mode_name,
         setting::{items, lookup},
     },
@@ -34,7 +34,7 @@ struct Row {
     shares: Option<u32>,
     default_account: String,
     default_qos: String,
-    /// The QOS that the account may use.
+    /// The QOS that the account or the user may use.
     granted: String,
     group: Limits,
     each: Limits,
@@ -53,6 +53,7 @@ const FIELDS: &[(&str, Field<Row>)] = &[
     ("GraceTime", ("GraceTime", 10, |row| of_qos(row, grace_time))),
     ("GrpCPUs", ("GrpCPUs", 8, |row| count(row.group.cpus))),
     ("GrpJobs", ("GrpJobs", 7, |row| count(row.group.running_jobs))),
+    ("GrpMemory", ("GrpMem", 7, |row| count(row.group.mem))),
     ("GrpSubmitJobs", ("GrpSubmit", 9, |row| count(row.group.waiting_jobs))),
     ("GrpTRES", ("GrpTRES", 13, |row| resources(&row.group))),
     ("MaxJobs", ("MaxJobs", 7, |row| count(row.each.running_jobs))),
@@ -60,7 +61,13 @@ const FIELDS: &[(&str, Field<Row>)] = &[
     ("MaxSubmitJobs", ("MaxSubmit", 9, |row| count(row.each.waiting_jobs))),
     ("MaxSubmitJobsPerUser MaxSubmitJobsPU MaxSubmitPU", ("MaxSubmitPU", 11, |row| count(row.each.waiting_jobs))),
     ("MaxTRESPerUser MaxTRESPU", ("MaxTRESPU", 13, |row| resources(&row.each))),
-    ("MaxWallDurationPerJob", ("MaxWall", 11, max_wall)),
+    (
+        "MaxWallDurationPerJob",
+        ("MaxWall", 11, |row| per_job(row).max_time.map(|time| clock(time.0)).unwrap_or_default()),
+    ),
+    ("MaxCPUs MaxCPUsPerJob", ("MaxCPUs", 8, |row| count(per_job(row).max_cpus))),
+    ("MaxNodes MaxNodesPerJob", ("MaxNodes", 8, |row| count(per_job(row).max_nodes))),
+    ("MaxTRES MaxTRESPerJob", ("MaxTRES", 13, |row| resources_per_job(&per_job(row)))),
     ("Name", ("Name", 10, |row| row.name.clone())),
     ("Organization", ("Org", 20, |_| String::new())),
     ("ParentName", ("ParentName", 10, |row| row.parent.clone())),
@@ -72,21 +79,10 @@ const FIELDS: &[(&str, Field<Row>)] = &[
 ];
 
 /// Slurm's fields that the policy has no value for.
-const EMPTY: [&str; 11] = [
-    "Partition",
-    "Flags",
-    "GrpNodes",
-    "GrpTRESMins",
-    "GrpTRESRunMins",
-    "GrpWall",
-    "MaxCPUs",
-    "MaxNodes",
-    "MaxTRES",
-    "MaxTRESMins",
-    "MaxTRESPerNode",
-];
+const EMPTY: [&str; 8] =
+    ["Partition", "Flags", "GrpNodes", "GrpTRESMins", "GrpTRESRunMins", "GrpWall", "MaxTRESMins", "MaxTRESPerNode"];
 
-const ASSOCIATION: &str = "Share,GrpJobs,GrpTRES,GrpSubmit,MaxJobs,MaxTRESPU,MaxSubmit,MaxWall,QOS,DefaultQOS";
+const ASSOCIATION: &str = "Share,GrpJobs,GrpTRES,GrpSubmit,MaxJobs,MaxTRESPU,MaxSubmit,MaxWall,QOS,DefaultQOS,MaxTRES";
 
 fn count(value: Option<u32>) -> String {
     value.map(|value| value.to_string()).unwrap_or_default()
@@ -104,19 +100,22 @@ fn preempt_mode(qos: &Qos) -> String {
     qos.preemption.as_ref().map_or("cluster", |one| preempt_mode_name(Some(one))).to_ascii_lowercase()
 }
 
-fn max_wall(row: &Row) -> String {
-    lower(row.group.max_time, row.each.max_time).map(|time| clock(time.0)).unwrap_or_default()
+/// The limits on one job.
+fn per_job(row: &Row) -> Limits {
+    row.group.lowest(row.each)
 }
 
-fn lower<T: Ord>(one: Option<T>, other: Option<T>) -> Option<T> {
-    one.into_iter().chain(other).min()
+/// The QOS that a user may use in an account. An empty name stands for the account itself.
+fn granted(policy: &Policy, user: &str, account: Option<&str>) -> String {
+    let names: BTreeSet<&str> = qos_names(policy).filter(|qos| policy.allows_qos(user, account, qos)).collect();
+    Vec::from_iter(names).join(",")
 }
 
 pub(super) fn render(policy: &Policy, request: &Request, style: &Style) -> Result<String, Failure> {
     let (usual, rows) = match (request.entity, request.has_associations) {
         (Entity::Cluster, _) => ("Cluster".to_owned(), vec![Row::default()]),
         (Entity::Qos, _) => {
-            let limits = "GrpTRES,GrpJobs,GrpSubmit,MaxWall,MaxTRESPU,MaxJobsPU,MaxSubmitPU";
+            let limits = "GrpTRES,GrpJobs,GrpSubmit,MaxWall,MaxTRESPU,MaxJobsPU,MaxSubmitPU,MaxTRES";
             (format!("Name,Priority,GraceTime,Preempt,PreemptMode,{limits}"), qos(policy, &request.names))
         }
         (Entity::Association, _) => (format!("Cluster,Account,User,{ASSOCIATION}"), associations(policy, request)),
@@ -179,17 +178,14 @@ fn associations(policy: &Policy, request: &Request) -> Vec<Row> {
     selected.sort_by_cached_key(|(name, _)| Vec::from_iter(Vec::from_iter(policy.ancestors(name)).into_iter().rev()));
     let mut rows = Vec::new();
     for (name, account) in selected {
-        let is_granted = |qos: &&str| {
-            let allowed = policy.qos.get(*qos).map(|qos| &qos.allowed_accounts).filter(|list| !list.is_empty());
-            allowed.is_none_or(|list| policy.lists_account(list, Some(name)))
-        };
         let depth = if request.is_tree { policy.ancestors(name).count() } else { 0 };
         let own = Row {
             account: " ".repeat(depth) + name,
             parent: account.parent.as_deref().unwrap_or(ROOT).to_owned(),
             description: account.description.clone(),
             shares: Some(account.shares.unwrap_or(1)),
-            granted: Vec::from_iter(BTreeSet::from_iter(qos_names(policy).filter(is_granted))).join(","),
+            default_qos: policy.default_qos("", Some(name)).unwrap_or_default().to_owned(),
+            granted: granted(policy, "", Some(name)),
             group: account.limits,
             each: account.per_user,
             ..Row::default()
@@ -204,21 +200,14 @@ fn associations(policy: &Policy, request: &Request) -> Vec<Row> {
 /// The row of a user, with the lowest limits that apply to the user in an account.
 fn member(policy: &Policy, name: &str, account: Option<&str>, row: Row) -> Row {
     let user = policy.users.get(name).cloned().unwrap_or_default();
-    let above =
-        account.into_iter().flat_map(|name| policy.ancestors(name)).filter_map(|name| policy.accounts.get(name));
-    let each = above.fold(policy.user_limits(name), |each, account| Limits {
-        running_jobs: lower(each.running_jobs, account.per_user.running_jobs),
-        waiting_jobs: lower(each.waiting_jobs, account.per_user.waiting_jobs),
-        cpus: lower(each.cpus, account.per_user.cpus),
-        gpus: lower(each.gpus, account.per_user.gpus),
-        max_time: lower(each.max_time, lower(account.per_user.max_time, account.limits.max_time)),
-    });
+    let each = policy.user_limits(name).lowest(per_user_in(policy, account));
     Row {
         user: name.to_owned(),
         parent: String::new(),
         shares: Some(user.shares.unwrap_or(1)),
         default_account: policy.default_account(name).unwrap_or_default().to_owned(),
-        default_qos: user.default_qos.unwrap_or_default(),
+        default_qos: policy.default_qos(name, account).unwrap_or_default().to_owned(),
+        granted: granted(policy, name, account),
         group: user.limits,
         each,
         ..row

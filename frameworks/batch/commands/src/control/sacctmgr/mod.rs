@@ -1,6 +1,7 @@
 //! `sacctmgr`, which lists and changes the accounts, users and QOS of the policy.
 
 mod change;
+mod grants;
 mod list;
 mod request;
 
@@ -19,10 +20,11 @@ const HELP: &str = "Commands:
   delete account|user|qos NAMES [Account=NAMES]
 
 Settings:
-  account  Parent Description Fairshare QOS
-  user     Account DefaultAccount DefaultQOS Fairshare
+  account  Parent Description Fairshare QOS DefaultQOS
+  user     Account DefaultAccount QOS DefaultQOS Fairshare
   qos      Priority Preempt PreemptMode GraceTime
-  all      GrpJobs GrpSubmitJobs GrpTRES MaxJobs MaxSubmitJobs MaxTRESPerUser MaxWall. -1 removes a limit";
+  all      GrpJobs GrpSubmitJobs GrpTRES MaxJobs MaxSubmitJobs MaxTRESPerUser MaxTRES MaxNodes MaxWall.
+           -1 removes a limit";
 
 /// List and change accounts, users and QOS
 #[derive(Debug, Parser)]

@@ -7,11 +7,7 @@ use crate::report::{
         notation::{limit, moment, or_null, short_clock},
     },
 };
-use batch_core::{
-    Outcome,
-    listing::{Reason, State},
-    slurm::CLUSTER,
-};
+use batch_core::{Outcome, listing::State, slurm::CLUSTER};
 
 /// The names of the columns that need a row's details.
 pub(super) const DETAILED: &[&str] = &[
@@ -182,7 +178,7 @@ pub(super) fn sort_number(letter: char, job: &Entry) -> Option<i128> {
         'L' => job.time_left().unwrap_or(u64::MAX).into(),
         'm' => job.least_memory().into(),
         'M' => job.elapsed().into(),
-        'p' | 'Q' if job.row.reason == Reason::JobHeldUser => i128::MIN,
+        'p' | 'Q' if job.row.reason.is_hold() => i128::MIN,
         'p' | 'Q' => job.request.priority.into(),
         _ => return None,
     })
