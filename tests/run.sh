@@ -81,6 +81,8 @@ download() {
         echo "the comparison of HAProxy's versions needs their download" >>"$PROFFER_TEST_SKIP_LIST"
         [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || status=1
     fi
+    # Without this engine, its tests report that they are skipped.
+    tests/docker-engine.sh >/dev/null || [ -z "${PROFFER_TEST_REQUIRE_ALL:-}" ] || status=1
     wait $clients && return $status
 }
 

@@ -16,7 +16,10 @@ use crate::{
         free_port,
         running::Running,
     },
-    external::{docker_engine::Engine, docker_plugins, image},
+    external::{
+        docker_engine::{Engine, Kind},
+        docker_plugins, image,
+    },
     process::{
         Process, descendants,
         machine::{Machine, Network},
@@ -33,6 +36,9 @@ use std::{
     path::{Path, PathBuf},
 };
 use tempfile::TempDir;
+
+/// Names the kinds of engines for the tests that choose none, such as `containerd,classic`.
+const KINDS: &str = "PROFFER_TEST_DOCKER_ENGINES";
 
 /// Like `require!`, with all that a [`Pool`] needs, and these further requirements.
 #[macro_export]
@@ -52,6 +58,8 @@ pub struct PoolPlan {
     /// The resources of each agent.
     pub resources: &'static str,
     pub engines: Engines,
+    /// The kinds of the agents' engines, in turns. By default, they are the installed one.
+    pub kinds: &'static [Kind],
     /// Whether clients have `docker compose` and buildx, which needs micromamba. Without buildx, `docker build` uses the
     /// classic builder.
     pub plugins: bool,
@@ -101,6 +109,7 @@ impl Default for PoolPlan {
             agents: 2,
             resources: "cpus:4;mem:8192;ports:[31000-31999]",
             engines: Engines::Separate,
+            kinds: &[],
             plugins: false,
             front: "",
             master: "",
@@ -113,15 +122,16 @@ impl PoolPlan {
     pub async fn start(self) -> Result<Pool> {
         let binary = crate::binary::proffer(self.profile)?;
         let plugins = self.plugins.then(docker_plugins::directory).transpose()?;
+        let kinds = self.engine_kinds()?;
 
         let network = Network::enter()?;
         let files = harness::directory("engines").context("make a directory")?;
         let machines = try_join_all((1..=self.agents).map(|number| network.add(number, files.path()))).await?;
         let keeps_containers = self.engines == Engines::LiveRestore;
-        let start = async |machine: &Machine| {
-            Engine::start_on(machine, &files.path().join(&machine.name), keeps_containers).await
+        let start = async |(machine, kind): (&Machine, &Kind)| {
+            Engine::start_kind(machine, &files.path().join(&machine.name), keeps_containers, *kind).await
         };
-        let engines = try_join_all(machines.iter().map(start)).await?;
+        let engines = try_join_all(machines.iter().zip(kinds.iter().cycle()).map(start)).await?;
         image::busybox(&engines[0].client()?).await?;
 
         let cluster = self.cluster(binary, &machines, &engines).start().await?;
@@ -149,6 +159,16 @@ impl PoolPlan {
             pool.docker = pool.connect(pool.docker.clone()).await?;
         }
         Ok(pool)
+    }
+
+    fn engine_kinds(&self) -> Result<Vec<Kind>> {
+        let kinds = match self.kinds {
+            [] => Kind::list(env::var(KINDS).as_deref().unwrap_or("installed"))?,
+            chosen => chosen.to_vec(),
+        };
+        // A test is skipped before it has started anything.
+        kinds.iter().try_for_each(|kind| kind.programs().map(drop))?;
+        Ok(kinds)
     }
 
     fn cluster(&self, binary: PathBuf, machines: &[Machine], engines: &[Engine]) -> Plan {

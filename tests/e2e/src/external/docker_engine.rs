@@ -4,9 +4,10 @@ use crate::{
     process::{Process, descendants, machine::Machine},
     wait::until,
 };
-use anyhow::{Context, Result};
+use anyhow::{Context, Result, bail};
 use bollard::{API_DEFAULT_VERSION, Docker};
 use nix::sys::signal::Signal;
+use serde_json::{Value, json};
 use std::{
     path::{Path, PathBuf},
     process::Command,
@@ -15,6 +16,47 @@ use std::{
 /// Seconds that a client waits for the engine's answer.
 const CLIENT_TIMEOUT: u64 = 60;
 
+/// Which engine runs, and how it stores images.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    /// The machine's own program, with its defaults.
+    Installed,
+    /// The engine that `tests/docker-engine.sh` downloads, with the classic image store.
+    Classic,
+    /// The same with the containerd image store.
+    Containerd,
+}
+
+impl Kind {
+    /// Reads a list such as `containerd,installed`.
+    pub fn list(text: &str) -> Result<Vec<Self>> {
+        let read = |word| match word {
+            "installed" => Ok(Self::Installed),
+            "classic" => Ok(Self::Classic),
+            "containerd" => Ok(Self::Containerd),
+            _ => bail!("{word:?} is no kind of engine; write installed, classic or containerd"),
+        };
+        text.split(',').map(read).collect()
+    }
+
+    /// The directory that this engine needs on top of `/usr`. Unless it is downloaded, the test is skipped.
+    pub fn programs(self) -> Result<Option<PathBuf>> {
+        if self == Self::Installed {
+            return Ok(None);
+        }
+        let cache = super::cache("docker-engine")?;
+        harness::require!(Download(&cache.join("complete")));
+        Ok(Some(cache.join("root/usr")))
+    }
+
+    fn settings(self) -> Value {
+        match self {
+            Self::Installed => json!({}),
+            _ => json!({"features": {"containerd-snapshotter": self == Self::Containerd}}),
+        }
+    }
+}
+
 /// A running engine. It ends, with its containers, when this is dropped.
 #[derive(Debug)]
 pub struct Engine {
@@ -22,6 +64,7 @@ pub struct Engine {
     directory: PathBuf,
     keeps_containers: bool,
     machine: Option<Machine>,
+    kind: Kind,
 }
 
 impl Engine {
@@ -32,20 +75,31 @@ impl Engine {
     /// # Errors
     /// If it does not start, such as without root or `dockerd`.
     pub async fn start(directory: &Path, keeps_containers: bool) -> Result<Self> {
-        Self::start_anywhere(None, directory, keeps_containers).await
+        Self::start_anywhere(None, directory, keeps_containers, Kind::Installed).await
     }
 
     /// Starts an engine with the usual bridge and packet filter, which change only the network of this machine.
     pub async fn start_on(machine: &Machine, directory: &Path, keeps_containers: bool) -> Result<Self> {
-        Self::start_anywhere(Some(machine.clone()), directory, keeps_containers).await
+        Self::start_kind(machine, directory, keeps_containers, Kind::Installed).await
     }
 
-    async fn start_anywhere(machine: Option<Machine>, directory: &Path, keeps_containers: bool) -> Result<Self> {
+    /// Like [`Self::start_on`], with any kind of engine.
+    pub async fn start_kind(machine: &Machine, directory: &Path, keeps_containers: bool, kind: Kind) -> Result<Self> {
+        Self::start_anywhere(Some(machine.clone()), directory, keeps_containers, kind).await
+    }
+
+    async fn start_anywhere(
+        machine: Option<Machine>,
+        directory: &Path,
+        keeps_containers: bool,
+        kind: Kind,
+    ) -> Result<Self> {
         std::fs::create_dir_all(directory).context("make a directory for an engine")?;
         // Settings of the machine's own engine are not for this one.
-        std::fs::write(directory.join("config.json"), "{}").context("write the engine's settings")?;
-        let process = start(machine.as_ref(), directory, keeps_containers)?;
-        let engine = Self { process, directory: directory.to_owned(), keeps_containers, machine };
+        std::fs::write(directory.join("config.json"), kind.settings().to_string())
+            .context("write the engine's settings")?;
+        let process = start(machine.as_ref(), directory, keeps_containers, kind)?;
+        let engine = Self { process, directory: directory.to_owned(), keeps_containers, machine, kind };
         engine.answers().await?;
         Ok(engine)
     }
@@ -98,7 +152,7 @@ impl Engine {
     pub async fn start_again(&mut self) -> Result<()> {
         // A killed engine leaves it behind, and a new one may take another process for the old one.
         let _ = std::fs::remove_file(self.directory.join("pid"));
-        self.process = start(self.machine.as_ref(), &self.directory, self.keeps_containers)?;
+        self.process = start(self.machine.as_ref(), &self.directory, self.keeps_containers, self.kind)?;
         self.answers().await
     }
 }
@@ -117,7 +171,7 @@ impl Drop for Engine {
     }
 }
 
-fn start(machine: Option<&Machine>, directory: &Path, keeps_containers: bool) -> Result<Process> {
+fn start(machine: Option<&Machine>, directory: &Path, keeps_containers: bool, kind: Kind) -> Result<Process> {
     let path = |name: &str| directory.join(name).display().to_string();
     let mut arguments: Vec<String> = [
         "--config-file",
@@ -137,9 +191,14 @@ fn start(machine: Option<&Machine>, directory: &Path, keeps_containers: bool) ->
     let programs = std::env::var("PATH").unwrap_or_default();
     let environment = [("PATH".to_owned(), format!("{}:{programs}", path("bin")))];
     if let Some(machine) = machine {
-        return machine
-            .start("dockerd", directory, Path::new("dockerd"), &arguments, &environment)
-            .map(Process::watched);
+        let mut program = "dockerd";
+        if let Some(programs) = kind.programs()? {
+            // The engine starts itself anew for some work, so a loader with other libraries would not be enough.
+            let script = r#"mount -t overlay overlay -o "lowerdir=$0:/usr" /usr && exec /usr/sbin/dockerd "$@""#;
+            let before = ["--mount", "sh", "-c", script, &programs.display().to_string()].map(str::to_owned);
+            (program, arguments) = ("unshare", before.into_iter().chain(arguments).collect());
+        }
+        return machine.start("dockerd", directory, Path::new(program), &arguments, &environment).map(Process::watched);
     }
     // What it mounts, and its network, are seen by itself and its containers alone, and gone with them. An engine that
     // is to have no bridge removes the one that it finds, which is that of the machine's own engine.

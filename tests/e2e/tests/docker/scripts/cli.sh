@@ -102,7 +102,7 @@ start_again() {
     eventually hello fetch 8000 /
     docker restart web
     eventually hello fetch 8000 /
-    exits 1 'running container' docker rm web
+    exits 1 'running container|container is running' docker rm web
 }
 
 remove() {
