@@ -85,11 +85,27 @@ pub(super) async fn disk_usage(call: Call, _: Request) -> Result<Response, Failu
     let query = ["all", "size"].map(|name| (name.to_owned(), "1".to_owned())).to_vec();
     let with_sizes = Call { query, ..call.clone() };
     let (containers, images) = tokio::try_join!(containers::listed(&with_sizes), images::usage(&call))?;
-    let volumes = volumes::usage(&call);
-    let layers: u64 = images.iter().filter_map(|image| image["Size"].as_u64()).sum();
-    let usage =
-        json!({"LayersSize": layers, "Images": images, "Containers": containers, "Volumes": volumes, "BuildCache": []});
-    Ok(Json(usage).into_response())
+    Ok(Json(usage(&images, &containers, &volumes::usage(&call))).into_response())
+}
+
+/// From version 1.52 of the API, clients only read the fields that end in `Usage`.
+fn usage(images: &[Value], containers: &[Value], volumes: &[Value]) -> Value {
+    let bytes = |items: &[Value], field: &str| items.iter().filter_map(|item| item[field].as_u64()).sum::<u64>();
+    let summary = |items: &[Value], size: &str, is_active: &dyn Fn(&Value) -> bool| {
+        let unused: Vec<Value> = items.iter().filter(|item| !is_active(item)).cloned().collect();
+        json!({
+            "TotalCount": items.len(), "ActiveCount": items.len() - unused.len(),
+            "TotalSize": bytes(items, size), "Reclaimable": bytes(&unused, size), "Items": items,
+        })
+    };
+    let runs = |one: &Value| ["running", "paused", "restarting"].iter().any(|state| one["State"] == *state);
+    json!({
+        "LayersSize": bytes(images, "Size"), "Images": images, "Containers": containers, "Volumes": volumes,
+        "BuildCache": [],
+        "ImageUsage": summary(images, "Size", &|image| containers.iter().any(|one| one["ImageID"] == image["Id"])),
+        "ContainerUsage": summary(containers, "SizeRw", &runs),
+        "VolumeUsage": summary(volumes, "Size", &|volume| volume["UsageData"]["RefCount"] != 0),
+    })
 }
 
 /// Checks a login at a registry. The client stores it, and sends it with each pull.
@@ -111,4 +127,18 @@ fn describe(node: &Node) -> String {
     node.trouble().unwrap_or_else(|| {
         format!("ready, Docker {version}, {}", proto_types::wording::count(node.claims as u64, "claim"))
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn disk_usage_has_the_fields_of_old_and_new_clients() {
+        let images = [json!({"Id": "a", "Size": 1}), json!({"Id": "b", "Size": 2})];
+        let usage = usage(&images, &[json!({"ImageID": "a", "State": "exited", "SizeRw": 4})], &[]);
+        let expected = json!({"TotalCount": 2, "ActiveCount": 1, "TotalSize": 3, "Reclaimable": 2, "Items": images});
+        assert_eq!((&usage["LayersSize"], &usage["ImageUsage"]), (&json!(3), &expected));
+        assert_eq!(usage["ContainerUsage"]["Reclaimable"], 4);
+    }
 }
