@@ -2,7 +2,7 @@
 
 use crate::{
     Options,
-    api::{Execs, InFlight},
+    api::{Copies, Execs, InFlight},
     driver::{DockerShell, Message},
     engines::{Engines, Setup},
     ports::Ports,
@@ -60,9 +60,11 @@ impl LeaderFactory for DockerLeaderFactory {
             member: instance.member.clone(),
             engines,
             in_flight: InFlight::default(),
+            copies: Copies::default(),
             execs: Execs::default(),
             name: options.instance.framework_name.clone(),
             defaults: config.defaults,
+            mem_limit: settings.mem_limit,
             names: settings.names,
         });
         tokio::spawn(term.over().run_until_cancelled_owned(forward(reports, term.inbox().clone())));

@@ -32,9 +32,12 @@ pub struct Settings {
     /// CPUs that a container claims unless its owner sets an amount.
     #[arg(long, default_value = "0.1", value_name = "CPUS", value_parser = cpus)]
     pub default_cpus: Scalar,
-    /// Memory in MiB that a container claims unless its owner sets an amount. The container may use more.
+    /// Memory in MiB that a container claims unless its owner sets an amount. --mem-limit says whether it may use more.
     #[arg(long, default_value_t = 256, value_name = "MIB", value_parser = clap::value_parser!(u32).range(6..))]
     pub default_mem: u32,
+    /// What limits the memory of new containers of users without the permission privileged.
+    #[arg(long, value_enum, default_value_t = MemLimit::Owner, value_name = "RULE")]
+    pub mem_limit: MemLimit,
     /// How long a request waits for room in a full cluster. At most 40s, because clients give up after a minute.
     #[arg(long, default_value = "20s", value_name = "TIME", value_parser = wait)]
     pub wait: Duration,
@@ -68,6 +71,14 @@ pub enum Names {
     Plain,
     /// AGENT/NAME, as in classic Docker Swarm.
     Agent,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum MemLimit {
+    /// Only the owner's --memory, as on a single engine.
+    Owner,
+    /// The memory that the container claims, as for other tasks.
+    Claim,
 }
 
 #[derive(Debug, Clone)]

@@ -1,10 +1,10 @@
 //! What the Docker front adds to a term of leadership.
 
 use crate::{
-    api::{Execs, Failure, InFlight},
+    api::{Copies, Execs, Failure, InFlight},
     driver::Message,
     engines::Engines,
-    options::Names,
+    options::{MemLimit, Names},
     ports::Ports,
 };
 use docker_front_core::{Amounts, Answer, Command, Node, NodeState, Refusal, View};
@@ -27,11 +27,13 @@ pub(crate) struct Term {
     pub(crate) engines: Engines,
     pub(crate) ports: Ports,
     pub(crate) in_flight: InFlight,
+    pub(crate) copies: Copies,
     pub(crate) execs: Execs,
     /// The framework's name.
     pub(crate) name: String,
     /// What a container claims if its owner sets no amounts.
     pub(crate) defaults: Amounts,
+    pub(crate) mem_limit: MemLimit,
     pub(crate) names: Names,
 }
 

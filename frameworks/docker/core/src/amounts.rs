@@ -21,12 +21,7 @@ pub struct Amounts {
 impl Amounts {
     /// Reads a `HostConfig`, or the body of an update. What it does not set comes from `defaults`.
     pub fn of(host_config: &Value, defaults: Self) -> Result<Self, Refusal> {
-        let number = |field: &str| match &host_config[field] {
-            Value::Null => Ok(None),
-            // Docker takes 0 for "not set", and -1 for "unlimited".
-            value if value.as_i64().is_some_and(|number| number <= 0) => Ok(None),
-            value => value.as_u64().map(Some).ok_or_else(|| not_a_number(field, value)),
-        };
+        let number = |field: &str| number(host_config, field);
         let mem = number("MemoryReservation")?.or(number("Memory")?).map(|bytes| bytes.div_ceil(MIB));
         let period = number("CpuPeriod")?.unwrap_or(100_000);
         let millicpus = (number("NanoCpus")?.map(|nano| nano.div_ceil(1_000_000)))
@@ -39,6 +34,33 @@ impl Amounts {
             mem: mem.unwrap_or(defaults.mem),
             gpus: gpus.unwrap_or(defaults.gpus),
         })
+    }
+
+    /// Like [`Self::of`], and makes the claimed memory the container's limit. A container with a limit claims all of it.
+    pub fn limiting(host_config: &mut Value, defaults: Self) -> Result<Self, Refusal> {
+        let mut amounts = Self::of(host_config, defaults)?.with_min_mem();
+        match number(host_config, "Memory")? {
+            Some(bytes) => amounts.mem = bytes.div_ceil(MIB),
+            None => host_config["Memory"] = amounts.mem.saturating_mul(MIB).into(),
+        }
+        // As for other tasks, swap does not add to the limit unless the owner asks for it.
+        if host_config["MemorySwap"].as_i64().is_none_or(|bytes| bytes == 0) {
+            host_config["MemorySwap"] = host_config["Memory"].clone();
+        }
+        Ok(amounts)
+    }
+
+    /// Refuses an update that would let the container use more memory than this claim.
+    pub fn check_limit(self, body: &Value) -> Result<(), Refusal> {
+        let is_unlimited = body["Memory"].as_i64().is_some_and(i64::is_negative);
+        if is_unlimited || number(body, "Memory")?.is_some_and(|bytes| bytes.div_ceil(MIB) > self.mem) {
+            return Err(Refusal::Conflict(format!(
+                "the container claims {} MiB of memory, and an update cannot raise its limit above that; create a new \
+                 container",
+                self.mem
+            )));
+        }
+        Ok(())
     }
 
     /// Refuses an update that would need a larger claim than this one.
@@ -91,6 +113,15 @@ pub(crate) fn describe(name: &ResourceName, amount: Scalar) -> String {
     }
 }
 
+fn number(host_config: &Value, field: &str) -> Result<Option<u64>, Refusal> {
+    match &host_config[field] {
+        Value::Null => Ok(None),
+        // Docker takes 0 for "not set", and -1 for "unlimited".
+        value if value.as_i64().is_some_and(|number| number <= 0) => Ok(None),
+        value => value.as_u64().map(Some).ok_or_else(|| not_a_number(field, value)),
+    }
+}
+
 /// The number of devices in a request. A request for all of them counts as one, because the agent is not chosen yet.
 fn gpus_of(request: &Value) -> u64 {
     let listed = request["DeviceIDs"].as_array().map_or(0, Vec::len) as u64;
@@ -99,4 +130,32 @@ fn gpus_of(request: &Value) -> u64 {
 
 fn not_a_number(field: &str, value: &Value) -> Refusal {
     Refusal::Invalid(format!("HostConfig.{field} must be a whole number, not {value}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    const DEFAULTS: Amounts = Amounts { millicpus: 100, mem: 256, gpus: 0 };
+
+    #[test]
+    fn a_limited_container_cannot_use_more_than_it_claims() {
+        for (mut host_config, mib) in [
+            (Value::Null, 256),
+            (json!({"Memory": -1, "MemorySwap": 0}), 256),
+            (json!({"MemoryReservation": 100 * MIB}), 100),
+            (json!({"MemoryReservation": 10 * MIB}), MEM_MIN),
+            (json!({"MemoryReservation": 100 * MIB, "Memory": 900 * MIB}), 900),
+        ] {
+            assert_eq!(Amounts::limiting(&mut host_config, DEFAULTS).unwrap().mem, mib);
+            assert_eq!([&host_config["Memory"], &host_config["MemorySwap"]], [&json!(mib * MIB); 2]);
+        }
+    }
+
+    #[test]
+    fn an_update_keeps_the_limit_within_the_claim() {
+        let is_allowed = |bytes: i64| DEFAULTS.check_limit(&json!({"Memory": bytes, "MemoryReservation": MIB})).is_ok();
+        assert_eq!([0, 256 << 20, (256 << 20) + 1, -1].map(is_allowed), [true, true, false, false]);
+    }
 }

@@ -33,10 +33,15 @@ pub(super) fn never_not_found(failure: Failure) -> Failure {
 pub(super) fn labelled(call: &Call, name: &str, body: &Value) -> Value {
     let mut body = body.clone();
     body["Name"] = name.into();
+    mark_as_own(call, &mut body);
+    body
+}
+
+/// Adds the labels that [`is_own`] looks for.
+pub(super) fn mark_as_own(call: &Call, body: &mut Value) {
     body["Labels"] = object(&body["Labels"]);
     body["Labels"][labels::POOL] = call.term.view().pool().into();
     body["Labels"][labels::OWNER] = call.owner().as_str().into();
-    body
 }
 
 /// Whether the front has created this object of an engine for the caller.

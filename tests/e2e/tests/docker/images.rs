@@ -12,20 +12,20 @@ use serde_json::json;
 use std::path::Path;
 
 /// Prints the file `/version` of an image on both agents.
-async fn both_run(docker: &Client, image: &str, version: &str) -> Result<()> {
+pub(crate) async fn both_run(docker: &Client, image: &str, version: &str) -> Result<()> {
     let run = |node| format!("docker run --rm --network none -e constraint:node=={node} {image} cat /version");
     let (first, second) = (run("node1"), run("node2"));
     tokio::try_join!(docker.prints(&first, version), docker.prints(&second, version)).map(drop)
 }
 
-async fn build(docker: &Client, base: &str, version: &str, flags: &str) -> Result<String> {
+pub(crate) async fn build(docker: &Client, base: &str, version: &str, flags: &str) -> Result<String> {
     docker.write("context/Dockerfile", &format!("FROM {base}\nCOPY version /\n"))?;
     docker.write("context/version", version)?;
     docker.run(&format!("DOCKER_BUILDKIT=0 docker build {flags} context")).await
 }
 
 /// Each machine gets the same registry at `localhost:5000`, the only place where an engine accepts one without TLS.
-async fn registry(pool: &Pool) -> Result<Vec<Process>> {
+pub(crate) async fn registry(pool: &Pool) -> Result<Vec<Process>> {
     let directory = &pool.docker.directory;
     let storage = json!({"filesystem": {"rootdirectory": directory.join("registry")}});
     let settings = json!({"version": "0.1", "storage": storage, "http": {"addr": "0.0.0.0:5000"}});
@@ -165,6 +165,8 @@ async fn users_cannot_replace_shared_images_or_those_of_others() -> Result<()> {
     alice.fails("echo no archive | docker load", 1, "no valid tar").await?;
 
     let list = "docker images --format '{{.Repository}}' | sort | xargs";
+    // In the containerd store, the loaded image has an id of its own, and stays without a tag.
+    alice.run("docker image prune -f").await?;
     alice.prints(list, "base derived localhost:5000/app proffer-test/busybox").await?;
     bob.prints(list, "localhost:5000/app proffer-test/busybox").await?;
     for reference in ["derived", "proffer.invalid/alice/derived", &own] {
@@ -225,7 +227,6 @@ async fn networks_and_volumes_stay_with_their_first_container() -> Result<()> {
     docker.run("docker network disconnect net db; docker network rm net foreign; docker rm -f db").await?;
     docker.run("docker volume rm data; docker volume rm -f missing foreign chosen; docker volume prune -f").await?;
     docker.prints("docker volume ls -q", "").await?;
-    pool.docker.run("docker volume prune -f").await?;
     docker.prints(on_engines, "foreign foreign . .").await?;
     docker.fails("docker network create -d overlay wide", 1, "docker swarm init").await.map(drop)
 }

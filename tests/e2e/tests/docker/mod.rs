@@ -9,6 +9,7 @@ mod images;
 mod overlay;
 mod sharing;
 mod steps;
+mod stores;
 mod system;
 mod testcontainers;
 mod users;

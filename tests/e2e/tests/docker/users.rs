@@ -55,6 +55,34 @@ async fn a_user_runs_a_compose_file_and_reaches_neither_other_users_nor_the_mach
     pool.claims_are(&[]).await
 }
 
+#[harness::test]
+async fn users_prune_only_their_own_volumes_and_use_only_the_memory_that_they_claim() -> Result<()> {
+    e2e::require_pool!();
+    let plan = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() };
+    let mut pool = PoolPlan { front: "--mem-limit claim --wait 1s", ..plan }.start().await?;
+    let (ann, admin, engine) = (pool.user("ann", "docker").await?, pool.docker.clone(), pool.engine(0));
+    let limit = "docker inspect -f '{{.HostConfig.Memory}}' made";
+    ann.prints(&format!("docker create --name made -v /a $IMAGE true >&2; {limit}"), "268435456").await?;
+    ann.fails("docker update --memory 1g --memory-swap 1g --memory-reservation 64m made", 1, "cannot raise").await?;
+    ann.fails("docker create --memory 100g --memory-reservation 64m $IMAGE true", 1, "102400 MiB").await?;
+
+    // The second container shares /a, and has two volumes of its own.
+    let commit = "docker commit --change 'VOLUME /a /b' made data";
+    ann.run(&format!("{commit}; docker create --name next --volumes-from made --mount target=/c data true")).await?;
+    ann.run("docker rm made next").await?;
+    let count = "docker volume ls -q | wc -l";
+    let of_ann = engine.run("docker volume ls -q | sed -n 1p").await?;
+    engine.run("docker volume create").await?;
+    admin.prints(&format!("docker create --name made -v /a -v {of_ann}:/b $IMAGE true >&2; {limit}"), "0").await?;
+    engine.prints(count, "5").await?;
+    admin.run("docker rm made; docker volume prune -f").await?;
+    engine.prints(count, "4").await?;
+    ann.run("docker volume prune -f --filter label=other").await?;
+    engine.prints(count, "4").await?;
+    ann.run("docker volume prune -f").await?;
+    engine.prints(count, "1").await
+}
+
 async fn others_are_hidden(ann: &Client, joe: &Client) -> Result<()> {
     let id = ann.run("docker inspect --format '{{.Id}}' shop_db_1").await?;
     let agent = ann.run("docker inspect --format '{{.Node.Name}}' shop_db_1").await?;

@@ -1,6 +1,6 @@
 //! Creates a container: the core chooses the agent, and that agent's engine gets the client's body.
 
-use super::{ask_agents, is_id, items, mounts, ports, references, success, text};
+use super::{anonymous, ask_agents, is_id, is_limited_to_claim, items, mounts, ports, references, success, text};
 use crate::api::{self, Call, Failure, images, networks, volumes};
 use axum::{
     Json,
@@ -22,7 +22,12 @@ pub(crate) async fn create(mut call: Call, request: Request) -> Result<Response,
     }
     let conditions = Conditions::take(&mut body)?;
     let image = images::find(&call, text(&body["Image"])).await?;
-    let placed = place(&call, &body, &image, conditions).await.map_err(without_404)?;
+    let amounts = if is_limited_to_claim(&call) {
+        Amounts::limiting(&mut body["HostConfig"], call.term.defaults)?
+    } else {
+        Amounts::of(&body["HostConfig"], call.term.defaults)?
+    };
+    let placed = place(&call, &body, &image, conditions, amounts).await.map_err(without_404)?;
 
     let key = placed.container.key.clone();
     call.set_param("name", Some(placed.container.name.clone()));
@@ -44,7 +49,13 @@ fn without_404(failure: Failure) -> Failure {
     if is_other { Failure::invalid(failure.message) } else { failure }
 }
 
-async fn place(call: &Call, body: &Value, image: &images::Image, conditions: Conditions) -> Result<Placed, Failure> {
+async fn place(
+    call: &Call,
+    body: &Value,
+    image: &images::Image,
+    conditions: Conditions,
+    amounts: Amounts,
+) -> Result<Placed, Failure> {
     let (host_config, defaults) = (&body["HostConfig"], &image.details["Config"]);
     let labels = body["Labels"].as_object().into_iter().flatten();
     let mut placement = Placement {
@@ -54,7 +65,7 @@ async fn place(call: &Call, body: &Value, image: &images::Image, conditions: Con
         image_on: image.agents.iter().cloned().collect(),
         command: command_line(body, defaults),
         labels: labels.map(|(key, value)| (key.clone(), text(value).to_owned())).collect(),
-        amounts: Amounts::of(host_config, call.term.defaults)?,
+        amounts,
         conditions,
         networks: references::networks(body),
         volumes: Vec::new(),
@@ -124,6 +135,7 @@ async fn create_at_engine(
         body["Labels"][key] = value.clone().into();
     }
     references::resolve(&mut body, placed)?;
+    anonymous::label(call, agent, &mut body, &image.details["Config"]).await?;
     let host_config = &mut body["HostConfig"];
     mounts::resolve(host_config, &socket);
     ports::bind(host_config, &container.ports);
@@ -136,7 +148,7 @@ async fn create_at_engine(
     Ok(json!({"Id": created["Id"], "Warnings": warnings}))
 }
 
-/// Makes a default claim the container's floor. As a limit, it would kill programs that run on any laptop.
+/// Makes a default claim the container's floor. It only becomes a limit with `--mem-limit claim`.
 fn reserve_memory(host_config: &mut Value, claimed: Amounts) -> bool {
     let is_set = |field: &str| host_config[field].as_i64().is_some_and(|bytes| bytes > 0);
     let is_default = !is_set("Memory") && !is_set("MemoryReservation") && claimed.mem >= RESERVATION_MIB_MIN;

@@ -1,6 +1,8 @@
 //! Starts, changes and removes containers, and keeps the core's records and claims in step.
 
-use super::{ask_agents, create::has_restart_policy, describe, find, items, respond, success, text};
+use super::{
+    ask_agents, create::has_restart_policy, describe, find, is_limited_to_claim, items, respond, success, text,
+};
 use crate::{
     api::{self, Call, Failure},
     engines::Reply,
@@ -67,6 +69,9 @@ pub(crate) async fn update(call: Call, request: Request) -> Result<Response, Fai
     let mut body = access::update(&call.caller, &api::body(request).await?)?;
     let bytes = |value: &Value| value.as_u64().filter(|bytes| *bytes > 0);
     container.amounts.check_update(&body)?;
+    if is_limited_to_claim(&call) {
+        container.amounts.check_limit(&body)?;
+    }
     if let (Some(limit), None) = (bytes(&body["Memory"]), bytes(&body["MemoryReservation"])) {
         // The engine refuses a limit below the floor that the front has set.
         if bytes(&describe(&call, &container).await?["HostConfig"]["MemoryReservation"]) > Some(limit) {

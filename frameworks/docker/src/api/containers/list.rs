@@ -66,6 +66,8 @@ async fn merged(call: &Call, view: &View) -> Result<Vec<(u64, Value)>, Failure> 
         for mut entry in entries {
             let container = view.container_by_id(text(&entry["Id"])).filter(|container| container.owner == owner);
             let Some(container) = container else { continue };
+            entry["ImageID"] = images::shown_id(call, text(&entry["Image"]), text(&entry["ImageID"])).into();
+            images::hide_others(call, &mut entry);
             adapt_config(call, view, container, &mut entry);
             adapt_networks(view, container, &mut entry);
             if matches!(call.term.names, Names::Agent) {
@@ -86,6 +88,8 @@ pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure>
         return Err(Failure::internal(format!("the engine's description of {} has no Config", container.name)));
     }
     let view = call.term.view();
+    described["Image"] = images::shown_id(&call, text(&described["Config"]["Image"]), text(&described["Image"])).into();
+    images::hide_others(&call, &mut described);
     adapt_config(&call, &view, &container, &mut described["Config"]);
     adapt_networks(&view, &container, &mut described);
     described["Node"] = json!({"ID": container.agent.as_str(), "Name": view.hostname(&container.agent)});

@@ -1,5 +1,6 @@
 //! The endpoints below `/containers` and `/exec`. An engine only gets the full id of a container that the caller owns.
 
+mod anonymous;
 mod away;
 mod create;
 mod exec;
@@ -18,7 +19,10 @@ use super::{
     Call, Failure,
     records::{is_id, success},
 };
-use crate::engines::{MERGE_TIMEOUT, Reply};
+use crate::{
+    engines::{MERGE_TIMEOUT, Reply},
+    options::MemLimit,
+};
 use axum::{
     Json,
     body::Body,
@@ -54,6 +58,11 @@ pub(crate) async fn pass(call: Call, mut request: Request) -> Result<Response, F
     request.headers_mut().remove(header::ACCEPT_ENCODING);
     let request = call.retarget(request, &["containers", &container.id, call.action]);
     Ok(call.term.engines.pass(&container.agent, request).await?)
+}
+
+/// Whether the caller's containers may only use the memory that they claim.
+fn is_limited_to_claim(call: &Call) -> bool {
+    call.term.mem_limit == MemLimit::Claim && !call.is_privileged()
 }
 
 fn respond(reply: Reply) -> Response {

@@ -70,7 +70,10 @@ pub(crate) async fn build(mut call: Call, request: Request) -> Result<Response, 
 /// Gives the agent the current image of this name. Returns what the Dockerfile must call it instead.
 async fn provide_base(call: &Call, name: &str, agent: &AgentId) -> Result<Option<String>, Failure> {
     match find::find(call, name).await {
-        Ok(image) => Ok(Some(copy(call, &image, agent).await?).filter(|there| image.tag.is_some() && there != name)),
+        Ok(image) => {
+            let unchanged = if image.tag.is_some() { name } else { image.id.as_str() };
+            Ok(Some(copy(call, &image, agent).await?).filter(|there| there != unchanged))
+        }
         Err(failure) if failure.status.is_server_error() => Err(failure),
         // The engine pulls or reports a missing image, unless it has an outdated one.
         Err(_) if super::is_visible(call, name) && tags::record(call, name).is_some() => {

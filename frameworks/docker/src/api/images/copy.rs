@@ -1,6 +1,6 @@
 //! Copies an image to the agent that needs it.
 
-use super::{Image, find::locate, names::Name, shown_name, tags};
+use super::{Image, find::locate, is_visible, list, names::Name, shown_name, tags};
 use crate::{
     api::{
         Call, Failure,
@@ -13,11 +13,47 @@ use axum::{
     http::{Method, Request},
 };
 use proto_types::AgentId;
-use std::time::Duration;
+use std::{
+    collections::VecDeque,
+    sync::{Mutex, PoisonError},
+    time::Duration,
+};
 use tokio::time::timeout_at;
 
 /// Clients give up on a `create` after 60 seconds.
 const CREATE_TIMEOUT: Duration = Duration::from_secs(45);
+
+/// The copies whose ids are remembered. A forgotten one is sent again when it is needed.
+const REMEMBERED_MAX: usize = 1024;
+
+/// The latest copies: the id of the original, the agent, and the id there. Only this links a copy without a tag to its
+/// original in another image store.
+#[derive(Debug, Default)]
+pub(crate) struct Copies(Mutex<VecDeque<(String, AgentId, String)>>);
+
+impl Copies {
+    fn id(&self, original: &str, agent: &AgentId) -> Option<String> {
+        let copies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        copies.iter().find(|(of, at, _)| of == original && at == agent).map(|(.., id)| id.clone())
+    }
+
+    fn remember(&self, original: &str, agent: &AgentId, id: &str) {
+        let mut copies = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        copies.truncate(REMEMBERED_MAX - 1);
+        copies.push_front((original.to_owned(), agent.clone(), id.to_owned()));
+    }
+}
+
+/// The id that the image has at this agent, if the agent has it.
+pub(super) fn id_at(call: &Call, image: &Image, agent: &AgentId) -> String {
+    let of_a_tag = || {
+        let names = list::tags(&image.details).filter(|name| is_visible(call, name));
+        let records = names.filter_map(|name| tags::record(call, name));
+        records.filter(|record| record.means(&image.id)).find_map(|record| record.id_at(agent).map(str::to_owned))
+    };
+    let known = image.ids.get(agent).cloned().or_else(|| call.term.copies.id(&image.id, agent)).or_else(of_a_tag);
+    known.unwrap_or_else(|| image.id.clone())
+}
 
 /// Like [`copy`]. If that takes longer than a client waits for `create`, it goes on.
 pub(crate) async fn ensure(call: &Call, image: &Image, agent: &AgentId) -> Result<String, Failure> {
@@ -27,7 +63,7 @@ pub(crate) async fn ensure(call: &Call, image: &Image, agent: &AgentId) -> Resul
     })
 }
 
-/// Gives an agent the image. Returns its name there, or its id if the tag has moved meanwhile.
+/// Gives an agent the image. Returns its name there, or its id there if it has no tag or the tag has moved.
 pub(super) async fn copy(call: &Call, image: &Image, agent: &AgentId) -> Result<String, Failure> {
     if image.agents.contains(agent) {
         return Ok(image.name.clone());
@@ -38,18 +74,23 @@ pub(super) async fn copy(call: &Call, image: &Image, agent: &AgentId) -> Result<
         let message = format!("image {name} cannot be copied to agent {}: {failure}", view.hostname(agent));
         records::never_not_found(Failure::new(failure.status, message))
     })?;
-    let is_current = tags::record(call, image.stored()).is_some_and(|tag| tag.means(&image.id));
-    Ok(if is_current { image.name.clone() } else { image.id.clone() })
+    Ok(if is_current(call, image) { image.name.clone() } else { id_at(call, image, agent) })
+}
+
+fn is_current(call: &Call, image: &Image) -> bool {
+    tags::record(call, image.stored()).is_some_and(|tag| tag.means(&image.id))
 }
 
 /// The image travels without its tag, so that a slow copy cannot replace a newer image.
 async fn copy_now(call: Call, image: Image, agent: AgentId) -> Result<(), Failure> {
-    let id = match records::inspect(&call, &agent, &call.path(&["images", &image.id, "json"])).await? {
-        Some(_) => image.id.clone(),
-        None => transfer(&call, &image, &agent).await?,
-    };
+    let mut id = id_at(&call, &image, &agent);
+    if records::inspect(&call, &agent, &call.path(&["images", &id, "json"])).await?.is_none() {
+        id = transfer(&call, &image, &agent).await?;
+    }
+    call.term.copies.remember(&image.id, &agent, &id);
     if let Some(tag) = &image.tag
-        && locate(&call, tag).await?.is_some_and(|current| current.id == image.id)
+        && locate(&call, tag).await?.is_some()
+        && is_current(&call, &image)
     {
         tags::set_at_engine(&call, &agent, &id, &Name::parse(tag)?).await?;
         locate(&call, tag).await?;

@@ -1,17 +1,16 @@
 //! Finds an image among the engines. The record of its tag decides which of them have the current one.
 
-use super::{BUILT_BY, list, names::Name, namespace, shown_name, tags, visible_names};
+use super::{BUILT_BY, details::tagged_image, names::Name, namespace, shown_name, tags, visible_names};
 use crate::api::{
     Call, Failure,
     records::{self, text},
 };
 use axum::http::StatusCode;
-use docker_front_core::{Command, Tag, TagChange, TaggedImage};
+use docker_front_core::{Command, Tag, TagChange};
 use futures::{StreamExt, stream::FuturesUnordered};
-use jiff::Timestamp;
 use proto_types::AgentId;
 use serde_json::Value;
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 use tokio::time::{Instant, timeout_at};
 
 /// How long an engine may take to say whether it has an image.
@@ -28,11 +27,14 @@ type Answers = Vec<(AgentId, Option<Value>)>;
 pub(crate) struct Image {
     /// What its agents call it.
     pub(crate) name: String,
+    /// Its id at the first of its agents.
     pub(crate) id: String,
-    /// An engine's answer to `inspect`.
+    /// That engine's answer to `inspect`.
     pub(crate) details: Value,
     /// The agents that have this version under this name, and at least one.
     pub(crate) agents: Vec<AgentId>,
+    /// Its id at each of these agents, which depends on the image store.
+    pub(super) ids: BTreeMap<AgentId, String>,
     /// The entry of `RepoTags` by which it was found. None: it was found by id or digest.
     pub(super) tag: Option<String>,
     pub(super) asked_at: Instant,
@@ -52,6 +54,8 @@ pub(crate) async fn find(call: &Call, reference: &str) -> Result<Image, Failure>
     let Some(namespace) = namespace(call) else {
         return locate(call, reference).await?.ok_or_else(|| missing(&name));
     };
+    // The containerd store also finds a private name with a digest.
+    namespace.shown(reference).ok_or_else(|| missing(&name))?;
     let stored = namespace.stored(&name).to_string();
     let (own, shared) = tokio::join!(locate(call, &stored), locate(call, reference));
     // The longer name can be too long for an engine.
@@ -89,7 +93,7 @@ pub(super) async fn locate_after(call: &Call, stored: &str, change: &TagChange) 
         let seen: Vec<_> = answers.iter().map(|(agent, details)| (agent.clone(), tagged(details))).collect();
         let is_tag = before.is_some() || seen.iter().any(|(_, image)| image.is_some());
         let Some(tag) = name.as_ref().filter(|_| is_tag).map(Name::tagged) else {
-            return Ok(choose(&answers, |_| true, asked_at));
+            return Ok(choose(&answers, None, asked_at));
         };
         let after = Tag::updated(before.as_deref(), &seen, change);
         if before.as_deref() != Some(&after) {
@@ -98,7 +102,7 @@ pub(super) async fn locate_after(call: &Call, stored: &str, change: &TagChange) 
                 answer => drop(answer?),
             }
         }
-        return match choose(&answers, |id| after.means(id), asked_at) {
+        return match choose(&answers, Some(&after), asked_at) {
             Some(image) => Ok(Some(Image { name: stored.to_owned(), tag: Some(tag), ..image })),
             None => away(call, &tag, &after).map_or(Ok(None), Err),
         };
@@ -116,8 +120,8 @@ async fn ask(call: &Call, stored: &str, record: Option<&Tag>, change: &TagChange
     let (mut answers, mut failure, mut is_found) = (Vec::new(), None, false);
     let (mut deadline, mut first_has_answered) = (Instant::now() + ANSWER_TIMEOUT, false);
     while let Ok(Some((rank, answer))) = timeout_at(deadline, asked.next()).await {
-        is_found |= match (change, &answer) {
-            (TagChange::SetAt(agent), Ok(_)) => agents[rank] == *agent,
+        is_found |= match (change.agent(), &answer) {
+            (Some(agent), Ok(_)) => agents[rank] == *agent,
             (_, Ok(Some(_))) => record.is_none_or(|record| record.is_held_by(&agents[rank])),
             _ => false,
         };
@@ -130,36 +134,33 @@ async fn ask(call: &Call, stored: &str, record: Option<&Tag>, change: &TagChange
             deadline = deadline.min(Instant::now() + OTHERS_TIMEOUT);
         }
     }
-    if answers.is_empty() || matches!(change, TagChange::SetAt(_)) && !is_found {
+    if answers.is_empty() || change.agent().is_some() && !is_found {
         return Err(failure.unwrap_or_else(|| Failure::unavailable("no Docker engine answers; see `docker info`")));
     }
     answers.sort_by_key(|(rank, _)| *rank);
     Ok(answers.into_iter().map(|(rank, details)| (agents[rank].clone(), details)).collect())
 }
 
-/// None: the engine has taken the name for the start of an id.
-fn tagged_image(details: &Value, name: &Name) -> Option<TaggedImage> {
-    let time = |time: &Value| time.as_str()?.parse().ok().map(Timestamp::as_millisecond);
-    list::tags(details).any(|tag| tag == name.tagged()).then(|| TaggedImage {
-        id: text(details, "Id").unwrap_or_default().to_owned(),
-        created_ms: time(&details["Created"]).unwrap_or(i64::MIN),
-        tagged_ms: time(&details["Metadata"]["LastTagTime"]).unwrap_or(i64::MIN),
-        is_in_registry: is_in_registry(details, name),
+/// The image that a tag's record means, or else the first one. It is named by its id, because a copy has no digest.
+fn choose(answers: &Answers, record: Option<&Tag>, asked_at: Instant) -> Option<Image> {
+    let found = answers.iter().filter_map(|(agent, details)| {
+        let details = details.as_ref()?;
+        Some((agent, text(details, "Id")?, details))
+    });
+    let mut found: Vec<_> = found.collect();
+    let first = found.first()?.1;
+    found.retain(|(_, id, _)| record.map_or(*id == first, |record| record.means(id)));
+    found.sort_by_key(|(_, id, _)| record.is_some_and(|record| !record.is_shown_as(id)));
+    let &(_, id, details) = found.first()?;
+    Some(Image {
+        name: id.to_owned(),
+        id: id.to_owned(),
+        details: details.clone(),
+        agents: found.iter().map(|&(agent, ..)| agent.clone()).collect(),
+        ids: found.iter().map(|&(agent, id, _)| (agent.clone(), id.to_owned())).collect(),
+        tag: None,
+        asked_at,
     })
-}
-
-pub(super) fn is_in_registry(details: &Value, name: &Name) -> bool {
-    let digests = details["RepoDigests"].as_array().into_iter().flatten();
-    digests.filter_map(|digest| digest.as_str()?.split_once('@')).any(|(from, _)| from == name.repository)
-}
-
-/// The first image with a wanted id. It is named by that id, because a copy has no digest.
-fn choose(answers: &Answers, is_wanted: impl Fn(&str) -> bool, asked_at: Instant) -> Option<Image> {
-    let found = || answers.iter().filter_map(|(agent, details)| Some((agent, details.as_ref()?)));
-    let (_, details) = found().find(|(_, details)| text(details, "Id").is_some_and(&is_wanted))?;
-    let agents = found().filter(|(_, other)| other["Id"] == details["Id"]).map(|(agent, _)| agent.clone()).collect();
-    let id = text(details, "Id")?.to_owned();
-    Some(Image { name: id.clone(), id, details: details.clone(), agents, tag: None, asked_at })
 }
 
 /// The refusal for an image whose engines do not answer. One from a registry counts as missing, so clients pull it again.

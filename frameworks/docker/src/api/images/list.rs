@@ -1,6 +1,6 @@
 //! The images of all engines as one list.
 
-use super::{BUILT_BY, find, namespace, visible_names};
+use super::{BUILT_BY, details, find, namespace, visible_names};
 use crate::api::{
     Call, Failure,
     records::{success, text},
@@ -46,7 +46,9 @@ pub(crate) async fn usage(call: &Call) -> Result<Vec<Value>, Failure> {
 }
 
 pub(super) fn tags(image: &Value) -> impl Iterator<Item = &str> {
-    image["RepoTags"].as_array().into_iter().flatten().filter_map(Value::as_str).filter(|tag| *tag != NO_TAG)
+    let names = image["RepoTags"].as_array().into_iter().flatten().filter_map(Value::as_str);
+    // The containerd store also lists the digest by which an image was pulled.
+    names.filter(|tag| *tag != NO_TAG && !tag.contains('@'))
 }
 
 /// All images that fit the query, newest first, with the names that the engines store. Old copies are left out.
@@ -75,12 +77,15 @@ pub(super) async fn merged(call: &Call) -> Result<Vec<Value>, Failure> {
     let mut names = BTreeMap::<String, Vec<String>>::new();
     for (tag, ids) in versions {
         let record = || super::tags::record(call, &tag);
-        if ids.len() > 1 || record().is_some_and(|record| !ids.iter().any(|id| record.means(id))) {
+        if record().map_or(ids.len() > 1, |record| !ids.iter().all(|id| record.means(id))) {
             // This updates the record. It fails if the current image is away, which only leaves the tag out.
             let _ = find::locate(call, &tag).await;
         }
+        // Copies in another image store have other ids, and are listed once.
+        let current = record()
+            .map(|record| ids.iter().filter(|id| record.means(id)).min_by_key(|id| !record.is_shown_as(id)).cloned());
         for id in ids {
-            let is_current = record().is_none_or(|record| record.means(&id));
+            let is_current = current.as_ref().is_none_or(|current| current.as_ref() == Some(&id));
             names.entry(id).or_default().extend(is_current.then(|| tag.clone()));
         }
     }
@@ -99,6 +104,7 @@ fn shown(call: &Call, mut images: Vec<Value>) -> Vec<Value> {
     let Some(namespace) = namespace(call) else { return images };
     let own: BTreeSet<String> = images.iter().flat_map(tags).filter_map(|tag| namespace.own(tag)).collect();
     images.retain_mut(|image| {
+        details::hide_others(&namespace, image);
         if tags(image).next().is_none() {
             return image["Labels"][BUILT_BY] == call.owner().as_str();
         }

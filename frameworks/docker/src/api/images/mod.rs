@@ -3,6 +3,7 @@
 mod archive;
 mod build;
 mod copy;
+mod details;
 mod dockerfile;
 mod find;
 mod list;
@@ -13,7 +14,7 @@ mod tags;
 mod transfer;
 
 pub(crate) use build::{build, buildkit};
-pub(crate) use copy::ensure;
+pub(crate) use copy::{Copies, ensure};
 pub(crate) use find::{Image, find};
 pub(crate) use list::{list, usage};
 pub(crate) use remove::{prune, prune_builds, remove};
@@ -27,7 +28,7 @@ use axum::{
     http::{HeaderValue, Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use docker_front_core::Conditions;
+use docker_front_core::{Conditions, TagChange};
 use futures::TryStreamExt;
 use names::{InvalidName, Name, Namespace};
 use proto_types::AgentId;
@@ -56,6 +57,19 @@ pub(crate) fn shown_name(call: &Call, stored: &str) -> String {
         .unwrap_or_else(|| stored.to_owned())
 }
 
+/// The id that clients know for the image that an engine has under this name and id.
+pub(crate) fn shown_id(call: &Call, stored: &str, id: &str) -> String {
+    let record = tags::record(call, stored).filter(|record| record.means(id));
+    record.and_then(|record| Some(record.image.as_ref()?.id.clone())).unwrap_or_else(|| id.to_owned())
+}
+
+/// Removes other users' names of an image from the digests and descriptors of an image or container.
+pub(crate) fn hide_others(call: &Call, described: &mut Value) {
+    if let Some(namespace) = namespace(call) {
+        details::hide_others(&namespace, described);
+    }
+}
+
 /// Whether the caller may see this name of an engine's.
 pub(crate) fn is_visible(call: &Call, stored: &str) -> bool {
     namespace(call).is_none_or(|namespace| namespace.shown(stored).is_some())
@@ -78,6 +92,7 @@ fn visible_names(call: &Call, stored: &Value) -> Vec<String> {
 pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure> {
     let Image { mut details, .. } = find(&call, &call.name).await?;
     details["RepoTags"] = visible_names(&call, &details["RepoTags"]).into();
+    hide_others(&call, &mut details);
     Ok(Json(details).into_response())
 }
 
@@ -96,8 +111,13 @@ pub(crate) async fn tag(mut call: Call, _: Request) -> Result<Response, Failure>
     set_target(&mut call)?;
     let (image, agent) = (find(&call, &call.name).await?, build_agent(&call)?);
     copy::copy(&call, &image, &agent).await?;
-    success(call.term.engines.call(&agent, Method::POST, &call.url(&["images", &image.id, "tag"]), None).await?)?;
-    tags::record_set(&call, &agent, tags::in_parameters(&call)).await?;
+    let id = copy::id_at(&call, &image, &agent);
+    // If the copy has another id, the tag is set at the original too, so that both tags show the same id.
+    let original = (id != image.id).then_some((&image.agents[0], &image.id));
+    for (agent, id) in [(&agent, &id)].into_iter().chain(original) {
+        success(call.term.engines.call(agent, Method::POST, &call.url(&["images", id, "tag"]), None).await?)?;
+        tags::record_change(&call, &TagChange::SetAt(agent.clone()), tags::in_parameters(&call)).await?;
+    }
     Ok(StatusCode::CREATED.into_response())
 }
 
@@ -119,10 +139,10 @@ fn set_target(call: &mut Call) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Passes a request on, and records the tags that it sets. Private names in the engine's messages lose their prefix.
+/// Passes a request on, and records what it does with tags. Private names in the engine's messages lose their prefix.
 async fn pass(call: &Call, agent: &AgentId, request: Request, path: &[&str]) -> Result<Response, Failure> {
     let mut response = call.term.engines.pass(agent, call.retarget(request, path)).await?;
-    if response.status().is_success() && ["build", "create", "load"].contains(&call.action) {
+    if response.status().is_success() && ["build", "create", "load", "push"].contains(&call.action) {
         response = progress::recording(call, agent, response);
     }
     let Some(namespace) = namespace(call) else { return Ok(response) };

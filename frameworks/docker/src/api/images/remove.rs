@@ -1,7 +1,9 @@
 //! Removes images from all engines. Callers without `privileged` only remove their own.
 
 use super::{
-    BUILT_BY, find, list,
+    BUILT_BY, Image,
+    copy::id_at,
+    find, list,
     names::{Name, Namespace},
     namespace, tags,
 };
@@ -18,7 +20,10 @@ use std::collections::BTreeSet;
 
 pub(crate) async fn remove(mut call: Call, _: Request) -> Result<Response, Failure> {
     let Some(namespace) = namespace(&call) else {
-        return Ok(Json(delete(&call, &call.name).await?).into_response());
+        let image = find::locate(&call, &call.name).await.ok().flatten();
+        let start = format!("sha256:{}", call.name.trim_start_matches("sha256:"));
+        let by_id = image.filter(|image| image.tag.is_none() && image.id.starts_with(&start));
+        return Ok(Json(delete_with_copies(&call, &call.name, by_id.as_ref()).await?).into_response());
     };
     let own = namespace.stored(&Name::parse(&call.name)?).to_string();
     if tags::exists(&call, &own).await {
@@ -55,8 +60,13 @@ async fn untagged_everywhere(call: &Call, id: &str) -> Result<String, Failure> {
     if is_untagged { Ok(id.to_owned()) } else { Err(shared(call)) }
 }
 
-/// Agents with the current image come last, so that the tag still works if an engine refuses.
 async fn delete(call: &Call, stored: &str) -> Result<Vec<Value>, Failure> {
+    delete_with_copies(call, stored, None).await
+}
+
+/// Agents with the current image come last, so that the tag still works if an engine refuses. If `stored` is the id of an
+/// image, its copies with other ids go too.
+async fn delete_with_copies(call: &Call, stored: &str, by_id: Option<&Image>) -> Result<Vec<Value>, Failure> {
     let (mut removed, mut gone, mut is_found) = (Vec::new(), BTreeSet::new(), tags::exists(call, stored).await);
     if is_found {
         let tag = Name::parse(stored)?.tagged();
@@ -67,7 +77,8 @@ async fn delete(call: &Call, stored: &str) -> Result<Vec<Value>, Failure> {
     let mut agents = find::agents(call);
     agents.sort_by_cached_key(|agent| !is_held(stored, agent));
     for agent in agents.into_iter().rev() {
-        let reply = call.term.engines.call(&agent, Method::DELETE, &call.url(&["images", stored]), None).await?;
+        let there = by_id.map_or_else(|| stored.to_owned(), |image| id_at(call, image, &agent));
+        let reply = call.term.engines.call(&agent, Method::DELETE, &call.url(&["images", &there]), None).await?;
         if reply.status != StatusCode::NOT_FOUND {
             let entries = success(reply)?.as_array().cloned().unwrap_or_default();
             gone.extend(untagged(&entries).filter(|tag| is_held(tag, &agent)).map(str::to_owned));

@@ -2,7 +2,7 @@
 
 use super::{
     copy::copy,
-    find::{locate, locate_after},
+    find::{Image, locate, locate_after},
     list,
     names::{Name, is_private},
     namespace,
@@ -36,19 +36,25 @@ pub(super) fn in_parameters(call: &Call) -> Vec<Name> {
     }
 }
 
-/// Records that these tags now mean the images at this agent.
-pub(super) async fn record_set(call: &Call, agent: &AgentId, names: Vec<Name>) -> Result<(), Failure> {
-    let change = TagChange::SetAt(agent.clone());
+/// Records what a request has done with these tags.
+pub(super) async fn record_change(call: &Call, change: &TagChange, names: Vec<Name>) -> Result<(), Failure> {
     for name in names {
-        let image = Box::pin(locate_after(call, &name.tagged(), &change)).await?;
-        // The caller's own tag would hide what the caller has just pulled.
-        let own = namespace(call).filter(|_| !is_private(&name.repository)).map(|own| own.stored(&name));
-        if let Some((image, own)) = image.zip(own)
-            && exists(call, &own.tagged()).await
-        {
-            set_at_engine(call, agent, &image.id, &own).await?;
-            Box::pin(locate_after(call, &own.tagged(), &change)).await?;
+        if let Some(image) = Box::pin(locate_after(call, &name.tagged(), change)).await? {
+            move_own_tag(call, &name, &image).await?;
         }
+    }
+    Ok(())
+}
+
+/// The caller's own tag would hide the shared image of that name which the caller has just pulled.
+pub(super) async fn move_own_tag(call: &Call, name: &Name, image: &Image) -> Result<(), Failure> {
+    let own = namespace(call).filter(|_| !is_private(&name.repository)).map(|own| own.stored(name));
+    if let Some(own) = own
+        && exists(call, &own.tagged()).await
+    {
+        let agent = &image.agents[0];
+        set_at_engine(call, agent, &image.id, &own).await?;
+        Box::pin(locate_after(call, &own.tagged(), &TagChange::SetAt(agent.clone()))).await?;
     }
     Ok(())
 }

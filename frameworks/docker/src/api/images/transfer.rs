@@ -1,31 +1,43 @@
 //! Brings images into the pool and out of it: pull, import, load, commit, push and save.
 
 use super::{
-    archive, build_agent,
-    copy::copy,
-    find, keep_parameters, list,
+    Image, archive, build_agent,
+    copy::{copy, id_at},
+    details, find, keep_parameters, list,
     names::{Name, is_private},
     namespace, pass, set_target, tags, upload,
 };
-use crate::api::{
-    Call, Failure,
-    records::{object, success},
+use crate::{
+    api::{
+        Call, Failure,
+        records::{object, success, text},
+    },
+    engines::Reply,
 };
 use axum::{
     Json,
+    body::Body,
     extract::Request,
-    http::{Method, StatusCode, header},
+    http::{HeaderMap, Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use docker_front_core::labels;
-use serde_json::Value;
+use docker_front_core::{TagChange, labels};
+use serde_json::{Value, json};
 use std::io;
+
+/// The header with the client's login at a registry.
+const REGISTRY_AUTH: &str = "x-registry-auth";
 
 /// Serves `docker pull` and `docker import`.
 pub(crate) async fn pull(mut call: Call, request: Request) -> Result<Response, Failure> {
     match call.param("fromImage").map(str::to_owned) {
         _ if call.is_privileged() => {}
-        Some(image) => check_pull(&mut call, &image).await?,
+        Some(image) => {
+            let name = prepare_pull(&mut call, &image)?;
+            if let Some(local) = local_image(&call, &name).await? {
+                return Box::pin(keep_local(&call, request.into_parts().0.headers, &name, &local)).await;
+            }
+        }
         None if call.param("fromSrc") == Some("-") => {
             keep_parameters(&mut call, &["fromSrc", "repo", "tag", "message", "changes", "platform"]);
             set_target(&mut call)?;
@@ -35,9 +47,8 @@ pub(crate) async fn pull(mut call: Call, request: Request) -> Result<Response, F
     pass(&call, &build_agent(&call)?, request, &["images", "create"]).await
 }
 
-/// Anybody may update a shared name from its registry, unless its image came from somewhere else: the caller might
-/// control that name at the registry.
-async fn check_pull(call: &mut Call, image: &str) -> Result<(), Failure> {
+/// Checks the name in a pull without `privileged`, and makes it the only one that the engine reads.
+fn prepare_pull(call: &mut Call, image: &str) -> Result<Name, Failure> {
     let mut name = Name::parse(image)?;
     if let Some(tag) = call.param("tag") {
         name = Name::parse(&format!("{}{}{tag}", name.repository, if tag.contains(':') { '@' } else { ':' }))?;
@@ -49,17 +60,42 @@ async fn check_pull(call: &mut Call, image: &str) -> Result<(), Failure> {
     if name.repository == "moby/buildkit" {
         return Err(super::build::needs_classic_builder());
     }
-    if name.digest.is_none()
-        && let Some(found) = find::locate(call, &name.tagged()).await?
-        && !find::is_in_registry(&found.details, &name)
-    {
-        let why = "did not come from a registry, so replacing it needs the permission privileged";
-        return Err(Failure::forbidden(format!("the shared image {} {why}", name.tagged())));
-    }
     keep_parameters(call, &["platform"]);
     call.set_param("tag", Some(name.digest.clone().unwrap_or_else(|| name.tag_or_latest().to_owned())));
-    call.set_param("fromImage", Some(name.repository));
-    Ok(())
+    call.set_param("fromImage", Some(name.repository.clone()));
+    Ok(name)
+}
+
+/// The shared image that a pull would replace, unless it came from the registry. Anybody may update such an image, but no
+/// other: the caller might control that name at the registry.
+async fn local_image(call: &Call, name: &Name) -> Result<Option<Image>, Failure> {
+    if name.digest.is_some() {
+        return Ok(None);
+    }
+    let found = find::locate(call, &name.tagged()).await?;
+    let record = tags::record(call, &name.tagged());
+    let is_in_registry = record.is_some_and(|record| record.image.as_ref().is_some_and(|image| image.is_in_registry));
+    Ok(found.filter(|_| !is_in_registry))
+}
+
+/// Refuses a pull, unless the registry has the same image. The containerd store does not say that an app has pulled it.
+async fn keep_local(call: &Call, headers: HeaderMap, name: &Name, image: &Image) -> Result<Response, Failure> {
+    let tag = name.tagged();
+    let mut request = Request::new(Body::empty());
+    if let Some(login) = headers.get(REGISTRY_AUTH) {
+        request.headers_mut().insert(REGISTRY_AUTH, login.clone());
+    }
+    let request = call.retarget(request, &["distribution", &tag, "json"]);
+    let reply = Reply::read(call.term.engines.send(&image.agents[0], request).await?).await;
+    let offered = reply.as_ref().ok().and_then(|reply| text(&reply.body["Descriptor"], "digest"));
+    if !details::digests(&image.details, name).any(|digest| Some(digest) == offered) {
+        return Err(Failure::forbidden(format!(
+            "the shared image {tag} did not come from a registry as far as the front knows, so replacing it needs the \
+             permission privileged"
+        )));
+    }
+    tags::move_own_tag(call, name, image).await?;
+    Ok(Json(json!({"status": format!("Status: Image is up to date for {tag}")})).into_response())
 }
 
 pub(crate) async fn load(call: Call, request: Request) -> Result<Response, Failure> {
@@ -89,7 +125,7 @@ pub(crate) async fn commit(mut call: Call, request: Request) -> Result<Response,
     set_target(&mut call)?;
     let reply = call.term.engines.call(&container.agent, Method::POST, &call.url(&["commit"]), Some(&config)).await?;
     let created = success(reply)?;
-    tags::record_set(&call, &container.agent, tags::in_parameters(&call)).await?;
+    tags::record_change(&call, &TagChange::SetAt(container.agent.clone()), tags::in_parameters(&call)).await?;
     Ok((StatusCode::CREATED, Json(created)).into_response())
 }
 
@@ -118,11 +154,12 @@ pub(crate) async fn save(mut call: Call, request: Request) -> Result<Response, F
         images.push(find::find(&call, &reference).await?);
     }
     let agent = images.first().ok_or_else(|| Failure::invalid("names: name at least one image"))?.agents[0].clone();
+    call.set_param("names", None);
     for image in &images {
         copy(&call, image, &agent).await?;
+        let name = image.tag.clone().unwrap_or_else(|| id_at(&call, image, &agent));
+        call.query.push(("names".to_owned(), name));
     }
-    call.set_param("names", None);
-    call.query.extend(images.iter().map(|image| ("names".to_owned(), image.stored().to_owned())));
     let response = call.term.engines.send(&agent, call.retarget(request, &["images", "get"])).await?;
     let Some(namespace) = namespace(&call).filter(|_| response.status().is_success()) else { return Ok(response) };
     let (mut head, body) = response.into_parts();

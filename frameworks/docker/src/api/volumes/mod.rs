@@ -10,13 +10,15 @@ use axum::{
     http::{Method, StatusCode},
     response::{IntoResponse, Response},
 };
-use docker_front_core::{Answer, Command, Volume, access};
+use docker_front_core::{Answer, Command, Volume, access, labels};
 use proto_types::AgentId;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
 /// The file systems of the driver `local` that show the same data on all machines.
 const SHARED_TYPES: [&str; 5] = ["nfs", "nfs4", "cifs", "ceph", "glusterfs"];
+
+const PRUNE_FILTERS: [&str; 3] = ["label", "label!", "all"];
 
 /// Creates the caller's volume at an agent's engine, unless it is there.
 pub(crate) async fn ensure(call: &Call, volume: &Volume, agent: &AgentId) -> Result<(), Failure> {
@@ -87,49 +89,55 @@ pub(crate) async fn inspect(call: Call, _: Request) -> Result<Response, Failure>
 }
 
 pub(crate) async fn remove(call: Call, _: Request) -> Result<Response, Failure> {
-    match delete(&call, &call.name).await {
+    // With `privileged`, the caller may also have named a volume that was made at the engine and has no owner.
+    let may_remove = |details: &Value| {
+        records::is_own(&call, details) || call.is_privileged() && details["Labels"][labels::OWNER].is_null()
+    };
+    match delete(&call, &call.name, may_remove).await {
         Err(failure) if failure.status != StatusCode::NOT_FOUND || !call.flag("force") => Err(failure),
         _ => Ok(StatusCode::NO_CONTENT.into_response()),
     }
 }
 
 pub(crate) async fn prune(call: Call, _: Request) -> Result<Response, Failure> {
-    let mut filters = call.filters()?;
-    let all = filters.remove("all").unwrap_or_default().iter().any(|value| value == "true" || value == "1");
+    let all = call.filters()?.remove("all").unwrap_or_default().iter().any(|value| value == "true" || value == "1");
     // Since version 1.42 of the API, named volumes stay unless the client asks for all.
     let minor = call.version.strip_prefix("/v1.").and_then(|minor| minor.parse().ok());
     let all = all || minor.or(call.term.view().api_version().map(|(_, minor)| minor)).is_some_and(|minor| minor < 42);
     let unused = listed(&call).into_iter().filter(|volume| !volume.is_used).collect();
     let mut deleted = Vec::new();
-    for volume in records::filter(&call, &["label", "label!", "all"], unused)? {
+    for volume in records::filter(&call, &PRUNE_FILTERS, unused)? {
         let name = text(&volume, "Name").unwrap_or_default();
-        if (all || records::is_id(name)) && delete(&call, name).await.is_ok() {
+        if (all || records::is_id(name)) && delete(&call, name, |details| records::is_own(&call, details)).await.is_ok()
+        {
             deleted.push(name.to_owned());
         }
     }
-    if call.is_privileged() && filters.is_empty() {
-        deleted.extend(prune_anonymous(&call).await);
-    }
+    deleted.extend(prune_anonymous(&call).await?);
     Ok(Json(json!({"VolumesDeleted": deleted, "SpaceReclaimed": 0})).into_response())
 }
 
-/// Removes the volumes that engines have made for containers that are gone. They have no owner.
-async fn prune_anonymous(call: &Call) -> Vec<String> {
+/// Removes the volumes that engines have made for the caller's containers that are gone. They have labels, but no record.
+async fn prune_anonymous(call: &Call) -> Result<Vec<String>, Failure> {
     let (engines, mut deleted) = (&call.term.engines, Vec::new());
+    let is_anonymous = |name: &str| records::is_id(name) && !call.term.view().volumes.contains_key(name);
     for (agent, reply) in engines.all(Method::GET, "/volumes").await {
         let Ok(reply) = reply else { continue };
-        for name in reply.body["Volumes"].as_array().into_iter().flatten().filter_map(|one| text(one, "Name")) {
-            if records::is_id(name) && !call.term.view().volumes.contains_key(name) {
-                // An engine refuses a volume in use.
-                let reply = engines.call(&agent, Method::DELETE, &call.path(&["volumes", name]), None).await;
-                deleted.extend(reply.is_ok_and(|reply| reply.status.is_success()).then(|| name.to_owned()));
-            }
+        let volumes = reply.body["Volumes"].as_array().into_iter().flatten();
+        let own = volumes.filter(|one| records::is_own(call, one) && text(one, "Name").is_some_and(is_anonymous));
+        let own = own.map(|one| Listed { details: one.clone(), is_used: false, is_builtin: false }).collect();
+        for volume in records::filter(call, &PRUNE_FILTERS, own)? {
+            let name = text(&volume, "Name").unwrap_or_default();
+            // An engine refuses a volume in use.
+            let reply = engines.call(&agent, Method::DELETE, &call.path(&["volumes", name]), None).await;
+            deleted.extend(reply.is_ok_and(|reply| reply.status.is_success()).then(|| name.to_owned()));
         }
     }
-    deleted
+    Ok(deleted)
 }
 
-async fn delete(call: &Call, reference: &str) -> Result<(), Failure> {
+/// Removes the caller's record, and each engine's volume of that name if it passes the test.
+async fn delete(call: &Call, reference: &str, may_remove: impl Fn(&Value) -> bool) -> Result<(), Failure> {
     let view = call.term.view();
     let volume = view.volume(call.owner().as_str(), reference)?;
     if let Some(container) = view.volume_user(&volume.name) {
@@ -143,7 +151,7 @@ async fn delete(call: &Call, reference: &str) -> Result<(), Failure> {
     let path = call.path(&["volumes", &volume.name]);
     for agent in agents {
         view.ready(agent)?;
-        if records::inspect(call, agent, &path).await?.is_some_and(|details| may_use(call, &details)) {
+        if records::inspect(call, agent, &path).await?.is_some_and(|details| may_remove(&details)) {
             success(call.term.engines.call(agent, Method::DELETE, &path, None).await?)?;
         }
     }
