@@ -85,11 +85,12 @@ impl Limit {
 pub async fn read_bytes(body: Body, max: usize) -> Result<Bytes, Error> {
     let announced = usize::try_from(body.size_hint().lower()).unwrap_or(usize::MAX);
     let (mut pieces, mut read) = (body.into_data_stream(), Vec::new());
-    while announced <= max {
+    let mut fits = announced <= max;
+    while fits {
         match pieces.next().await.transpose().map_err(Error::Read)? {
             None => return Ok(read.into()),
             Some(piece) if read.len() + piece.len() <= max => read.extend_from_slice(&piece),
-            Some(_) => break,
+            Some(_) => fits = false,
         }
     }
     discard_pieces(pieces);
