@@ -4,13 +4,15 @@
 use std::{env, error::Error, path::PathBuf};
 
 #[cfg(feature = "compile")]
-const PROTOS: [&str; 21] = [
+const PROTOS: [&str; 23] = [
     "v1/types.proto",
     "v1/scheduler.proto",
     "v1/executor.proto",
     "v1/agent.proto",
     "v1/operator.proto",
     "v1/access.proto",
+    "v1/owners.proto",
+    "v1/secrets.proto",
     "v1/status.proto",
     "v1/discovery.proto",
     "v1/usage.proto",

@@ -175,6 +175,7 @@ async fn dispatch(cli: Cli) -> anyhow::Result<ExitCode> {
         Command::Login(Lazy(options)) => security::login::login(options).await,
         Command::Logout => security::login::logout(),
         Command::Whoami(Lazy(options)) => security::login::who_am_i(options).await,
+        Command::TaskUsers(Lazy(options)) => Box::pin(security::task_users::run(*options)).await,
         Command::Ca(Lazy(action)) => security::ca::run(action).await,
         Command::Audit(Lazy(options)) => security::audit::run(options).await,
         Command::Completions(Lazy(options)) => Ok(generate::completions::run(&options)),

@@ -2,11 +2,11 @@
 //! as the operator says. What an app names is never opened: a file that hangs would stop everything, and others are nobody's
 //! business.
 
-use crate::{cipher::Cipher, leader::backup::Stored};
+use crate::{api::Failure, cipher::Cipher, leader::backup::Stored};
 use arc_swap::ArcSwap;
 use marathon_lite_core::{
     scheduler::{SecretStore, Unavailable, value_stored_under},
-    secrets::Kind,
+    secrets::{Content, Kind, Name},
 };
 use std::{
     collections::BTreeMap,
@@ -52,6 +52,16 @@ pub(crate) fn with_cipher(store: SecretStore, cipher: Cipher) -> SecretStore {
     store.decrypting(move |name, sealed| {
         cipher.open(&name.to_string(), sealed).map(Arc::from).map_err(|why| Unavailable::Unusable(why.to_string()))
     })
+}
+
+/// The value of a stored secret or configuration file.
+pub(crate) fn open(cipher: &Cipher, name: &Name, content: &Content) -> Result<Vec<u8>, Failure> {
+    match name.kind {
+        Kind::Config => Ok(content.0.to_vec()),
+        Kind::Secret => cipher
+            .open(&name.to_string(), &content.0)
+            .map_err(|why| Failure::unavailable(format!("cannot read {}: {why}", name.in_words()))),
+    }
 }
 
 /// Encrypts the secrets that an instance without the key has stored.

@@ -95,7 +95,8 @@ impl Leadership {
         };
         tracing::info!(cluster = %term.cluster, epoch = %term.epoch, address = %self.address, "leading");
         self.metrics.terms.inc();
-        let (driver, inputs) = Driver::new(&self.options, term, Arc::clone(&model), Arc::clone(&self.metrics));
+        let (metrics, budgets) = (Arc::clone(&self.metrics), access.directory().budgets.values().cloned().collect());
+        let (driver, inputs) = Driver::new(&self.options, term, Arc::clone(&model), metrics, budgets);
         self.security.lead(Some(Arc::clone(&access)));
         self.handle.lead(inputs, model);
         // The driver is a task of its own, beside the streams it serves: a message between the two wakes no thread.

@@ -81,6 +81,19 @@ const ACCESS: [Route; 12] = [
     call!("Backup", "ReadBackup", Administrator).changes("create backup").stream(),
 ];
 
+const OWNERS: [Route; 10] = [
+    call!("Owner", "SetTaskUsers", View).changes("change task users"),
+    call!("Owner", "SetGroupUser", Operate).changes("change user of group"),
+    call!("Owner", "SetBudgets", Caller).changes("set budgets"),
+    call!("Owner", "GetOtherWork", Caller),
+    call!("Secret", "ListSecrets", Caller),
+    call!("Secret", "ChangeSecret", Caller).changes("change secret"),
+    call!("Secret", "ReadSecret", Caller).changes("read secret"),
+    call!("Secret", "HoldSecrets", Caller),
+    call!("Secret", "TakeSecret", Caller),
+    call!("Secret", "PublishSecret", Caller),
+];
+
 const MONITORING: [Route; 20] = [
     call!("Status", "GetStatus", View),
     call!("Status", "Announce", Machine),
@@ -130,6 +143,7 @@ pub fn routes() -> Table {
             &MACHINES,
             &OPERATORS,
             &ACCESS,
+            &OWNERS,
             &MONITORING,
             &OTHERS,
             &console::ROUTES,

@@ -10,7 +10,7 @@ const HEADINGS: [(&str, &str); 7] = [
     ("Services", "apply app group pod deployment secret config volume rebalance"),
     ("Batch jobs", "job slurm pilot"),
     ("Operate the cluster", "top history agent role framework teardown offer maintenance backup server"),
-    ("Security", "user token ca audit"),
+    ("Security", "user task-users token ca audit"),
     ("Servers", "master marathon batch docker haproxy-gen dns login-node generate"),
 ];
 

@@ -117,6 +117,8 @@ pub(crate) enum Command {
     /// Manage users and their permissions.
     #[command(subcommand)]
     User(Lazy<Box<security::user::Action>>),
+    /// Show or change whether each user and group gets its own Unix id.
+    TaskUsers(Lazy<Box<security::task_users::Options>>),
     /// Log in to a cluster: store your token for later commands.
     Login(Lazy<security::login::Options>),
     /// Remove your latest login.

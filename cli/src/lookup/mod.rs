@@ -57,6 +57,13 @@ struct Lists {
 /// # Errors
 /// The name fits several objects equally well.
 fn resolve(lists: &Lists, name: &str, scope: Scope) -> Result<Option<Object>> {
+    // A user could call their own framework or task like somebody's app or job.
+    if is_app_or_job(name) {
+        let own = lists.tasks.iter().filter(|task| access::Owner::user(&task.principal).is_none());
+        if let Some(tasks) = tasks::select(&lists.frameworks, &own.cloned().collect::<Vec<_>>(), name)? {
+            return Ok(Some(Object::Tasks(Box::new(tasks))));
+        }
+    }
     if matches!(scope, Scope::All | Scope::Frameworks)
         && let Some(framework) = framework_of(&lists.frameworks, name)?
     {
@@ -66,6 +73,11 @@ fn resolve(lists: &Lists, name: &str, scope: Scope) -> Result<Option<Object>> {
         return Ok(Some(Object::Agent(Box::new(agent.clone()))));
     }
     Ok(tasks::select(&lists.frameworks, &lists.tasks, name)?.map(|tasks| Object::Tasks(Box::new(tasks))))
+}
+
+/// Whether a name is a path, or the number of a job.
+fn is_app_or_job(name: &str) -> bool {
+    name.starts_with('/') || name.parse::<crate::job::Target>().is_ok()
 }
 
 /// Fetches the lists of a scope and resolves a name. The long list of all tasks is the last resort.
@@ -78,10 +90,10 @@ pub(crate) async fn look_up(operator: &mut Operator, name: &str, scope: Scope) -
         lists.agents = operator.agents().await?;
     }
     let found = resolve(&lists, name, scope)?;
-    if found.is_some() || matches!(scope, Scope::Frameworks | Scope::Agents) {
+    if found.is_some() && !is_app_or_job(name) || matches!(scope, Scope::Frameworks | Scope::Agents) {
         return Ok(found);
     }
-    let id = name.rsplit('/').next().filter(|id| !name.starts_with('/') && id.parse::<TaskId>().is_ok());
+    let id = name.rsplit('/').next().filter(|id| !is_app_or_job(name) && id.parse::<TaskId>().is_ok());
     if let Some(id) = id {
         lists.tasks = list_tasks(operator, id, scope).await?;
         let found = resolve(&lists, name, scope)?;
@@ -170,8 +182,16 @@ fn framework_names(framework: &v1::FrameworkRecord) -> Named<'_> {
     Named { id: &framework.id, name: framework.info.as_ref().map_or("", |info| &info.name) }
 }
 
-/// One that was removed is only meant if no other has its name.
+fn is_of_user(framework: &v1::FrameworkRecord) -> bool {
+    access::Owner::user(&framework.principal).is_some()
+}
+
+/// One that was removed is only meant if no other has its name. The cluster's own come before those of users.
 fn framework_of(frameworks: &[v1::FrameworkRecord], name: &str) -> Result<Option<v1::FrameworkRecord>> {
+    let own = frameworks.iter().filter(|framework| !framework.removed && !is_of_user(framework));
+    if let [only] = own.filter(|framework| framework_names(framework).name == name).collect::<Vec<_>>()[..] {
+        return Ok(Some(only.clone()));
+    }
     for removed in [false, true] {
         let things = frameworks.iter().filter(|framework| framework.removed == removed).map(framework_names);
         match matching(name, things).as_slice() {

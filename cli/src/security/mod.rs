@@ -6,6 +6,8 @@ mod grants;
 mod hidden_objects;
 pub(crate) mod login;
 pub(crate) mod login_node;
+mod removal;
+pub(crate) mod task_users;
 pub(crate) mod token;
 pub(crate) mod user;
 

@@ -3,13 +3,13 @@
 use super::{
     call,
     grants::{Grants, joined},
-    overview,
+    overview, removal,
     token::show_for_user,
     validity,
 };
 use crate::{
     master_option::MasterOption,
-    output::{self, Listed, Output},
+    output::{Listed, Output},
 };
 use access::Permissions;
 use anyhow::Result;
@@ -32,6 +32,9 @@ pub(crate) enum Action {
         /// Lifetime of the token. Default: forever.
         #[arg(long, value_name = "TIME", value_parser = validity)]
         valid: Option<u64>,
+        /// Bring back the removed user of this name, with their work. Default: a new user inherits nothing.
+        #[arg(long)]
+        restore: bool,
         /// Print only the token.
         #[arg(short, long)]
         quiet: bool,
@@ -50,13 +53,9 @@ pub(crate) enum Action {
         #[command(flatten)]
         master: MasterOption,
     },
-    /// Remove a user and their tokens. Their jobs, apps and frameworks stay.
-    Remove {
-        /// The user's name.
-        name: String,
-        #[command(flatten)]
-        master: MasterOption,
-    },
+    /// Remove a user and their tokens, and list the work that they leave. Nothing new starts for them. Run it again to
+    /// remove that work, or to hand it over.
+    Remove(removal::Options),
     /// List the users.
     List {
         #[command(flatten)]
@@ -69,21 +68,20 @@ pub(crate) enum Action {
 
 pub(crate) async fn run(action: Action) -> Result<ExitCode> {
     match action {
-        Action::Add { name, grants, valid, quiet, master } => {
-            let request = v1::UserRequest { name, account: Some(grants.change()?), valid_ms: valid.unwrap_or(0) };
-            let created = call!(master.operator(), add_user, request)?;
+        Action::Add { name, grants, valid, restore, quiet, master } => {
+            let (account, valid_ms) = (Some(grants.change()?), valid.unwrap_or(0));
+            let created = call!(master.operator(), add_user, v1::UserRequest { name, account, valid_ms, restore })?;
             stay_logged_in(&created.administrator_token);
             show_for_user(&created, quiet)?;
+            created.notes.iter().for_each(|note| eprintln!("proffer: warning: {note}"));
         }
         Action::Change { name, grants, may_not, master } => {
             let account = Some(v1::AccountChange { denied: joined(&may_not).to_string(), ..grants.change()? });
-            let user = call!(master.operator(), change_user, v1::UserRequest { name, account, valid_ms: 0 })?;
+            let user =
+                call!(master.operator(), change_user, v1::UserRequest { name, account, valid_ms: 0, restore: false })?;
             Output::new(false).list(&[user])?;
         }
-        Action::Remove { name, master } => {
-            call!(master.operator(), remove_user, v1::RemoveUserRequest { name: name.clone() })?;
-            output::text(&format!("user {name} is removed"))?;
-        }
+        Action::Remove(options) => return Box::pin(removal::run(options)).await,
         Action::List { master, json } => {
             Output::new(json).list(&overview(&mut master.operator(), false).await?.users)?
         }

@@ -66,6 +66,11 @@ impl MarathonOption {
         Ok(crate::master_option::operator(masters))
     }
 
+    /// Whether the user has given marathon-lite's own address.
+    pub(crate) const fn is_named(&self) -> bool {
+        !self.addresses.is_empty()
+    }
+
     fn masters(&self) -> Result<Vec<MasterAddress>, proffer_framework::Error> {
         MasterAddress::list(self.master.as_deref().filter(|list| !list.is_empty()).unwrap_or(&LOGIN.master))
     }

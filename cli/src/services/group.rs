@@ -34,8 +34,8 @@ enum Action {
     Show(Show),
     /// Create a group, empty or from a file.
     Add(Described),
-    /// Make a group match a file. Apps that are not in the file are removed.
-    Update(Described),
+    /// Make a group match a file, or choose the Unix user of its apps. Apps that are not in the file are removed.
+    Update(Update),
     /// Scale all apps of a group by a factor.
     Scale(Scale),
     /// Remove a group with everything in it.
@@ -70,6 +70,15 @@ struct Described {
     /// The group, such as /shop.
     #[arg(value_name = "GROUP")]
     id: Id,
+}
+
+#[derive(Debug, Args)]
+struct Update {
+    #[command(flatten)]
+    described: Described,
+    /// Run the group's apps as this account of the agents, and restart them. user= returns to the group's own id.
+    #[arg(value_name = "user=NAME", conflicts_with = "file")]
+    user: Option<String>,
 }
 
 /// What `group scale` takes.
@@ -135,7 +144,12 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
                 )
                 .await
         }
-        Action::Update(Described { change, file, id }) => {
+        Action::Update(Update { described: Described { change, id, .. }, user: Some(field) }) => {
+            let user =
+                field.strip_prefix("user=").ok_or_else(|| usage("write user=NAME, or give a file with --file"))?;
+            Box::pin(super::users::set_group_user(&change.wait, &id, user)).await
+        }
+        Action::Update(Update { described: Described { change, file, id }, user: None }) => {
             let file = file.ok_or_else(|| usage("--file: give the file that defines the group"))?;
             let request = Request::new(Method::PUT, format!("groups/{id}"))
                 .with("allowedValues", true)

@@ -15,4 +15,5 @@ pub(crate) mod pod;
 pub(crate) mod rebalance;
 pub(crate) mod refusal;
 pub(crate) mod secrets;
+pub(crate) mod users;
 mod versions;

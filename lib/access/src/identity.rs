@@ -1,11 +1,11 @@
 //! A caller whose credential was checked.
 
-use crate::{Limits, Permission, Permissions};
+use crate::{Limits, OWNER, Permission, Permissions, name_of};
 use proto_types::{Principal, TaskKey};
 use serde::{Deserialize, Serialize};
 use std::fmt;
 
-/// The Unix user of tasks whose owner is mapped to none. Everybody may run tasks as this user.
+/// The Unix user of tasks that name none, on a cluster that gives owners no ids. Everybody may run tasks as this user.
 pub const NOBODY: &str = "nobody";
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,6 +69,10 @@ pub struct Identity {
     pub task: Option<TaskKey>,
     /// Some users who can grant every permission, for refusals.
     pub administrators: Vec<String>,
+    /// Whether the cluster gives each user and group its own Unix id.
+    pub separates_users: bool,
+    /// Whether it only stands for a removed user at the Docker front, and so owns none of their tasks.
+    pub is_for_leftovers: bool,
 }
 
 /// A refusal for want of a permission. It names the principal, the permission and who can grant it.
@@ -88,6 +92,8 @@ impl Identity {
             limits: Limits::NONE,
             task: None,
             administrators: Vec::new(),
+            separates_users: false,
+            is_for_leftovers: false,
         }
     }
 
@@ -111,11 +117,17 @@ impl Identity {
         Self { limits: Limits::USUAL, task: Some(task), ..Self::new(Kind::Task, &name) }
     }
 
-    /// The principal without its kind, such as `alice`.
+    /// The principal without its kind, such as `alice` or `sam~2`. No two users ever have the same.
+    #[must_use]
+    pub fn id(&self) -> &str {
+        let principal = self.principal.as_str();
+        principal.split_once(':').map_or(principal, |(_, id)| id)
+    }
+
+    /// The name under which a user is managed, such as `sam`. For other kinds it is the id.
     #[must_use]
     pub fn name(&self) -> &str {
-        let principal = self.principal.as_str();
-        principal.split_once(':').map_or(principal, |(_, name)| name)
+        if self.kind == Kind::User { name_of(self.id()) } else { self.id() }
     }
 
     /// Whether this caller needed no credential: the server is `--insecure`, or the cluster has no users yet.
@@ -126,12 +138,19 @@ impl Identity {
 
     #[must_use]
     pub fn may(&self, permission: &Permission) -> bool {
-        let is_own_user = |user: &String| user == NOBODY || self.unix_user.as_ref() == Some(user);
+        let is_own_user = |user: &String| user == NOBODY || user == OWNER || self.unix_user.as_ref() == Some(user);
         matches!(permission, Permission::RunAs(user) if is_own_user(user)) || self.permissions.include(permission)
     }
 
     pub fn require(&self, permission: &Permission) -> Result<(), Forbidden> {
         if self.may(permission) { Ok(()) } else { Err(self.lacks(permission)) }
+    }
+
+    /// Checks that it may run code under the Unix ids of other owners. Operators can enter their tasks anyway.
+    pub fn require_ids_of_others(&self) -> Result<(), Forbidden> {
+        let needed = Permission::RunAs(OWNER.to_owned());
+        let is_allowed = self.permissions.include(&needed) || self.may(&Permission::Operate);
+        if is_allowed { Ok(()) } else { Err(self.lacks(&needed)) }
     }
 
     pub fn require_all(&self, permissions: &Permissions) -> Result<(), Forbidden> {

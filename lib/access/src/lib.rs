@@ -3,9 +3,12 @@
 //! **Architecture invariant:** no clock, no chance, no disk, no socket and no cryptography. Times, random names and
 //! hashes are arguments.
 
+pub mod budget;
 #[cfg(feature = "directory")]
 pub mod directory;
+pub mod docker;
 mod identity;
+mod owner;
 mod permission;
 mod permissions;
 mod rate_limits;
@@ -13,6 +16,8 @@ pub mod tasks;
 pub mod token;
 
 pub use identity::{Forbidden, Identity, Kind, NOBODY};
+pub use owner::{Owner, RESPONSIBLE_FOR, name_of};
 pub use permission::{InvalidPermission, InvalidScope, Permission};
 pub use permissions::Permissions;
+pub use proto_types::unix_id::OWNER;
 pub use rate_limits::Limits;

@@ -1,6 +1,6 @@
-//! What a principal needs to launch a task, and whose a task is.
+//! What a principal needs to launch a task, or to control one.
 
-use crate::{Forbidden, Identity, Kind, Permission};
+use crate::{Forbidden, Identity, Kind, Owner, Permission};
 use proto_types::{
     TaskInfo, TaskOptions,
     container::{Container, Docker, EngineOption, Network, OF_TASK},
@@ -59,19 +59,20 @@ fn authorise_in(caller: &Identity, command: &Command, is_container: bool) -> Res
     privilege_of_command(command, is_container).map_or(Ok(()), |part| Err(unprivileged(caller, part)))
 }
 
-/// Whether a task with these options is run for the caller.
+/// Whether the caller may kill a task that `principal` has launched, and read its files, short of `operate`.
 #[must_use]
-pub fn is_for(caller: &Identity, options: &TaskOptions) -> bool {
-    options.owner.as_ref().is_some_and(|owner| caller.kind == Kind::User && owner == caller.name())
-        || options.app_id.as_ref().is_some_and(|path| caller.may(&Permission::Deploy(path.clone())))
+pub fn controls(caller: &Identity, principal: &str, options: &TaskOptions) -> bool {
+    let needed = to_control(principal, options);
+    let is_own = caller.kind == Kind::User && Owner::of_task(principal, options) == Some(Owner::User(caller.id()));
+    is_own && !caller.is_for_leftovers || needed != Permission::Operate && caller.may(&needed)
 }
 
-/// The smallest permission with which anybody may kill a task with these options, and read its files.
+/// The smallest permission with which somebody else may do that.
 #[must_use]
-pub fn to_control(options: &TaskOptions) -> Permission {
-    match &options.app_id {
-        Some(path) if path.starts_with('/') => Permission::to_deploy(path),
-        None if options.owner.is_some() => Permission::AllJobs,
+pub fn to_control(principal: &str, options: &TaskOptions) -> Permission {
+    match Owner::of_task(principal, options) {
+        Some(Owner::App(path)) if path.starts_with('/') => Permission::to_deploy(path),
+        Some(Owner::User(_)) if Owner::user(principal).is_none() => Permission::AllJobs,
         _ => Permission::Operate,
     }
 }

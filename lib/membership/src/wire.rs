@@ -29,6 +29,7 @@ pub fn identity(identity: &Identity) -> v1::Identity {
         framework_id,
         task_id,
         administrators: identity.administrators.clone(),
+        separates_users: identity.separates_users,
     }
 }
 
@@ -52,6 +53,9 @@ pub(crate) fn read_identity(wire: v1::Identity) -> Result<Identity, UnknownPrinc
         },
         task: task.map(|(framework, task)| TaskKey { framework, task }),
         administrators: wire.administrators,
+        separates_users: wire.separates_users,
+        // Only the master decides by it.
+        is_for_leftovers: false,
     })
 }
 

@@ -8,15 +8,19 @@ use super::{
     },
     unexpected,
 };
-use crate::cipher;
+use crate::{
+    cipher,
+    master::secrets::{ClusterSecrets, entry_of},
+};
 use access::{Forbidden, Identity, Permission};
 use axum::{http::StatusCode, response::IntoResponse};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use marathon_lite_core::{
     app::PathId,
-    scheduler::{Answer, Command, SecretChange, View, deploys},
+    scheduler::{Answer, Command, Edit, SecretChange, View, deploys},
     secrets::{self, Content, Entry, Kind, Name},
 };
+use proffer_proto::v1::change_secret_request::Change;
 use serde_json::{Value, json};
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -36,8 +40,8 @@ type Users = BTreeMap<(Name, u32), BTreeSet<PathId>>;
 pub(super) async fn answer(api: &Api, term: &Term, call: &Call, kind: Kind) -> Answered {
     let parts = call.parts();
     let (path, change) = match (call.method.as_str(), &parts[2..]) {
-        ("GET", []) => return list(term, call, kind),
-        ("GET", path) => return show(term, call, &name_of(kind, path)?),
+        ("GET", []) => return list(term, call, kind).await,
+        ("GET", path) => return show(term, call, &name_of(kind, path)?).await,
         ("PUT", path) => (path, None),
         ("POST", [path @ .., "rollback"]) => (path, Some(SecretChange::RollBack(wanted_version(call)?))),
         ("DELETE", path) => (path, Some(SecretChange::Remove)),
@@ -45,20 +49,65 @@ pub(super) async fn answer(api: &Api, term: &Term, call: &Call, kind: Kind) -> A
     };
     let name = name_of(kind, path)?;
     call.changeable(name.path.clone())?;
-    let change = match change {
-        Some(change) => change,
-        None => SecretChange::Set(content(api, call, &name)?),
+    let (change, at_master) = match change {
+        Some(SecretChange::RollBack(to)) => (SecretChange::RollBack(to), Change::RollBack(to.unwrap_or(0))),
+        Some(removal) => (removal, Change::RemoveByForce(call.force())),
+        None => value_in(call, &name).map(|value| (SecretChange::Set(seal(api, &name, &value)), Change::Set(value)))?,
     };
-    if change == SecretChange::Remove && !call.force() {
-        let mut views = term.views();
-        let released = views.wait_for(|view| view.secrets.holds_on(&name).next().is_none());
-        let _ = tokio::time::timeout(HOLD_TIMEOUT, released).await;
-    }
-    match call.ask(term, Command::Secret { name, change, force: call.force() }, None).await? {
+    let answer = match masters_for(term, &name) {
+        Some(masters) if masters.change(&call.caller, &name, at_master).await? => match change {
+            SecretChange::Remove => Answer::Done,
+            _ => call.ask(term, Command::Secret { name, change: SecretChange::Unused, force: false }, None).await?,
+        },
+        _ => Box::pin(change_here(term, call, &name, change)).await?,
+    };
+    match answer {
         Answer::Deployed { deployment, version, .. } => deployment_result(StatusCode::OK, &deployment, version),
         Answer::Done => Ok(StatusCode::NO_CONTENT.into_response()),
         _ => Err(unexpected()),
     }
+}
+
+/// The masters, unless this framework has the name.
+fn masters_for<'a>(term: &'a Term, name: &Name) -> Option<&'a ClusterSecrets> {
+    term.cluster_secrets.as_ref().filter(|_| term.view().secrets.entry(name).is_err())
+}
+
+async fn change_here(term: &Term, call: &Call, name: &Name, change: SecretChange) -> Result<Answer, Failure> {
+    if change == SecretChange::Remove && !call.force() {
+        let mut views = term.views();
+        let released = views.wait_for(|view| view.secrets.holds_on(name).next().is_none());
+        let _ = tokio::time::timeout(HOLD_TIMEOUT, released).await.map(drop);
+    }
+    let answer = call.ask(term, Command::Secret { name: name.clone(), change, force: call.force() }, None).await?;
+    if let Some(masters) = &term.cluster_secrets {
+        let late = |why: Failure| {
+            Failure::unavailable(format!("the change is made, but jobs don't see it yet: {}", why.message()))
+        };
+        masters.publish(term, name).await.map_err(late)?;
+    }
+    Ok(answer)
+}
+
+/// Takes the names from the masters that an edit mentions, as far as the caller may use them.
+pub(super) async fn take_those_in(term: &Term, call: &Call, edit: &Edit) -> Result<(), Failure> {
+    let (mut open, mut names) = (Vec::from_iter(edit.body()), BTreeSet::new());
+    while let Some(value) = open.pop() {
+        names.extend(value["source"].as_str().and_then(Name::in_source));
+        let inner =
+            value.as_array().into_iter().flatten().chain(value.as_object().into_iter().flat_map(|all| all.values()));
+        open.extend(inner.filter(|value| value.is_array() || value.is_object()));
+    }
+    for name in names.iter().filter(|name| deploys(&call.caller, &name.path).is_ok()) {
+        if let Some(masters) = masters_for(term, name) {
+            masters.take(term, call.caller.identity(), name).await?;
+            // The edit is refused for this one, and each further name would cost a call.
+            if masters_for(term, name).is_some() {
+                break;
+            }
+        }
+    }
+    Ok(())
 }
 
 /// Answers `PUT /v2/secret-holds`.
@@ -76,30 +125,36 @@ pub(super) async fn hold(term: &Term, call: &Call) -> Answered {
 }
 
 /// Answers `/v2/secret-values` and `/v2/config-values`.
-pub(super) fn value(api: &Api, term: &Term, call: &Call, kind: Kind) -> Answered {
+pub(super) async fn value(api: &Api, term: &Term, call: &Call, kind: Kind) -> Answered {
     if call.method != "GET" {
         return Err(Failure::method("GET"));
     }
     let name = name_of(kind, &call.parts()[2..])?;
     call.caller.set_audit_object(&name.path);
     may_read_value(&call.caller, &name).map_err(|forbidden| call.refuse(forbidden))?;
-    let view = term.view();
-    let (version, content) = view.secrets.content(&name, wanted_version(call)?).map_err(Failure::not_found)?;
-    let value = match kind {
-        Kind::Config => content.0.to_vec(),
-        Kind::Secret => api
-            .cipher
-            .open(&name.to_string(), &content.0)
-            .map_err(|why| Failure::unavailable(format!("cannot read {}: {why}", name.in_words())))?,
+    let (view, version) = (term.view(), wanted_version(call)?);
+    // The caller's permissions are checked above.
+    let of_masters = match masters_for(term, &name) {
+        Some(masters) => masters.read(&Identity::unchecked(), &name, version).await?,
+        None => None,
+    };
+    let (version, value) = match of_masters {
+        Some(read) => (read.version, read.value),
+        None => {
+            let (version, content) = view.secrets.content(&name, version).map_err(Failure::not_found)?;
+            (version, crate::secrets::open(&api.cipher, &name, content)?)
+        }
     };
     ok(&json!({"path": name.path.as_str(), "version": version, "base64": BASE64_STANDARD.encode(value)}))
 }
 
-/// Services that run frameworks have the key anyway, and check their own users.
+/// A service that can run tasks as root can read the secrets of all tasks anyway, and checks its own users. Any other
+/// needs `deploy` for the path.
 fn may_read_value(caller: &Identity, name: &Name) -> Result<(), Forbidden> {
     let runs_frameworks = caller.kind == access::Kind::Service && caller.permissions.include_a_framework();
     match name.kind {
-        _ if runs_frameworks || caller.is_unchecked() => Ok(()),
+        _ if caller.is_unchecked() || runs_frameworks && caller.may(&Permission::RunAs("root".to_owned())) => Ok(()),
+        Kind::Secret if runs_frameworks => caller.require(&Permission::to_deploy(name.path.as_str())),
         Kind::Config if caller.may(&Permission::Operate) => Ok(()),
         Kind::Config => deploys(caller, &name.path),
         Kind::Secret => Err(Forbidden("only tasks and the cluster's own frameworks get the value of a secret".into())),
@@ -115,8 +170,8 @@ fn wanted_version(call: &Call) -> Result<Option<u32>, Failure> {
     call.query.first("version").map(|text| text.parse().map_err(|_| wrong(text))).transpose()
 }
 
-/// The value in the body, as it is stored. No refusal quotes it.
-fn content(api: &Api, call: &Call, name: &Name) -> Result<Content, Failure> {
+/// The value in the body. No refusal quotes it.
+fn value_in(call: &Call, name: &Name) -> Result<Vec<u8>, Failure> {
     let body = call.json()?;
     let value = match (&body["value"], &body["base64"]) {
         (Value::String(text), Value::Null) => text.as_bytes().to_vec(),
@@ -129,29 +184,44 @@ fn content(api: &Api, call: &Call, name: &Name) -> Result<Content, Failure> {
         let limit = name.kind.bytes_max() / 1024;
         return Err(Failure::argument(format!("{} is larger than the limit of {limit} KiB", name.in_words())));
     }
-    Ok(Content(match name.kind {
+    Ok(value)
+}
+
+fn seal(api: &Api, name: &Name, value: &[u8]) -> Content {
+    Content(match name.kind {
         Kind::Config => value.into(),
-        Kind::Secret => api.cipher.seal(&name.to_string(), &value).into(),
-    }))
+        Kind::Secret => api.cipher.seal(&name.to_string(), value).into(),
+    })
 }
 
 fn is_visible(caller: &Identity, path: &PathId) -> bool {
     caller.may(&Permission::View) || deploys(caller, path).is_ok()
 }
 
-fn list(term: &Term, call: &Call, kind: Kind) -> Answered {
+async fn list(term: &Term, call: &Call, kind: Kind) -> Answered {
+    let mut all = BTreeMap::new();
+    if let Some(masters) = &term.cluster_secrets {
+        let of_masters = masters.list(None).await?.into_iter().filter(|(name, _)| name.kind == kind);
+        all.extend(of_masters.map(|(name, record)| (name, entry_of(&record))));
+    }
     let (view, users) = (term.view(), users(term, call));
-    let visible = view.secrets.list(kind).filter(|(name, _)| is_visible(&call.caller, &name.path));
+    all.extend(view.secrets.list(kind).map(|(name, entry)| (name.clone(), entry.clone())));
+    let visible = all.iter().filter(|(name, _)| is_visible(&call.caller, &name.path));
     ok(&visible.map(|(name, entry)| render(&view, name, entry, &users)).collect::<Vec<_>>())
 }
 
-fn show(term: &Term, call: &Call, name: &Name) -> Answered {
+async fn show(term: &Term, call: &Call, name: &Name) -> Answered {
     // The batch framework checks and pins for its users.
     if !is_visible(&call.caller, &name.path) && may_read_value(&call.caller, name).is_err() {
         call.changeable(name.path.clone())?;
     }
+    let of_masters = match masters_for(term, name) {
+        Some(masters) => masters.list(Some(name)).await?.get(name).map(entry_of),
+        None => None,
+    };
     let view = term.view();
-    ok(&render(&view, name, view.secrets.entry(name).map_err(Failure::not_found)?, &users(term, call)))
+    let entry = of_masters.as_ref().map_or_else(|| view.secrets.entry(name), Ok).map_err(Failure::not_found)?;
+    ok(&render(&view, name, entry, &users(term, call)))
 }
 
 /// Only those that the caller sees.
@@ -166,8 +236,10 @@ fn users(term: &Term, call: &Call) -> Users {
 fn render(view: &View, name: &Name, entry: &Entry, users: &Users) -> Value {
     let versions = entry.versions.iter().rev().map(|(&number, version)| {
         let used_by = users.get(&(name.clone(), number)).into_iter().flatten().map(PathId::as_str);
-        let is_encrypted = name.kind == Kind::Secret
-            && view.secrets.content(name, Some(number)).is_ok_and(|(_, content)| cipher::is_encrypted(&content.0));
+        // The masters encrypt all that they keep.
+        let here = view.secrets.content(name, Some(number)).ok();
+        let is_encrypted =
+            name.kind == Kind::Secret && here.is_none_or(|(_, content)| cipher::is_encrypted(&content.0));
         json!({
             "version": number,
             "createdAt": version.created.to_string(),

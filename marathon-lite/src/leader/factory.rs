@@ -90,7 +90,12 @@ impl LeaderFactory for MarathonLeaderFactory {
         let client =
             proffer_client::framework_api::client(|| reqwest::Client::builder().no_proxy()).map_err(Error::Http)?;
         let callbacks = Callbacks::new(client, Arc::clone(&events), &urls);
-        let term = Arc::new(Term::new(common, config, settings, events, callbacks));
+        let mut term = Term::new(common, config, settings, events, callbacks);
+        // A further marathon-lite, such as one for staging, has its own values under the same paths.
+        term.cluster_secrets = (self.options.instance.framework_name == "marathon")
+            .then(|| crate::master::secrets::ClusterSecrets::new(instance.member.clone(), cipher.clone()));
+        let term = Arc::new(term);
+        crate::master::secrets::keep_publishing(&term);
         let mut durable = DurableCore::new(core, objects, framework.handle());
         durable.change(changes);
         crate::acme::start(&term, acme, cipher, &certificates);

@@ -31,6 +31,8 @@ pub(crate) struct Term {
     callbacks: Callbacks,
     pub(crate) balancers: Balancers,
     pub(crate) certificates: crate::acme::Certificates,
+    /// None: there is no cluster around it.
+    pub(crate) cluster_secrets: Option<crate::master::secrets::ClusterSecrets>,
     /// One change of the callbacks at a time.
     changing_callbacks: tokio::sync::Mutex<()>,
 }
@@ -60,6 +62,7 @@ impl Term {
             callbacks,
             balancers: Balancers::new(crate::clock::timestamp()),
             certificates: crate::acme::Certificates::default(),
+            cluster_secrets: None,
             changing_callbacks: tokio::sync::Mutex::new(()),
         }
     }

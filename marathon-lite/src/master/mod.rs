@@ -3,5 +3,6 @@
 pub(crate) mod balancers;
 pub(crate) mod free_resources;
 pub(crate) mod reservations;
+pub(crate) mod secrets;
 pub(crate) mod usage;
 pub(crate) mod volumes;

@@ -141,6 +141,10 @@ pub enum OperatorCall {
     /// Stores encrypted records about users, tokens and machines by their keys, and removes those that are none.
     StoreAccess(Vec<(String, Option<Arc<[u8]>>)>),
     StoreServers(Vec<ServerChange>),
+    /// Replaces the budgets of all policies. They are stored among the records about users.
+    SetBudgets(Vec<access::budget::Budgets>),
+    /// Reads the usage outside of batch jobs, without the periods that had ended by this time.
+    ReadOtherWork(proto_types::time::Wall),
     /// Finds the link for an export or an import.
     LocateVolume {
         agent: AgentId,
@@ -176,6 +180,7 @@ pub enum OperatorReply {
     Explanation(proto_types::scheduling::Explanation),
     Demand(DemandExplanation),
     Shares(Vec<RoleShare>),
+    OtherWork(crate::OtherWork),
     /// Of `KillTask`: whose task it is.
     Killed(FrameworkId),
     Located {

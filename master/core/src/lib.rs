@@ -20,6 +20,7 @@
 
 mod agents;
 mod allocator;
+mod budgets;
 pub mod config;
 mod demands;
 pub mod dry_run;
@@ -39,6 +40,7 @@ mod tests;
 
 pub use agents::liveness::MissingAgents;
 pub use allocator::RoundReport;
+pub use budgets::usage::{OtherWork, UsagePeriod};
 pub use config::Config;
 pub use demands::role_shares::RoleShare;
 pub use effect::{Body, Change, Effect, LogIndex, Recipient};
@@ -76,6 +78,7 @@ pub struct Master {
     last_round: RoundReport,
     allocator: Allocator,
     demands: demands::Demands,
+    budgets: budgets::Accounts,
     history: History,
     last_marked: Option<Monotonic>,
     missing_agents: Option<MissingAgents>,
@@ -110,6 +113,7 @@ impl Master {
                 master.publish_accounts();
             }
             master.dispatch(input);
+            master.wake_relieved_users();
             master.conclude_drains();
             master.keep_room();
             master.send_notices();
@@ -135,7 +139,10 @@ impl Master {
 
     fn dispatch(&mut self, input: Input) {
         match input {
-            Input::Tick => self.on_tick(),
+            Input::Tick => {
+                self.budgets.meter.end_period(self.now.wall);
+                self.on_tick();
+            }
             Input::Allocate => self.on_allocate(),
             Input::Agent { link, principal, message } => self.on_agent(link, principal, message),
             Input::AgentLinkClosed { link } => self.on_link_closed(link),

@@ -28,6 +28,13 @@ impl Master {
             }
             OperatorCall::ExplainRole(role, to) => self.explain_role(&role, &to).map(OperatorReply::Explanation),
             OperatorCall::ExplainAgent(id) => self.explain_agent(&id).map(OperatorReply::Explanation),
+            OperatorCall::SetBudgets(policies) => {
+                self.set_budgets(policies);
+                Ok(OperatorReply::Done)
+            }
+            OperatorCall::ReadOtherWork(after) => {
+                Ok(OperatorReply::OtherWork(self.budgets.meter.read(after, self.now.wall)))
+            }
             OperatorCall::ListShares => Ok(OperatorReply::Shares(self.role_shares())),
             OperatorCall::UpdateRole { role, change } => {
                 let written = self.update_role(principal, &role, *change);

@@ -48,7 +48,7 @@ pub(super) async fn page(
         shown.extend(latest_report(task));
         shown.sort_by_key(|event| Reverse(event.time_ms));
     }
-    let page = match exec::check_permissions(&context.request.caller, &context.snapshot, &key) {
+    let page = match exec::check_permissions(&context.shared, &context.request.caller, &context.snapshot, &key) {
         Ok(()) => with_tabs(page, &located(&context, &key, end), OVERVIEW),
         Err(_) => page,
     };
@@ -68,7 +68,7 @@ pub(super) fn entered(context: &PageContext) -> Result<output::Task, Failure> {
     let (task, caller) = (output::Task::of(&context.request)?, &context.request.caller);
     let key = key_of(&task.framework, &task.id).ok_or_else(|| Failure::not_found("there is no such task"))?;
     caller.set_audit_object(&key);
-    exec::check_permissions(caller, &context.snapshot, &key).map_err(|why| caller.refused(why))?;
+    exec::check_permissions(&context.shared, caller, &context.snapshot, &key).map_err(|why| caller.refused(why))?;
     Ok(task)
 }
 

@@ -136,10 +136,12 @@ impl Driver {
         term: Term,
         model: Arc<ReadModel>,
         metrics: Arc<Metrics>,
+        budgets: Vec<access::budget::Budgets>,
     ) -> (Self, mpsc::Sender<Message>) {
         let (sender, inputs) = mpsc::channel(INPUTS_MAX);
         let start = Instant::now();
-        let core = Master::recover(options.core(), term.cluster, term.epoch, term.changes, now(start));
+        let mut core = Master::recover(options.core(), term.cluster, term.epoch, term.changes, now(start));
+        core.set_budgets(budgets);
         model.first_servers.get_or_init(|| core.servers().clone());
         let mut driver = Self {
             core,

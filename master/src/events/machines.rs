@@ -120,6 +120,7 @@ pub(super) mod tests {
     /// An agent that `agent:one` has registered.
     pub(in crate::events) fn agent(state: AgentState) -> AgentView {
         AgentView {
+            capabilities: Default::default(),
             info: std::sync::Arc::default(),
             state,
             since: Wall(1),

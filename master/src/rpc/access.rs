@@ -107,8 +107,7 @@ fn after(directory: &Directory, changes: &[Change]) -> Directory {
 
 fn access_of(access: &AccessStore, caller: &Caller, with_machines: bool) -> v1::Access {
     let (directory, operates) = (access.directory(), caller.may(&Permission::Operate));
-    let is_shown =
-        |kind: Kind, name: &str| operates || kind == Kind::User && caller.kind == kind && caller.name() == name;
+    let is_shown = |kind: Kind, name: &str| operates || kind == Kind::User && directory.is_user(caller, name);
     let users = directory.accounts.keys().filter(|name| is_shown(Kind::User, name));
     let tokens = directory.tokens.iter().filter(|(_, token)| is_shown(token.kind, &token.name));
     let machines =
@@ -208,7 +207,8 @@ impl AccessService for AccessHandler {
         let (hash, new) = (new.hash.clone(), NewToken { expires_ms: expiry(request.valid_ms), ..new });
         let mut administrator = None;
         let add = |directory: &Directory| {
-            let mut changes = directory.add_user(&caller, &name, &account)?;
+            let mut changes = Vec::from_iter(request.restore.then(|| directory.restore_user(&name)).transpose()?);
+            changes.extend(directory.add_user(&caller, &name, &account)?);
             changes.extend(after(directory, &changes).create_token(&caller, new, datetime::now())?);
             // The caller would be locked out by their own command.
             if let Some(first) =
@@ -222,7 +222,11 @@ impl AccessService for AccessHandler {
         };
         access.change(&by, add).await?;
         let administrator_token = administrator.unwrap_or_default();
-        Ok(Response::new(v1::CreatedToken { administrator_token, ..created(&access, &token, &hash) }))
+        let id = access.directory().user(&name).map(|user| user.id().to_owned()).filter(|id| *id != name);
+        let renamed = id
+            .map(|id| format!("a removed user was called {name}, so jobs, reports and the policy call this one {id}"));
+        let notes = renamed.into_iter().chain(access.task_user_warnings()).collect();
+        Ok(Response::new(v1::CreatedToken { administrator_token, notes, ..created(&access, &token, &hash) }))
     }
 
     async fn change_user(&self, request: Request<v1::UserRequest>) -> Answer<v1::Identity> {
@@ -235,10 +239,20 @@ impl AccessService for AccessHandler {
     }
 
     async fn remove_user(&self, request: Request<v1::RemoveUserRequest>) -> Answer<v1::RemoveUserResponse> {
-        let ((caller, by), name) = (caller(&request)?, request.into_inner().name);
-        caller.set_audit_object(&name);
-        self.security.access().await?.change(&by, |directory| directory.remove_user(&caller, &name)).await?;
-        Ok(Response::new(v1::RemoveUserResponse {}))
+        let ((caller, by), v1::RemoveUserRequest { name, successor, even_if_unknown }) =
+            (caller(&request)?, request.into_inner());
+        let successor = Some(successor.as_str()).filter(|successor| !successor.is_empty());
+        caller.set_audit_object(successor.map_or_else(|| name.clone(), |other| format!("{name} in favour of {other}")));
+        let (access, mut id) = (self.security.access().await?, String::new());
+        if even_if_unknown {
+            access.change(&by, |directory| directory.mark_as_removed(&caller, &name)).await?;
+        }
+        let remove = |directory: &Directory| {
+            id = directory.id_to_remove(&name);
+            directory.remove_user(&caller, &name, successor)
+        };
+        access.change(&by, remove).await?;
+        Ok(Response::new(v1::RemoveUserResponse { id }))
     }
 
     async fn change_authority(

@@ -10,7 +10,7 @@ use crate::{
     shared::Shared,
     transfers::{self, Transfers},
 };
-use access::{Forbidden, Permission, Permissions, tasks};
+use access::{Forbidden, Identity, Permission, Permissions, directory::Directory, tasks};
 use futures::{StreamExt, stream, stream::BoxStream};
 use proffer_proto::{
     convert::Invalid,
@@ -22,7 +22,7 @@ use proffer_proto::{
     },
 };
 use proffer_server::gate::Caller;
-use proto_types::{Principal, TaskKey, TaskState};
+use proto_types::{Principal, TaskKey, TaskState, unix_id::UnixId};
 use std::{sync::Arc, time::Duration};
 use tonic::{Code, Request, Response, Status, Streaming, service::Routes};
 
@@ -48,6 +48,7 @@ type Check = fn(Option<&Action>) -> Result<String, Invalid>;
 #[derive(Debug)]
 struct ExecHandler {
     handle: Arc<Handle>,
+    security: Arc<crate::security::Security>,
     transfers: Arc<Transfers>,
 }
 
@@ -66,8 +67,14 @@ pub(crate) async fn run(
 }
 
 /// Checks the permissions for a session. The task need not run.
-pub(crate) fn check_permissions(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Result<(), Forbidden> {
-    match authorise(caller, snapshot, key) {
+pub(crate) fn check_permissions(
+    shared: &Shared,
+    caller: &Caller,
+    snapshot: &Snapshot,
+    key: &TaskKey,
+) -> Result<(), Forbidden> {
+    let access = shared.security.current_access().ok_or_else(|| Forbidden("this master no longer leads".to_owned()))?;
+    match authorise(&access.directory(), caller, snapshot, key) {
         Err(status) if status.code() == Code::PermissionDenied => Err(Forbidden(status.message().to_owned())),
         _ => Ok(()),
     }
@@ -99,7 +106,11 @@ impl ExecService for ExecHandler {
 
 impl ExecHandler {
     fn of(shared: &Shared) -> Self {
-        Self { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) }
+        Self {
+            handle: Arc::clone(&shared.handle),
+            security: Arc::clone(&shared.security),
+            transfers: Arc::clone(&shared.transfers),
+        }
     }
 
     async fn open(&self, request: Request<Streaming<v1::ExecInput>>, check: Check) -> Result<Outputs, Status> {
@@ -137,7 +148,8 @@ impl ExecHandler {
             place.key,
             proffer_client::printable::line(&what, AUDITED_CHARACTERS_MAX)
         ));
-        let only_user = authorise(caller, &self.handle.model()?.snapshot(), &place.key)?;
+        let directory = self.security.access().await?.directory();
+        let only_user = authorise(&directory, caller, &self.handle.model()?.snapshot(), &place.key)?;
         let input = Some(v1::ExecInput { input: Some(Input::Start(start)) });
         let first = v1::MasterData { input, only_user, volume_bytes: None };
         let rest = rest.map(|input| v1::MasterData { input: Some(input), ..Default::default() });
@@ -184,9 +196,14 @@ fn path(action: Option<&Action>) -> Result<String, Invalid> {
 ///
 /// Returns the Unix user that the task must have, if only its agent knows that. A framework's user may have changed since
 /// the launch.
-fn authorise(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Result<Option<String>, Status> {
+fn authorise(
+    directory: &Directory,
+    caller: &Caller,
+    snapshot: &Snapshot,
+    key: &TaskKey,
+) -> Result<Option<String>, Status> {
     let is_operator = caller.may(&Permission::Operate);
-    if !is_operator && !owns(caller, snapshot, key) {
+    if !is_operator && !Visibility::of(caller.identity()).owns_task(snapshot, key) {
         let Forbidden(why) = caller.lacks(&missing_for_session(caller, snapshot, key));
         return Err(forbidden(Forbidden(format!("the task is not yours, and {why}"))));
     }
@@ -199,14 +216,26 @@ fn authorise(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> Result<Opti
         return Ok(None);
     }
     let beyond = |Forbidden(why)| forbidden(Forbidden(format!("the task has rights that you do not have: {why}")));
-    tasks::authorise(caller, info).map_err(beyond)?;
+    let framework = snapshot.frameworks.get(&key.framework).filter(|_| info.container.is_none());
+    let of_framework = framework.and_then(|framework| framework.info.user.clone());
+    let caller = with_own_user(directory, caller, info.command.user.as_ref().or(of_framework.as_ref()));
+    tasks::authorise(&caller, info).map_err(beyond)?;
     if info.command.user.is_some() || caller.may(&Permission::RunAs(ROOT.to_owned())) {
         return Ok(None);
     }
-    let framework = snapshot.frameworks.get(&key.framework).filter(|_| info.container.is_none());
-    let user = framework.and_then(|framework| framework.info.user.clone()).unwrap_or_else(|| ROOT.to_owned());
+    let user = of_framework.unwrap_or_else(|| ROOT.to_owned());
     caller.require(&Permission::RunAs(user.clone())).map_err(beyond)?;
     Ok(Some(user))
+}
+
+/// The caller, with `run-as` for a task's user if that is the Unix id of their own work.
+fn with_own_user(directory: &Directory, caller: &Identity, user: Option<&String>) -> Identity {
+    let is_own = |user: &&String| {
+        directory.is_own_unix_user(caller, user)
+            || UnixId::parse(user).is_some() && caller.require_ids_of_others().is_ok()
+    };
+    let own = user.filter(is_own).cloned().map(Permission::RunAs);
+    Identity { permissions: caller.permissions.with(&own.into_iter().collect()), ..caller.clone() }
 }
 
 /// All that the caller lacks for a session in somebody else's task, short of `operate` where less is enough.
@@ -216,19 +245,10 @@ fn missing_for_session(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> P
     if let Some(info) = info.filter(|_| needed != [Permission::Operate]) {
         let framework = snapshot.frameworks.get(&key.framework).filter(|_| info.container.is_none());
         let user = info.command.user.clone().or_else(|| framework?.info.user.clone());
-        needed.push(Permission::RunAs(user.unwrap_or_else(|| ROOT.to_owned())));
+        // The id of an app comes with `deploy`.
+        let user = Some(user.unwrap_or_else(|| ROOT.to_owned())).filter(|user| UnixId::parse(user).is_none());
+        needed.extend(user.map(Permission::RunAs));
         needed.extend(tasks::is_privileged(info).then_some(Permission::Privileged));
     }
     needed.into_iter().filter(|permission| !caller.may(permission)).collect()
-}
-
-/// As for killing, except that `jobs:all` does not reach the instances of apps.
-fn owns(caller: &Caller, snapshot: &Snapshot, key: &TaskKey) -> bool {
-    let visibility = Visibility::of(caller.identity());
-    match snapshot.tasks.get(key).and_then(|task| task.info.as_ref()) {
-        Some(info) if info.app_id().is_some() => {
-            visibility.owns_framework(snapshot, &key.framework) || tasks::is_for(caller, &info.options)
-        }
-        _ => visibility.owns_task(snapshot, key),
-    }
 }

@@ -12,7 +12,9 @@ pub(crate) mod exec;
 mod history;
 mod membership;
 mod operator;
+mod owners;
 mod scheduler;
+mod secrets;
 mod status;
 mod usage;
 mod watch;
@@ -66,7 +68,17 @@ pub(crate) fn services(shared: &Shared) -> (Routes, [&'static str; 5]) {
     });
     let names = [name(&schedulers), name(&agents), name(&operators), name(&administrators), name(&members)];
     let services = Routes::new(schedulers).add_service(agents).add_service(operators);
-    let further = [discovery::add, status::add, usage::add, history::add, dry_run::add, exec::add, backup::add];
+    let further = [
+        discovery::add,
+        status::add,
+        usage::add,
+        history::add,
+        dry_run::add,
+        exec::add,
+        backup::add,
+        owners::add,
+        secrets::add,
+    ];
     let services = further.into_iter().fold(services, |services, add| add(services, shared));
     (with_old_names(services.add_service(administrators).add_service(members)), names)
 }

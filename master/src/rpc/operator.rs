@@ -32,6 +32,7 @@ use tonic::{Request, Response, Status};
 pub(crate) struct OperatorHandler {
     pub(crate) handle: Arc<Handle>,
     pub(crate) transfers: Arc<Transfers>,
+    pub(crate) security: Arc<crate::security::Security>,
 }
 
 fn visibility<T>(request: &Request<T>) -> Result<Visibility, Status> {
@@ -84,7 +85,11 @@ fn agent_ids(texts: &[String]) -> Result<Vec<AgentId>, Status> {
 
 impl OperatorHandler {
     pub(crate) fn of(shared: &Shared) -> Self {
-        Self { handle: Arc::clone(&shared.handle), transfers: Arc::clone(&shared.transfers) }
+        Self {
+            handle: Arc::clone(&shared.handle),
+            transfers: Arc::clone(&shared.transfers),
+            security: Arc::clone(&shared.security),
+        }
     }
 
     /// The task that a caller means, if it is known.
@@ -292,7 +297,14 @@ impl OperatorService for OperatorHandler {
         caller.set_audit_object(&id);
         self.handle.inputs().await?;
         authorise(&caller, &self.handle.model()?.snapshot(), Action::Teardown(&id))?;
-        self.handle.operate(principal, OperatorCall::TeardownFramework(id)).await?;
+        self.handle.operate(principal.clone(), OperatorCall::TeardownFramework(id.clone())).await?;
+        // Users choose the names of their frameworks freely.
+        let snapshot = self.handle.model()?.snapshot();
+        let removed = snapshot.frameworks.get(&id).filter(|one| access::Owner::user(one.principal.as_str()).is_none());
+        if let Some(name) = removed.map(|framework| &framework.info.name) {
+            let forget = |directory: &_| Ok(crate::rpc::owners::forget_framework(directory, name));
+            self.security.access().await?.change(&principal, forget).await?;
+        }
         Ok(Response::new(v1::TeardownFrameworkResponse {}))
     }
 

@@ -5,7 +5,7 @@ use crate::{
     driver::{Message, handle::Handle, queue::queue},
     security::{
         Security,
-        authorise::{Action, authorise, caller, leave_out_forbidden, name_user, name_users},
+        authorise::{Action, authorise, caller, leave_out_forbidden},
     },
 };
 use futures::{Stream, StreamExt, stream};
@@ -45,7 +45,7 @@ impl SchedulerHandler {
         caller.set_audit_object(&name);
         let access = self.security.access().await?;
         authorise(&caller, &self.handle.model()?.snapshot(), Action::Schedule(&subscribe.framework, &access))?;
-        name_user(&caller, &mut subscribe.framework);
+        access.complete_framework(&caller, &mut subscribe.framework).await?;
         let connection = self.handle.next_connection();
         let (events, reader) = queue();
         let input = Input::Subscribe { connection, principal, request: Box::new(subscribe) };
@@ -63,7 +63,7 @@ impl SchedulerHandler {
     }
 
     /// Leaves out or refuses what the caller may not do, and says what the audit log gets.
-    fn check(
+    async fn check(
         &self,
         caller: &Caller,
         session: &SessionId,
@@ -72,10 +72,11 @@ impl SchedulerHandler {
     ) -> Result<(), Status> {
         match call {
             Call::Accept(accept) => {
-                leave_out_forbidden(caller, accept, left_out);
+                let access = self.security.access().await?;
+                leave_out_forbidden(&access.directory(), caller, accept, left_out);
+                access.complete_tasks(caller, accept).await?;
                 let launches = accept.acceptances.iter().flat_map(|acceptance| &acceptance.launches);
                 concern_tasks(caller, session, launches.flat_map(|launch| &launch.tasks).map(|task| &task.id));
-                name_users(caller, accept);
             }
             Call::Kill { tasks, .. } => concern_tasks(caller, session, tasks.iter()),
             Call::Reserve { agent, reservation } => {
@@ -85,7 +86,7 @@ impl SchedulerHandler {
             Call::UpdateFramework { framework, .. } => {
                 caller.set_audit_object(format_args!("{} in session {session}", framework.name));
                 authorise(caller, &self.handle.model()?.snapshot(), Action::Describe(framework))?;
-                name_user(caller, framework);
+                self.security.access().await?.complete_framework(caller, framework).await?;
             }
             Call::SetDemands(all) if all.demands.iter().any(|demand| demand.period.is_some()) => {
                 // A service repeats its periods in every call, and records who asked for them.
@@ -109,7 +110,7 @@ impl SchedulerHandler {
     {
         let (caller, principal) = caller(&request)?;
         let (session, mut call, mut left_out) = request.into_inner().read()?;
-        self.check(&caller, &session, &mut call, &mut left_out)?;
+        self.check(&caller, &session, &mut call, &mut left_out).await?;
         let reply = self.handle.call(principal, caller.may(&access::Permission::View), session, call).await?;
         let mut response = A::try_from(reply)?;
         response.add_left_out(left_out);

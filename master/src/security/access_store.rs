@@ -9,7 +9,7 @@ use super::{
 use crate::{driver::handle::Handle, read_model::ReadModel};
 use access::{
     Identity, Kind,
-    directory::{Change, Directory, Refusal},
+    directory::{Addition, Change, Directory, Refusal},
     token::Token,
 };
 use arc_swap::{ArcSwap, Guard};
@@ -80,12 +80,21 @@ pub(crate) struct ForeignAgentId {
 
 pub(super) type WriteLock = OwnedMutexGuard<()>;
 
+/// Tells a removed user from one who never existed.
+fn denied_user(principal: &str, refusal: Refusal) -> Denial {
+    match refusal {
+        Refusal::Removed(why) => Denial::ExpiredOrWithdrawn { holder: principal.to_owned(), why },
+        other => denied(other),
+    }
+}
+
 pub(crate) fn refused(refusal: Refusal) -> Status {
     let message = refusal.to_string();
     match refusal {
         Refusal::Unauthenticated(_) | Refusal::Gone(_) => Status::unauthenticated(message),
-        Refusal::Forbidden(_) => Status::permission_denied(message),
+        Refusal::Removed(_) | Refusal::Forbidden(_) => Status::permission_denied(message),
         Refusal::Invalid(_) => Status::invalid_argument(message),
+        Refusal::Conflict(_) => Status::failed_precondition(message),
         Refusal::NotFound(_) => Status::not_found(message),
     }
 }
@@ -176,6 +185,9 @@ impl AccessStore {
     ) -> Result<Vec<Change>, Status> {
         let turn = self.turn().await;
         let changes = decide(&self.directory()).map_err(refused)?;
+        if changes.is_empty() {
+            return Ok(changes);
+        }
         self.store(turn, by, Vec::new(), changes.clone()).await.map(|_| changes)
     }
 
@@ -200,8 +212,13 @@ impl AccessStore {
             if access.ended.is_cancelled() {
                 return Err(access.handle.not_leader());
             }
-            access.handle.operate(by, OperatorCall::StoreAccess(sealed.clone())).await?;
+            access.handle.operate(by.clone(), OperatorCall::StoreAccess(sealed.clone())).await?;
+            let has_budgets = changes.iter().any(|change| matches!(change, Change::Addition(Addition::Budgets(..))));
             access.apply(sealed, changes);
+            if has_budgets {
+                let budgets = access.directory().budgets.values().cloned().collect();
+                access.handle.operate(by, OperatorCall::SetBudgets(budgets)).await?;
+            }
             Ok(turn)
         });
         stored.await.map_err(|error| Status::internal(error.to_string()))?
@@ -222,6 +239,11 @@ impl AccessStore {
         if is_news {
             self.member.update_security(self.security_state());
         }
+    }
+
+    /// Whether this master can read and store records.
+    pub(crate) fn has_key(&self) -> bool {
+        self.key.get().is_some() && self.directory().settings.is_some()
     }
 
     pub(super) fn key(&self) -> Result<&MasterKey, Status> {
@@ -286,8 +308,11 @@ impl AccessStore {
                 })?
             }
             // Users have no certificates. A server asks about the owner of something that it runs.
-            Proof::Certified(principal) if let Some(name) = principal.strip_prefix("user:") => {
-                (directory.identify_owner(name, datetime::now()).map_err(denied)?, None)
+            Proof::Certified(principal) if let Some(id) = access::Owner::user(principal) => {
+                (directory.identify_owner(id, datetime::now()).map_err(|why| denied_user(principal, why))?, None)
+            }
+            Proof::Certified(asked) if let Some(id) = asked.strip_prefix(access::RESPONSIBLE_FOR) => {
+                (directory.identify_responsible(id, datetime::now()).map_err(|why| denied_user(asked, why))?, None)
             }
             Proof::Certified(principal) => (directory.identify_machine(principal).map_err(denied)?, None),
         };
@@ -349,7 +374,9 @@ impl AccessStore {
 fn concerns_others(directory: &Directory, change: &Change) -> bool {
     match change {
         Change::Settings(_) | Change::Account(..) | Change::Token(_, None) => true,
-        Change::Token(_, Some(_)) | Change::Machine(_, None) => false,
+        Change::Addition(Addition::TaskUsers(_)) => true,
+        Change::Addition(Addition::Owner(_, record)) => record.is_removed,
+        Change::Token(_, Some(_)) | Change::Machine(_, None) | Change::Addition(_) => false,
         Change::Machine(principal, Some(new)) => directory
             .machines
             .get(principal)

@@ -2,13 +2,12 @@
 
 use crate::{
     read_model::Snapshot,
-    security::{AccessStore, Visibility},
+    security::{AccessStore, Visibility, task_users::authorise_owner},
 };
-use access::{Forbidden, Identity, Kind, Permission, tasks};
+use access::{Forbidden, Identity, Kind, Permission, directory::Directory, tasks};
 use proffer_proto::convert::scheduling::LeftOut;
 use proffer_server::gate::Caller;
 use proto_types::{FrameworkId, FrameworkInfo, Principal, TaskKey, scheduling::Accept};
-use std::sync::Arc;
 use tonic::{Request, Status};
 
 /// The metadata in which a caller without a credential may say who they are.
@@ -69,8 +68,8 @@ pub(crate) fn authorise(caller: &Caller, snapshot: &Snapshot, action: Action<'_>
 
 /// The smallest permission with which somebody else may kill a task and read its files.
 pub(crate) fn to_control(snapshot: &Snapshot, key: &TaskKey) -> Permission {
-    let info = snapshot.tasks.get(key).and_then(|task| task.info.as_ref());
-    info.map_or(Permission::Operate, |info| tasks::to_control(&info.options))
+    let task = snapshot.tasks.get(key).and_then(|task| Some((&task.principal, task.info.as_ref()?)));
+    task.map_or(Permission::Operate, |(principal, info)| tasks::to_control(principal.as_str(), &info.options))
 }
 
 pub(crate) fn forbidden(Forbidden(why): Forbidden) -> Status {
@@ -132,29 +131,14 @@ fn may_add_framework(caller: &Identity, snapshot: &Snapshot) -> Result<(), Forbi
     )))
 }
 
-/// Gives a framework that names no user that of its caller.
-pub(crate) fn name_user(caller: &Identity, framework: &mut FrameworkInfo) {
-    if framework.user.is_none() {
-        framework.user.clone_from(&caller.unix_user);
-    }
-}
-
-/// The same for containers, to which the user of their framework does not apply.
-pub(crate) fn name_users(caller: &Identity, accept: &mut Accept) {
-    let launches = accept.acceptances.iter_mut().flat_map(|acceptance| &mut acceptance.launches);
-    for task in launches.flat_map(|launch| &mut launch.tasks) {
-        if caller.unix_user.is_some() && task.container.is_some() && task.command.user.is_none() {
-            Arc::make_mut(task).command.user.clone_from(&caller.unix_user);
-        }
-    }
-}
-
 /// Leaves out the tasks that the caller may not launch. Their verdicts say why.
-pub(crate) fn leave_out_forbidden(caller: &Caller, accept: &mut Accept, left_out: &mut LeftOut) {
+pub(crate) fn leave_out_forbidden(directory: &Directory, caller: &Caller, accept: &mut Accept, left_out: &mut LeftOut) {
     let (mut first, mut others) = (None, 0);
     left_out.forbid(accept, |task, executor| {
         let of_executor = || executor.map_or(Ok(()), |executor| tasks::authorise_command(caller, &executor.command));
-        let Forbidden(why) = tasks::authorise(caller, task).and_then(|()| of_executor()).err()?;
+        let of_owner = || authorise_owner(directory, caller, task, executor);
+        let Forbidden(why) =
+            tasks::authorise(caller, task).and_then(|()| of_executor()).and_then(|()| of_owner()).err()?;
         others += usize::from(first.is_some());
         first.get_or_insert_with(|| (task.id.clone(), why.clone()));
         Some(why)

@@ -3,7 +3,7 @@
 use super::{AccessStore, access_store::OPEN, authority, key::MasterKey, refused};
 use access::{
     Identity, Kind,
-    directory::{AccountChange, Directory, NewToken, Settings},
+    directory::{AccountChange, Addition, Directory, NewToken, Settings, TaskUsers},
     token::{SECRET_DIGITS, Token},
 };
 use nix::unistd::{Uid, User};
@@ -56,9 +56,13 @@ impl AccessStore {
             operator_fingerprints: self.member.operator_fingerprints(),
             ..Settings::default()
         };
+        // A cluster that runs with --insecure already has tasks and files, so its operator chooses the moment.
+        let task_users =
+            TaskUsers { is_separate: !settings.is_open && !self.policy.is_insecure, ..TaskUsers::default() };
         let (name, unix_user) = administrator(settings.is_open);
         let (token, new) = new_token(Kind::User, &name, settings.trusted());
         let (mut changes, mut directory) = (Directory::found(settings, &name, unix_user), Directory::default());
+        changes.push(Addition::TaskUsers(task_users).into());
         changes.iter().for_each(|change| directory.apply(change.clone()));
         let founder = Identity { principal: by.clone(), ..Identity::unchecked() };
         changes.extend(directory.create_token(&founder, new, datetime::now()).map_err(refused)?);

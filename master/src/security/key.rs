@@ -58,10 +58,11 @@ impl MasterKey {
         (key, sealed)
     }
 
-    /// The key under which a record is stored. Keys are not encrypted, so a user's name is replaced by a keyed hash.
+    /// The key under which a record is stored. Keys are not encrypted, so names are replaced by a keyed hash.
     fn name_of(&self, change: &Change) -> String {
         match change {
             Change::Account(..) => format!("user/{}", hex::encode(secrets::derive(&self.bytes, change.key()))),
+            Change::Addition(_) => format!("other/{}", hex::encode(secrets::derive(&self.bytes, change.key()))),
             _ => change.key(),
         }
     }

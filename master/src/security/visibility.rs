@@ -45,26 +45,28 @@ impl Visibility {
         self.is_complete
             || self.is(&task.principal)
             || self.caller.task.as_ref().is_some_and(is_itself)
-            || task.info.as_ref().is_some_and(|info| self.is_for(&ownership(info)))
+            || task.info.as_ref().is_some_and(|info| self.controls(&task.principal, &ownership(info)))
     }
 
     pub(crate) fn owns_framework(&self, snapshot: &Snapshot, id: &FrameworkId) -> bool {
-        snapshot.frameworks.get(id).is_some_and(|framework| self.is(framework.principal.as_str()))
+        let framework = snapshot.frameworks.get(id).filter(|_| !self.caller.is_for_leftovers);
+        framework.is_some_and(|framework| self.is(framework.principal.as_str()))
     }
 
     /// Whether a task is of the caller's framework, or is run for the caller. They may kill it and read its files.
     pub(crate) fn owns_task(&self, snapshot: &Snapshot, key: &TaskKey) -> bool {
-        let info = snapshot.tasks.get(key).and_then(|task| task.info.as_ref());
-        self.owns_framework(snapshot, &key.framework) || info.is_some_and(|info| self.is_for(&info.options))
+        let task = snapshot.tasks.get(key).and_then(|task| Some((&task.principal, task.info.as_ref()?)));
+        self.owns_framework(snapshot, &key.framework)
+            || task.is_some_and(|(principal, info)| self.controls(principal.as_str(), &info.options))
     }
 
     fn is(&self, principal: &str) -> bool {
         self.caller.kind != Kind::Anonymous && self.caller.principal.as_str() == principal
     }
 
-    /// Whether the caller owns the tasks with these options.
-    pub(crate) fn is_for(&self, options: &TaskOptions) -> bool {
-        tasks::is_for(&self.caller, options) || options.owner.is_some() && self.caller.may(&Permission::AllJobs)
+    /// Whether the caller controls the tasks that `principal` has launched with these options.
+    pub(crate) fn controls(&self, principal: &str, options: &TaskOptions) -> bool {
+        tasks::controls(&self.caller, principal, options)
     }
 }
 

@@ -107,6 +107,36 @@ const TOKENS: WarningKind = WarningKind {
     ..OPERATOR_CERTIFICATE
 };
 
+const SHARED_USER: WarningKind = WarningKind {
+    title: "Different owners' tasks can read each other's secrets",
+    what: "the tasks of these users all run as nobody, so they can read each other's secrets and files",
+    advice: "run proffer task-users separate",
+    command: "proffer task-users separate --dry-run",
+    ..INSECURE
+};
+
+const OLD_AGENTS: WarningKind = WarningKind {
+    title: "Agents are too old for the Unix ids of owners",
+    what: "tasks with their owner's Unix id fail on these agents, because they are too old",
+    advice: "upgrade them",
+    command: "proffer agents",
+    ..INSECURE
+};
+
+const WITHOUT_ROOT: WarningKind = WarningKind {
+    title: "Agents without root cannot keep owners apart",
+    what: "these agents are not root, so each serves only one owner, or with --shared-user runs all tasks as one user",
+    advice: "run them as root",
+    ..OLD_AGENTS
+};
+
+const SHARED_TMP: WarningKind = WarningKind {
+    title: "Owners share /tmp on some agents",
+    what: "these agents cannot create mount namespaces, so owners share /tmp there and their ids have no names",
+    advice: "give the agents CAP_SYS_ADMIN",
+    ..OLD_AGENTS
+};
+
 /// One topic, and everybody whom it concerns.
 struct Finding {
     topic: &'static WarningKind,
@@ -153,7 +183,38 @@ impl AccessStore {
     fn findings(&self) -> impl Iterator<Item = Finding> {
         let history = AUDIT_BEHIND.about(self.member.audit_log().outage().into_iter());
         let all = self.of_open_access().into_iter().chain(of_expiry(&self.directory(), datetime::now()));
-        all.chain([self.of_operator_certificates(), history]).flatten()
+        all.chain(self.of_task_users()).chain([self.of_operator_certificates(), history]).flatten()
+    }
+
+    /// What keeps agents from separating owners, as sentences.
+    pub(crate) fn obstacles(&self) -> Vec<String> {
+        self.of_limited_agents(true).into_iter().flatten().map(|finding| finding.message).collect()
+    }
+
+    /// The warnings about owners whose tasks are not kept apart, each with its remedy.
+    pub(crate) fn task_user_warnings(&self) -> impl Iterator<Item = String> {
+        self.of_task_users()
+            .into_iter()
+            .flatten()
+            .map(|finding| format!("{}; {}", finding.message, finding.topic.advice))
+    }
+
+    fn of_task_users(&self) -> [Option<Finding>; 3] {
+        let directory = self.directory();
+        if directory.task_users.is_separate {
+            return self.of_limited_agents(directory.unix_users().nth(1).is_some());
+        }
+        let sharing = directory.sharing_nobody();
+        [SHARED_USER.about(sharing.iter().cloned()).filter(|_| self.is_secured() && sharing.len() > 1), None, None]
+    }
+
+    fn of_limited_agents(&self, has_several_owners: bool) -> [Option<Finding>; 3] {
+        let agents = self.limited_agents();
+        [
+            OLD_AGENTS.about(agents.old.into_iter()),
+            WITHOUT_ROOT.about(agents.without_root.into_iter()).filter(|_| has_several_owners),
+            SHARED_TMP.about(agents.without_private_tmp.into_iter()).filter(|_| has_several_owners),
+        ]
     }
 
     fn of_open_access(&self) -> [Option<Finding>; 2] {

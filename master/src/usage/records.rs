@@ -111,7 +111,10 @@ pub(super) fn sees_sum(snapshot: &Snapshot, visibility: &Visibility, key: &Subje
         _ if visibility.is_complete() => true,
         (SubjectKind::Role, _) => visibility.role(&key.id),
         (_, None) => key.id.parse().is_ok_and(|framework| visibility.owns_framework(snapshot, &framework)),
-        (_, Some(framework)) => visibility.owns_framework(snapshot, framework) || visibility.is_for(&sum.owner),
+        (_, Some(framework)) => {
+            let principal = snapshot.frameworks.get(framework).map_or("", |found| found.principal.as_str());
+            visibility.owns_framework(snapshot, framework) || visibility.controls(principal, &sum.owner)
+        }
     }
 }
 

@@ -28,6 +28,7 @@ impl World {
         handle.lead(tokio::sync::mpsc::channel(1).0, Arc::clone(&model));
         for id in ["a", "b"] {
             let view = AgentView {
+                capabilities: Default::default(),
                 info: Arc::default(),
                 state: AgentState::Connected,
                 since: Wall(0),

@@ -17,6 +17,9 @@ fn number(capability: Capability) -> i32 {
         Capability::TaskControl => v1::Capability::TaskControl,
         Capability::Demands => v1::Capability::Demands,
         Capability::VolumeTransfers => v1::Capability::VolumeTransfers,
+        Capability::UnixIds => v1::Capability::UnixIds,
+        Capability::SwitchesUsers => v1::Capability::SwitchesUsers,
+        Capability::PrivateTmp => v1::Capability::PrivateTmp,
     })
 }
 

@@ -24,7 +24,9 @@ pub use agents::{agent, attributes, drain, host_list};
 pub use cluster::{problem, registry, release, server, subject};
 pub use offers::{constraints, demand, offer, verdict};
 pub use protocol::{capabilities, executor_messages, files, link, reconcile, scheduling, weight};
-pub use tasks::{container, control, health, ipc, limits, metering, output, reported_output, status, successors, task};
+pub use tasks::{
+    container, control, health, ipc, limits, metering, output, reported_output, status, successors, task, unix_id,
+};
 
 pub use agent::AgentInfo;
 pub use agents::{

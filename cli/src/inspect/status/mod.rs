@@ -44,3 +44,9 @@ pub(crate) async fn run(options: Options) -> Result<ExitCode> {
     }
     Ok(if status.problems.is_empty() { ExitCode::SUCCESS } else { ExitCode::from(proffer_client::exit::FAILED) })
 }
+
+/// Whether the cluster has a server in this role, such as `batch`. It may be down.
+pub(crate) async fn has_server(operator: &mut proffer_framework::operator::Operator, role: &str) -> Result<bool> {
+    let servers = Box::pin(fetch::status(operator)).await?.servers;
+    Ok(servers.iter().filter_map(|server| server.announcement.as_ref()).any(|server| server.role == role))
+}

@@ -1,5 +1,6 @@
 //! `proffer secret` and `proffer config`: stored values with versions, for apps, pods and jobs.
 
+mod at_master;
 mod input;
 mod tables;
 
@@ -12,10 +13,12 @@ use super::{
 };
 use crate::{output::Output, usage};
 use anyhow::{Context, Result};
+use at_master::Store;
 use base64::{Engine, prelude::BASE64_STANDARD};
 use clap::{Args, Subcommand};
+use proffer_framework::operator::{OperatorError, v1::change_secret_request::Change};
 use reqwest::Method;
-use serde_json::json;
+use serde_json::{Value, json};
 use std::{
     io::{self, Write},
     path::PathBuf,
@@ -140,9 +143,13 @@ pub(crate) async fn config(options: ConfigOptions) -> Result<ExitCode> {
             set("config", &change, &path, &value).await
         }
         ConfigAction::Show { marathon, path, number } => {
-            let request = with_version(Request::get(format!("config-values/{path}")), number);
-            let body = marathon.client()?.ask(request).await?.body;
-            let value = BASE64_STANDARD.decode(body["base64"].as_str().context("the answer has no value")?)?;
+            let of_marathon = async {
+                let request = with_version(Request::get(format!("config-values/{path}")), number);
+                let body = marathon.client()?.ask(request).await?.body;
+                Ok(BASE64_STANDARD.decode(body["base64"].as_str().context("the answer has no value")?)?)
+            };
+            let value =
+                or_at_master(&marathon, "config", of_marathon, async |store| store.read(&path, number).await).await?;
             io::stdout().write_all(&value)?;
             io::stdout().flush()?;
             Ok(ExitCode::SUCCESS)
@@ -155,7 +162,43 @@ pub(crate) async fn config(options: ConfigOptions) -> Result<ExitCode> {
 async fn set(kind: &str, change: &ChangeOptions, path: &Id, value: &[u8]) -> Result<ExitCode> {
     let body = json!({"base64": BASE64_STANDARD.encode(value)});
     let request = Request::new(Method::PUT, format!("{kind}s/{path}")).json(body);
-    change.submit(request, &users(kind, change, path).await?, &format!("{kind} {path} is set")).await
+    submit(kind, change, path, (request, Change::Set(value.to_vec())), "is set").await
+}
+
+/// Sends a change to marathon-lite, and waits for its deployment. Without marathon-lite, the master gets it.
+async fn submit(
+    kind: &str,
+    options: &ChangeOptions,
+    path: &Id,
+    change: (Request, Change),
+    done: &str,
+) -> Result<ExitCode> {
+    let ((request, change), done) = (change, format!("{kind} {path} {done}"));
+    let of_marathon = async { options.submit(request, &users(kind, options, path).await?, &done).await };
+    let of_master = async |store: &mut Store<'_>| {
+        store.change(path, change).await?;
+        eprintln!("{done}");
+        Ok(ExitCode::SUCCESS)
+    };
+    or_at_master(&options.wait.marathon, kind, of_marathon, of_master).await
+}
+
+/// Asks marathon-lite, which also knows the apps that use a value. If there is none, it asks the masters.
+async fn or_at_master<T>(
+    marathon: &MarathonOption,
+    kind: &str,
+    of_marathon: impl Future<Output = Result<T>>,
+    of_master: impl AsyncFnOnce(&mut Store<'_>) -> Result<T>,
+) -> Result<T> {
+    match Box::pin(of_marathon).await {
+        Err(away) if !marathon.is_named() && matches!(away.downcast_ref(), Some(Refusal::Unreachable { .. })) => {
+            let answer = Box::pin(of_master(&mut Store { operator: marathon.operator()?, kind })).await;
+            answer.map_err(|why| {
+                if matches!(why.downcast_ref(), Some(OperatorError::Unreachable { .. })) { away } else { why }
+            })
+        }
+        answer => answer,
+    }
 }
 
 /// The apps and pods that use any version of a path.
@@ -173,25 +216,31 @@ async fn run(kind: &str, action: Action) -> Result<ExitCode> {
     match action {
         Action::List(options) => {
             let fetch = async |marathon: &Marathon| {
-                let all = marathon.get(format!("{kind}s")).await?;
-                Ok(all.as_array().into_iter().flatten().cloned().map(Entry).collect::<Vec<_>>())
+                let of_marathon =
+                    async { Ok(marathon.get(format!("{kind}s")).await?.as_array().cloned().unwrap_or_default()) };
+                let all =
+                    or_at_master(&options.marathon, kind, of_marathon, async |store| store.list(None).await).await;
+                let other = |why: anyhow::Error| Refusal::Other { status: 500, message: format!("{why:#}") };
+                Ok(all.map_err(|why| why.downcast().unwrap_or_else(other))?.into_iter().map(Entry).collect::<Vec<_>>())
             };
             lists::show(&options, fetch).await
         }
         Action::Versions { marathon, json, path } => {
-            let entry = Entry(marathon.client()?.get(format!("{kind}s/{path}")).await?);
-            Output::new(json).list(&entry.versions())?;
+            let of_marathon = async { Ok(marathon.client()?.get(format!("{kind}s/{path}")).await?) };
+            let of_master =
+                async |store: &mut Store<'_>| Ok(store.list(Some(&path)).await?.pop().unwrap_or(Value::Null));
+            Output::new(json).list(&Entry(or_at_master(&marathon, kind, of_marathon, of_master).await?).versions())?;
             Ok(ExitCode::SUCCESS)
         }
         Action::Rollback { change, path, to } => {
             let request = with_version(Request::new(Method::POST, format!("{kind}s/{path}/rollback")), to);
-            change.submit(request, &users(kind, &change, &path).await?, &format!("{kind} {path} is rolled back")).await
+            submit(kind, &change, &path, (request, Change::RollBack(to.unwrap_or(0))), "is rolled back").await
         }
         Action::Rm { marathon, force, path } => {
-            marathon
-                .client()?
-                .ask(Request::new(Method::DELETE, format!("{kind}s/{path}")).with("force", force))
-                .await?;
+            let request = Request::new(Method::DELETE, format!("{kind}s/{path}")).with("force", force);
+            let of_marathon = async { Ok(marathon.client()?.ask(request).await.map(drop)?) };
+            let of_master = async |store: &mut Store<'_>| store.change(&path, Change::RemoveByForce(force)).await;
+            or_at_master(&marathon, kind, of_marathon, of_master).await?;
             eprintln!("{kind} {path} is removed");
             Ok(ExitCode::SUCCESS)
         }

@@ -183,6 +183,13 @@ impl BatchClient {
         Ok(Self::of(option.servers()?, &option.addresses))
     }
 
+    /// A client of the framework that these masters know.
+    #[must_use]
+    pub fn of_cluster(operator: &Operator) -> Self {
+        let wanted = Wanted::usual("batch", Vec::new(), DEFAULT_ADDRESS);
+        Self::of(Servers::of(Instances::new(wanted, Some(operator.discovery().clone()))), &[])
+    }
+
     pub fn at(address: ApiAddress) -> Result<Self, Refusal> {
         Ok(Self::of(Servers::at(vec![address.clone()])?, &[address]))
     }

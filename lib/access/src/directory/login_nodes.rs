@@ -1,7 +1,7 @@
 //! Login nodes, which vouch for their Unix users. Those need no entry in the directory.
 
 use super::{Account, AccountChange, Directory, Refusal, StoredToken, require_administrator, users::is_unix_user};
-use crate::{Identity, Kind, Limits, NOBODY, Permission, Permissions};
+use crate::{Identity, Kind, Limits, NOBODY, OWNER, Permission, Permissions, name_of};
 
 /// A login node's token is stored as one of a user with this name, which no user can have. Earlier versions can read it.
 pub const ANY_UNIX_USER: &str = "*";
@@ -45,8 +45,14 @@ impl Directory {
 
     /// A Unix user for whom this login node vouches.
     pub fn identify_unix_user(&self, node: &StoredToken, name: &str) -> Result<Identity, Refusal> {
-        if !is_unix_user(name) || name == NOBODY {
+        if !is_unix_user(name) || name == NOBODY || name == OWNER {
             return Err(Refusal::Unauthenticated(format!("a login node cannot log in {name:?}; run `proffer login`")));
+        }
+        if self.is_name_retired(name) {
+            return Err(Refusal::Unauthenticated(format!(
+                "the user {name} was removed from this cluster; an operator can undo that with `proffer user add {name} \
+                 --restore --unix-user {name}`"
+            )));
         }
         let unlisted = Account { unix_user: Some(name.to_owned()), ..node.account.clone() };
         let account = self.accounts.get(name).unwrap_or(&unlisted);
@@ -62,12 +68,33 @@ impl Directory {
 
     /// The current identity of a user for whom a server acts. A user without an account may have come from any login
     /// node, and gets the permissions of the node that has the fewest.
-    pub fn identify_owner(&self, name: &str, now_ms: u64) -> Result<Identity, Refusal> {
+    pub fn identify_owner(&self, id: &str, now_ms: u64) -> Result<Identity, Refusal> {
+        if self.responsible_for(id)? != id {
+            return Err(Refusal::Removed(format!("the user {id} was removed")));
+        }
+        let name = name_of(id);
+        if self.present_id(name) != id {
+            return Err(Refusal::Unauthenticated(format!("there is no user {id}")));
+        }
         if let Some(account) = self.accounts.get(name) {
             return Ok(self.identity(Kind::User, name, account));
         }
-        let nodes = self.tokens.values().filter(|token| token.is_of_login_node() && !token.is_expired(now_ms));
-        let node = nodes.min_by_key(|node| node.account.permissions.iter().count());
+        let node = self.login_nodes(now_ms).min_by_key(|node| node.account.permissions.iter().count());
         self.identify_unix_user(node.ok_or_else(|| Refusal::Unauthenticated(format!("there is no user {name}")))?, name)
+    }
+
+    /// The identity against which a user's stored work is checked: their own, or that of whoever has got the work. The
+    /// work was allowed once, so a user without an account keeps what any login node grants.
+    pub fn identify_responsible(&self, id: &str, now_ms: u64) -> Result<Identity, Refusal> {
+        let mut identity = self.identify_owner(self.responsible_for(id)?, now_ms)?;
+        if !self.accounts.contains_key(identity.name()) {
+            let granted = self.login_nodes(now_ms).flat_map(|node| node.account.permissions.iter());
+            identity.permissions = granted.cloned().collect();
+        }
+        Ok(identity)
+    }
+
+    fn login_nodes(&self, now_ms: u64) -> impl Iterator<Item = &StoredToken> {
+        self.tokens.values().filter(move |token| token.is_of_login_node() && !token.is_expired(now_ms))
     }
 }

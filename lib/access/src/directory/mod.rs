@@ -1,24 +1,30 @@
-//! The users, tokens, machines and certificate authorities of a cluster.
+//! The users, tokens, machines, certificate authorities, Unix ids, budgets and secrets of a cluster.
 //!
 //! Each command checks what the caller may do and answers with changes. The master stores them, and only then applies
 //! them.
 
+mod additions;
 mod authorities;
 mod login_nodes;
 mod machines;
 mod records;
+mod removal;
+pub mod secrets;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod unix_ids;
 mod users;
 
+pub use additions::{Addition, OwnerRecord};
 pub use login_nodes::ANY_UNIX_USER;
 pub use machines::{Admission, CertificateRequester, Certified};
 pub use records::{Account, Authority, Change, Machine, Revocation, Settings, StoredToken};
 pub use tokens::{NewToken, token_id};
+pub use unix_ids::{TaskUsers, UidRange, UnixUser};
 pub use users::AccountChange;
 
-use crate::{Forbidden, Identity, Kind, NOBODY, Permissions};
+use crate::{Forbidden, Identity, Kind, NOBODY, OWNER, Permissions, budget::Budgets};
 use imbl::OrdMap;
 
 /// So many administrators are named in a refusal.
@@ -32,7 +38,17 @@ pub struct Directory {
     pub accounts: OrdMap<String, Account>,
     pub tokens: OrdMap<String, StoredToken>,
     pub machines: OrdMap<String, Machine>,
+    pub task_users: TaskUsers,
+    /// By a user's principal or a group's path.
+    pub owners: OrdMap<String, OwnerRecord>,
+    /// By the name of the framework whose policy states them.
+    pub budgets: OrdMap<String, Budgets>,
+    pub secrets: secrets::Secrets,
     administrators: Vec<String>,
+    /// The keys of `owners` by their Unix ids.
+    numbers: OrdMap<u32, String>,
+    /// How many accounts and tokens have `deploy` for each path.
+    granted_paths: OrdMap<String, usize>,
 }
 
 /// Why a command is not carried out.
@@ -44,6 +60,12 @@ pub enum Refusal {
     /// The certificate was revoked because its agent is gone.
     #[error("{0}")]
     Gone(String),
+    /// The user for whom a server acts was removed.
+    #[error("{0}")]
+    Removed(String),
+    /// Other work needs things as they are.
+    #[error("{0}")]
+    Conflict(String),
     /// A permission is missing.
     #[error(transparent)]
     Forbidden(#[from] Forbidden),
@@ -58,21 +80,21 @@ pub enum Refusal {
 impl Directory {
     /// Takes in a change that was stored.
     pub fn apply(&mut self, change: Change) {
-        fn set<T: Clone>(map: &mut OrdMap<String, T>, key: String, value: Option<T>) {
-            match value {
-                Some(value) => drop(map.insert(key, value)),
-                None => drop(map.remove(&key)),
-            }
-        }
         match change {
             Change::Settings(settings) => self.settings = Some(settings),
-            Change::Token(id, token) => set(&mut self.tokens, id, token),
+            Change::Addition(addition) => self.apply_addition(addition),
+            Change::Token(id, token) => {
+                let before = self.tokens.get(&id).map(|old| old.account.clone());
+                self.count_granted_paths(before.as_ref(), token.as_ref().map(|new| &new.account));
+                set(&mut self.tokens, id, token);
+            }
             Change::Machine(principal, machine) => set(&mut self.machines, principal, machine),
             Change::Account(name, account) => {
                 self.administrators.retain(|other| *other != name);
                 if account.as_ref().is_some_and(|account| account.permissions.are_all()) {
                     self.administrators.push(name.clone());
                 }
+                self.count_granted_paths(self.accounts.get(&name).cloned().as_ref(), account.as_ref());
                 set(&mut self.accounts, name, account);
             }
         }
@@ -89,19 +111,36 @@ impl Directory {
         Some(self.identity(Kind::User, name, self.accounts.get(name)?))
     }
 
+    /// Whether the caller is the user who has this name now.
+    #[must_use]
+    pub fn is_user(&self, caller: &Identity, name: &str) -> bool {
+        caller.kind == Kind::User && caller.name() == name && caller.id() == self.present_id(name)
+    }
+
     #[must_use]
     pub fn first_administrator(&self) -> Option<&str> {
         self.administrators.first().map(String::as_str)
     }
 
     fn identity(&self, kind: Kind, name: &str, account: &Account) -> Identity {
+        let (is_user, separates_users) = (kind == Kind::User, self.task_users.is_separate);
+        let usual_user = if is_user && separates_users { OWNER } else { NOBODY };
+        let id = if is_user { self.present_id(name) } else { name.to_owned() };
         Identity {
             permissions: account.permissions.clone(),
-            unix_user: Some(account.unix_user.clone().unwrap_or_else(|| NOBODY.to_owned())),
+            unix_user: Some(account.unix_user.clone().unwrap_or_else(|| usual_user.to_owned())),
+            separates_users,
             limits: account.limits,
             administrators: self.administrators.iter().take(ADMINISTRATORS_NAMED).cloned().collect(),
-            ..Identity::new(kind, name)
+            ..Identity::new(kind, &id)
         }
+    }
+}
+
+fn set<K: Ord + Clone, T: Clone>(map: &mut OrdMap<K, T>, key: K, value: Option<T>) {
+    match value {
+        Some(value) => drop(map.insert(key, value)),
+        None => drop(map.remove(&key)),
     }
 }
 

@@ -1,5 +1,6 @@
 //! What is stored: one record for each user, token and machine, and one for the cluster, as JSON.
 
+use super::Addition;
 use crate::{Kind, Limits, Permission, Permissions};
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -47,7 +48,7 @@ impl fmt::Debug for Authority {
 #[serde(from = "StoredAccount", into = "StoredAccount")]
 pub struct Account {
     pub permissions: Permissions,
-    /// The Unix user of its tasks that name none. None: `nobody`.
+    /// The Unix user of its tasks that name none. None: its own Unix id, or `nobody`.
     pub unix_user: Option<String>,
     pub limits: Limits,
 }
@@ -146,6 +147,8 @@ pub enum Change {
     Account(String, Option<Account>),
     Token(String, Option<StoredToken>),
     Machine(String, Option<Machine>),
+    #[serde(skip)]
+    Addition(Addition),
 }
 
 impl Change {
@@ -156,6 +159,7 @@ impl Change {
             Self::Account(name, _) => format!("user/{name}"),
             Self::Token(id, _) => format!("token/{id}"),
             Self::Machine(principal, _) => format!("machine/{principal}"),
+            Self::Addition(addition) => addition.key(),
         }
     }
 
@@ -164,11 +168,22 @@ impl Change {
     pub fn encode(&self) -> Option<Vec<u8>> {
         match self {
             Self::Account(_, None) | Self::Token(_, None) | Self::Machine(_, None) => None,
-            _ => Some(serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("it only has texts and integers"))),
+            Self::Addition(addition) if addition.is_removal() => None,
+            // A master of 0.3 cannot lead with a record that it does not know. It reads this one as the removal of a
+            // machine that does not exist, and keeps it.
+            Self::Addition(addition) => Some(json(&Self::Machine(json(addition), None)).into_bytes()),
+            _ => Some(json(self).into_bytes()),
         }
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, serde_json::Error> {
-        serde_json::from_slice(bytes)
+        Ok(match serde_json::from_slice(bytes)? {
+            Self::Machine(text, None) if let Ok(addition) = serde_json::from_str(&text) => Self::Addition(addition),
+            change => change,
+        })
     }
+}
+
+fn json(record: &impl Serialize) -> String {
+    serde_json::to_string(record).unwrap_or_else(|_| unreachable!("it only has texts and integers"))
 }

@@ -23,6 +23,9 @@ fn new_token(kind: Kind, name: &str, hash: &str) -> NewToken {
     NewToken { hash: hash.to_owned(), kind, name: name.to_owned(), account, expires_ms: None, uses: None }
 }
 
+mod owners;
+mod secrets;
+
 impl World {
     fn new() -> Self {
         let settings = Settings { is_open: true, authorities: vec![authority("first")], ..Settings::default() };
@@ -129,7 +132,7 @@ fn nobody_gets_more_than_they_have() {
     }
     let mapped = AccountChange { unix_user: Some("postgres".to_owned()), ..AccountChange::default() };
     assert!(world.0.change_user(&world.user("olga"), "joe", &mapped).is_err());
-    assert!(world.0.remove_user(&world.user("olga"), "ann").is_err());
+    assert!(world.0.remove_user(&world.user("olga"), "ann", None).is_err());
 }
 
 #[test]
@@ -149,11 +152,13 @@ fn a_token_that_expires_yields_none_that_lasts() {
 fn the_last_administrator_stays() {
     let mut world = World::new();
     let (ann, denied) = (world.user("ann"), AccountChange { denied: "privileged".parse().unwrap(), ..granting("") });
-    assert!(world.run(|directory| directory.remove_user(&ann, "ann")).unwrap_err().contains("last administrator"));
+    assert!(
+        world.run(|directory| directory.remove_user(&ann, "ann", None)).unwrap_err().contains("last administrator")
+    );
     assert!(world.run(|directory| directory.change_user(&ann, "ann", &denied)).unwrap_err().contains("last"));
     world.add("ann", "bob", "administrator").unwrap();
     world.create("ann", new_token(Kind::User, "ann", "h")).unwrap();
-    world.run(|directory| directory.remove_user(&ann, "ann")).unwrap();
+    world.run(|directory| directory.remove_user(&ann, "ann", None)).unwrap();
     assert!(world.0.identify_user(&token(Kind::User), "h", NOW).unwrap_err().to_string().contains("withdrawn"));
 }
 
@@ -287,7 +292,7 @@ fn the_user_of_a_token_is_known_after_it_is_withdrawn() {
     }
     let ann = world.user("ann");
     world.run(|directory| directory.withdraw(&ann, "1")).unwrap();
-    world.run(|directory| directory.remove_user(&ann, "joe")).unwrap();
+    world.run(|directory| directory.remove_user(&ann, "joe", None)).unwrap();
     assert_eq!(["1", "2", "3"].map(|hash| world.0.holder(hash)), [Some("joe"), Some("joe"), None]);
     assert!(world.0.tokens.is_empty() && world.0.identify_user(&token(Kind::User), "1", NOW).is_err());
 }

@@ -51,7 +51,10 @@ impl Directory {
     /// # Errors
     /// The request is wrong, or the token would allow something that the caller may not do.
     pub fn create_token(&self, caller: &Identity, new: NewToken, now_ms: u64) -> Result<Vec<Change>, Refusal> {
-        let account = self.account_for(caller, &new, now_ms)?;
+        let (new, account) = match self.removed_id(&new.name).filter(|_| new.kind == Kind::User) {
+            Some(id) => self.leftovers_token(caller, &id, new, now_ms)?,
+            None => self.account_for(caller, &new, now_ms).map(|account| (new, account))?,
+        };
         let NewToken { hash, kind, name, expires_ms, uses: uses_left, .. } = new;
         let (id, creator) = (token_id(&hash).to_owned(), caller.principal.to_string());
         let token = StoredToken { hash, kind, name, account, creator, created_ms: now_ms, expires_ms, uses_left };
@@ -98,7 +101,7 @@ impl Directory {
         let is_lasting = || {
             self.tokens_of(user).next().is_some() && self.tokens_of(user).all(|(_, token)| token.expires_ms.is_none())
         };
-        if !(caller.kind == Kind::User && caller.name() == user && is_lasting()) {
+        if !(self.is_user(caller, user) && is_lasting()) {
             self.managed(caller, user)?;
         }
         if self.tokens_of(user).filter(|(_, token)| !token.is_expired(now_ms)).count() >= TOKENS_PER_USER_MAX {
@@ -128,8 +131,7 @@ impl Directory {
     pub fn withdraw(&self, caller: &Identity, id: &str) -> Result<Vec<Change>, Refusal> {
         let revoke = |(principal, machine): (&String, &Machine)| machine.revoke(principal, Revocation::Withdrawn);
         let token = self.tokens.get(id);
-        let is_own =
-            |token: &StoredToken| token.kind == Kind::User && caller.kind == Kind::User && token.name == caller.name();
+        let is_own = |token: &StoredToken| token.kind == Kind::User && self.is_user(caller, &token.name);
         if !token.is_some_and(is_own) {
             caller.require(&Permission::Operate)?;
         }
@@ -141,7 +143,9 @@ impl Directory {
             || Refusal::NotFound("there is no such token or machine; `proffer token list` shows all".to_owned());
         match token.ok_or_else(unknown)? {
             token if is_own(token) => {}
-            token if token.kind == Kind::User && !token.is_of_login_node() => drop(self.managed(caller, &token.name)?),
+            token if token.kind == Kind::User && self.accounts.contains_key(&token.name) => {
+                self.managed(caller, &token.name)?;
+            }
             token => require_manager(caller, &token.account)?,
         }
         let removal = [Change::Token(id.to_owned(), None)].into_iter().chain(self.remember(token));
@@ -199,6 +203,9 @@ impl Directory {
             return Err(Refusal::Unauthenticated(
                 "this token only works in the file of `proffer login-node`".to_owned(),
             ));
+        }
+        if let Some(identity) = self.identify_leftovers(stored, now_ms) {
+            return Ok((identity?, stored.expires_ms));
         }
         let account = self.accounts.get(&stored.name).filter(|_| stored.kind == Kind::User).ok_or_else(|| {
             Refusal::Unauthenticated(format!(

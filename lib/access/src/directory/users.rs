@@ -1,7 +1,7 @@
-//! Adding, changing and removing users.
+//! Adding and changing users.
 
-use super::{Account, Change, Directory, Refusal, Settings, check_name};
-use crate::{Identity, Limits, Permission, Permissions};
+use super::{Account, Addition, Change, Directory, Refusal, Settings, TaskUsers, check_name};
+use crate::{Identity, Limits, OWNER, Permission, Permissions};
 
 /// The most permissions of one account. Each check looks at all of them.
 const PERMISSIONS_MAX: usize = 256;
@@ -47,7 +47,7 @@ impl AccountChange {
         };
         let is_denied = |user: &String| self.denied.include(&Permission::RunAs(user.clone()));
         let unix_user = self.unix_user.clone().or_else(|| account.unix_user.clone().filter(|user| !is_denied(user)));
-        Ok(Account { permissions, unix_user, limits })
+        Ok(Account { permissions, unix_user: unix_user.filter(|user| user != OWNER), limits })
     }
 }
 
@@ -62,7 +62,8 @@ pub(super) fn require_manager(caller: &Identity, account: &Account) -> Result<()
 }
 
 impl Directory {
-    /// Adds a user. From then on, programs on a server's own machine need a credential too.
+    /// Adds a user. From then on, programs on a server's own machine need a credential too. The first user makes
+    /// it a new secured cluster, whose owners get their own Unix ids.
     ///
     /// # Errors
     /// The name is wrong or taken, or the caller lacks one of the user's permissions.
@@ -78,7 +79,8 @@ impl Directory {
         }
         let open = self.settings.as_ref().filter(|settings| settings.is_open);
         let closed = open.map(|settings| Change::Settings(Settings { is_open: false, ..settings.clone() }));
-        Ok(closed.into_iter().chain([Change::Account(name.to_owned(), Some(account))]).collect())
+        let separated = open.map(|_| Addition::TaskUsers(TaskUsers { is_separate: true, ..self.task_users }).into());
+        Ok(separated.into_iter().chain(closed).chain([Change::Account(name.to_owned(), Some(account))]).collect())
     }
 
     /// Changes a user.
@@ -95,15 +97,6 @@ impl Directory {
         Ok(vec![Change::Account(name.to_owned(), Some(account))])
     }
 
-    /// Removes a user with their tokens.
-    pub fn remove_user(&self, caller: &Identity, name: &str) -> Result<Vec<Change>, Refusal> {
-        self.managed(caller, name)?;
-        self.keep_an_administrator(name)?;
-        let tokens = self.tokens_of(name).map(|(id, _)| Change::Token(id.clone(), None));
-        let remembered = self.remember(self.tokens_of(name).map(|(_, token)| token));
-        Ok(tokens.chain([Change::Account(name.to_owned(), None)]).chain(remembered).collect())
-    }
-
     /// The account of a user whom the caller may manage.
     pub(super) fn managed(&self, caller: &Identity, name: &str) -> Result<&Account, Refusal> {
         caller.require(&Permission::Operate)?;
@@ -113,7 +106,7 @@ impl Directory {
         Ok(account)
     }
 
-    fn keep_an_administrator(&self, leaving: &str) -> Result<(), Refusal> {
+    pub(super) fn keep_an_administrator(&self, leaving: &str) -> Result<(), Refusal> {
         if self.administrators != [leaving] {
             return Ok(());
         }

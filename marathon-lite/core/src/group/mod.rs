@@ -27,4 +27,5 @@ pub use request::{GroupChange, change};
 pub use root::Root;
 pub use stable_addresses::{STABLE_ADDRESSES, STABLE_ADDRESSES_LABEL};
 pub use update::{GroupUpdate, read};
+pub(crate) use users::default_user;
 pub use versions::restarted;

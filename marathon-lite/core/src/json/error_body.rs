@@ -26,6 +26,11 @@ struct Identified {
 }
 
 impl ErrorBody {
+    #[must_use]
+    pub fn message(&self) -> &str {
+        &self.message
+    }
+
     /// `{"message": …}`.
     #[must_use]
     pub fn new(message: impl Into<String>) -> Self {

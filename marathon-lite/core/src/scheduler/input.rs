@@ -175,3 +175,25 @@ pub enum Edit {
     /// `PUT /v2/apply`: the `apps`, `groups` and `pods` of the body become what it says, all at once.
     Apply(Value),
 }
+
+impl Edit {
+    /// The JSON that the client has sent.
+    #[must_use]
+    pub const fn body(&self) -> Option<&Value> {
+        match self {
+            Self::CreateApp(body)
+            | Self::CreatePod(body)
+            | Self::Apply(body)
+            | Self::UpdateApp { body, .. }
+            | Self::UpdateApps { body, .. }
+            | Self::CreateGroup { body, .. }
+            | Self::UpdateGroup { body, .. }
+            | Self::UpdatePod { body, .. } => Some(body),
+            Self::DeleteApp(_)
+            | Self::RestartApp(_)
+            | Self::DeleteGroup(_)
+            | Self::DeletePod(_)
+            | Self::RollBack { .. } => None,
+        }
+    }
+}

@@ -2,7 +2,7 @@
 
 use super::{Kind, Name};
 use crate::{app::Timestamp, deployment::DeploymentId};
-use imbl::OrdMap;
+use imbl::{OrdMap, ordmap::DiffItem};
 use std::{collections::BTreeMap, fmt, sync::Arc};
 
 /// A value as it is stored. The server encrypts a secret before the core gets it.
@@ -27,7 +27,7 @@ pub struct Entry {
     pub current: u32,
     pub versions: BTreeMap<u32, Version>,
     /// The highest version that ever existed.
-    pub(crate) last: u32,
+    pub last: u32,
     pub(crate) rollout: Option<Rollout>,
 }
 
@@ -45,6 +45,14 @@ pub struct Version {
 pub(crate) struct Rollout {
     pub(crate) deployment: DeploymentId,
     pub(crate) from: u32,
+}
+
+impl Entry {
+    /// One that is not being rolled out.
+    #[must_use]
+    pub const fn new(current: u32, last: u32, versions: BTreeMap<u32, Version>) -> Self {
+        Self { current, versions, last, rollout: None }
+    }
 }
 
 impl fmt::Debug for Content {
@@ -68,6 +76,23 @@ impl Catalog {
     /// Whether a deployment has made a value the current one.
     pub(crate) fn is_rollout(&self, deployment: &DeploymentId) -> bool {
         self.entries.values().filter_map(|entry| entry.rollout.as_ref()).any(|one| one.deployment == *deployment)
+    }
+
+    /// All names, also the removed ones.
+    #[must_use]
+    pub const fn entries(&self) -> &OrdMap<Name, Arc<Entry>> {
+        &self.entries
+    }
+
+    /// The names whose entries differ from those in an earlier catalog.
+    #[must_use]
+    pub fn changed_since(&self, earlier: &Self) -> Vec<Name> {
+        let name = |item| match item {
+            DiffItem::Add(name, _) | DiffItem::Remove(name, _) | DiffItem::Update { new: (name, _), .. } => {
+                Name::clone(name)
+            }
+        };
+        earlier.entries.diff(&self.entries).map(name).collect()
     }
 
     /// Those of one kind, by path.

@@ -74,6 +74,12 @@ impl Name {
         }
     }
 
+    /// The name in a source, such as `secret:/shop/password@3`. None: it is another text.
+    #[must_use]
+    pub fn in_source(text: &str) -> Option<Self> {
+        Source::valid(text).map(|source| source.name)
+    }
+
     /// The name in a sentence.
     #[must_use]
     pub fn in_words(&self) -> String {

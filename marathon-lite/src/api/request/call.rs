@@ -131,6 +131,9 @@ impl Call {
     /// Why it was not done; or that nobody knows yet.
     pub(crate) async fn ask(&self, term: &Term, command: Command, notice: Option<Notice>) -> Result<Answer, Failure> {
         audit::describe(&self.caller, &command);
+        if let Command::Edit { edit, .. } = &command {
+            Box::pin(crate::api::secrets::take_those_in(term, self, edit)).await?;
+        }
         term.ask(self.caller.identity(), command, notice).await?.map_err(|refused| match refused {
             Refused::Forbidden(forbidden) => self.refuse(forbidden),
             other => other.into(),

@@ -38,6 +38,10 @@ impl Failure {
         Self { status, body: ErrorBody::new(message), headers: Vec::new() }
     }
 
+    pub(crate) fn message(&self) -> &str {
+        self.body.message()
+    }
+
     /// Something does not exist. Marathon has an empty list of details in these answers.
     pub(crate) fn not_found(message: impl Into<String>) -> Self {
         Self { status: StatusCode::NOT_FOUND, body: ErrorBody::detailed(message, Vec::new()), headers: Vec::new() }

@@ -264,6 +264,7 @@ impl Agent {
             offered: self.offered.clone(),
             tasks: self.active_tasks + self.lost_tasks,
             principal: self.principal.clone(),
+            capabilities: self.capabilities,
         }
     }
 }

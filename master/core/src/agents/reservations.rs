@@ -46,6 +46,7 @@ impl Master {
             return Ok(agent.written);
         }
         check_count(agent_id, agent, &info)?;
+        self.check_reserved_budget(framework, (agent_id, &info))?;
         check_volumes(agent, &info)?;
         self.check_unreserved_volumes(framework, agent, &info)?;
         let before = old.map(|old| agent.total.common(&old.makes()).as_registered()).unwrap_or_default();

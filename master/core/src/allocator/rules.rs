@@ -27,6 +27,8 @@ pub(crate) enum WhyNot {
     /// The framework holds as many offers as it can take.
     NoCredit,
     OffersExpired,
+    /// The budget of the framework's user leaves too little for an offer of any agent.
+    Budget,
 }
 
 /// How much more of what is for everybody a role may be offered.
@@ -106,13 +108,16 @@ pub(crate) fn offerable(
     id: &FrameworkId,
     framework: &Framework,
     role: &Role,
-    room: &Headroom,
+    (room, budget): (&Headroom, &Limits),
 ) -> Result<Resources, WhyNot> {
     if framework.expiry.until().is_some() {
         return Err(WhyNot::OffersExpired);
     }
     if !framework.has_credit() {
         return Err(WhyNot::NoCredit);
+    }
+    if !budget.is_empty() && !is_enough(framework, role, |name| budget.get(name).unwrap_or(Scalar::MAX)) {
+        return Err(WhyNot::Budget);
     }
     let constraints = framework.wants.constraints.get(role);
     if constraints.is_some_and(|constraints| !constraints.admits_agent(&agent.info)) {
@@ -138,6 +143,9 @@ pub(crate) fn offerable(
                 return Err(reason);
             }
         }
+    }
+    if !budget.is_empty() {
+        allowed = Some(allowed.shrunk_to(budget)).filter(enough).ok_or(WhyNot::TooLittle)?;
     }
     match agent.filtered(id, role, &allowed) {
         Some(filter) => Err(WhyNot::Filtered { until: filter.timer.due(), ignored: filter.ignored }),

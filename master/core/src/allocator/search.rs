@@ -109,25 +109,18 @@ impl Search<'_> {
                 continue;
             };
             let Some(framework) = master.frameworks.get_by(master.roles.framework_at(slot), id) else { continue };
-            match offerable(self.agent, id, framework, role, room) {
+            let budget = master.budgets.room_for_offers(framework);
+            match offerable(self.agent, id, framework, role, (room, &budget)) {
                 Ok(resources) => return Some(Candidate { role: role.clone(), framework: id.clone(), slot, resources }),
-                Err(WhyNot::NoCredit | WhyNot::OffersExpired) => self.parked.insert(slot),
+                Err(WhyNot::NoCredit | WhyNot::OffersExpired | WhyNot::Budget) => self.parked.insert(slot),
                 Err(WhyNot::Limit | WhyNot::Guaranteed) if master.is_starved(framework, role, room) => {
                     self.parked.insert(slot);
                     self.waiting.add_framework(role, room, id);
                 }
                 Err(_) => {
                     self.refusals.slots.insert(slot);
-                    if *may_wait
-                        && offerable(
-                            self.agent,
-                            id,
-                            framework,
-                            role,
-                            &Headroom { borrows: room.borrows, ..Headroom::default() },
-                        )
-                        .is_ok()
-                    {
+                    let unbounded = Headroom { borrows: room.borrows, ..Headroom::default() };
+                    if *may_wait && offerable(self.agent, id, framework, role, (&unbounded, &budget)).is_ok() {
                         self.refusals.wait_for_headroom(self.id, role, room, self.waiting);
                         *may_wait = false;
                     }

@@ -131,6 +131,8 @@ pub(crate) enum Obstacle {
     /// No agents would have room, even if all tasks but the services ended.
     NoAgents,
     Limit,
+    /// Its owner has reached their budget.
+    Budget,
     FairShare,
     /// Its earmarks gained nothing for long.
     Stalled,
@@ -241,7 +243,7 @@ impl PendingDemand {
 
     /// Whether more room would let it start.
     fn can_use_room(&self) -> bool {
-        !matches!(self.obstacle, Some(Obstacle::NoAgents | Obstacle::Limit | Obstacle::Unused))
+        !matches!(self.obstacle, Some(Obstacle::NoAgents | Obstacle::Limit | Obstacle::Budget | Obstacle::Unused))
     }
 
     /// How many of its tasks have neither an earmark nor a place.

@@ -200,6 +200,12 @@ impl Master {
         }) {
             Err(Obstacle::Limit)
         } else if self
+            .frameworks
+            .get(framework)
+            .is_some_and(|found| self.budgets.is_exceeded(&found.principal, &waiting.demand, &earlier.plus(need)))
+        {
+            Err(Obstacle::Budget)
+        } else if self
             .guaranteeing_role(role, need, |role| shares.guarantee_used_by(role).plus(earlier).plus(need))
             .is_some()
         {

@@ -39,6 +39,7 @@ impl World {
     fn add_agent(&mut self, name: &str, all: &str) {
         let info = AgentInfo { hostname: name.to_owned(), resources: resources(all), ..AgentInfo::default() };
         let view = AgentView {
+            capabilities: Default::default(),
             info: Arc::new(info),
             state: AgentState::Connected,
             since: Wall(0),

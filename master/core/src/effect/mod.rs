@@ -143,6 +143,8 @@ pub struct AgentView {
     pub tasks: u32,
     /// Who registered it last.
     pub principal: Principal,
+    /// Empty until it has registered in this term.
+    pub capabilities: proto_types::capabilities::Capabilities,
 }
 
 impl AgentView {

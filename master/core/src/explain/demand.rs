@@ -183,6 +183,7 @@ impl Master {
                 }
                 _ => "nothing is kept, because services leave too little on the agents that it may use".to_owned(),
             },
+            Obstacle::Budget => "nothing is kept, because it would exceed its owner's budget".to_owned(),
             Obstacle::Limit => format!("nothing is kept, because it would exceed the limits of role {role}"),
             Obstacle::FairShare => "nothing is kept, because its framework has its fair share".to_owned(),
             Obstacle::Stalled => {

@@ -18,6 +18,7 @@ use crate::{
     effect::AgentState,
     frameworks::Framework,
     problems::names,
+    roles::owners::user_of,
 };
 use proto_types::{
     FrameworkId, ResourceName, Role, Scalar, TaskKey,
@@ -113,6 +114,8 @@ impl Master {
         }
         let counts = self.count_agents(id, framework, role);
         self.explain_limits(role, &counts, reasons);
+        let user = user_of(&framework.principal).filter(|_| !self.budgets.room_for_offers(framework).is_empty());
+        reasons.extend(user.map(|user| line("budget", self.budgets.explain(user), 0)));
         let earmarks = self.demands.earmarks.values().filter(|earmark| earmark.framework != *id);
         reasons.extend(self.explain_kept(earmarks, audience));
         let holders = if counts.busy + counts.small > 0 { self.holders(id, audience) } else { None };
@@ -208,7 +211,7 @@ impl Master {
 
     fn count_agents(&self, id: &FrameworkId, framework: &Framework, role: &Role) -> AgentCounts<'_> {
         let mut counts = AgentCounts::default();
-        let room = self.room(role);
+        let (room, budget) = (self.room(role), self.budgets.room_for_offers(framework));
         for (agent_id, agent) in self.agents.iter() {
             match agent.state {
                 AgentState::Connected if !agent.may_be_offered() => {
@@ -225,8 +228,10 @@ impl Master {
             if agent.disk_full {
                 counts.full.push(format!("{agent_id} ({})", agent.info.hostname));
             }
-            match offerable(agent, id, framework, role, &room) {
+            match offerable(agent, id, framework, role, (&room, &budget)) {
                 Ok(_) | Err(WhyNot::NoCredit | WhyNot::OffersExpired) => counts.offerable += 1,
+                // The explanation always names a budget.
+                Err(WhyNot::Budget) => {}
                 Err(WhyNot::Reserved) => counts.reserved.push(agent),
                 Err(WhyNot::Constraint) => counts.excluded += 1,
                 Err(WhyNot::Limit) => counts.limited += 1,

@@ -190,6 +190,7 @@ impl Master {
 
     pub(crate) fn subscribe_roles(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.get(id) else { return };
+        self.budgets.set_owner(id, Some(framework), self.now.wall);
         for role in &framework.info.roles {
             self.roles.subscribe(role, id);
             self.roles.set_owner(role, id, user_of(&framework.principal));

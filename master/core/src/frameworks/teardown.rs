@@ -54,6 +54,7 @@ impl Master {
     /// Nothing of the removed framework runs any more: only people still want to see it.
     pub(crate) fn archive_framework(&mut self, id: &FrameworkId) {
         let Some(framework) = self.frameworks.remove(id) else { return };
+        self.budgets.set_owner(id, None, self.now.wall);
         self.out.push(framework.written, Body::Changed(Change::Framework(id.clone(), Arc::new(framework.view()))));
         self.history.keep(id.clone(), framework.completed_on);
         let Some((framework, tasks)) = self.history.trim(self.config.completed_frameworks_max) else { return };

@@ -169,13 +169,14 @@ impl Master {
             let at = format_args!("{at}.tasks[{index}]");
             let extra = if needs_executor { launch.executor.as_ref() } else { None };
             let readable = self.check_readable(&step.agent, at, &task, launch.executor.is_some());
+            let readable = readable.and_then(|()| self.check_unix_id(&step.agent, at, (id, &task), executor));
             let result = readable
                 .and_then(|()| check_mounts(at, &task, volumes.as_ref()))
                 .and_then(|()| self.plan_description(plan, id, at, &task))
                 .and_then(|()| self.check_backfill(id, at, step, &task))
                 .and_then(|()| match task.successor_of() {
                     Some(first) => heads.check(at, &task, first),
-                    None => self.plan_resources(plan, at, step, &task, extra),
+                    None => self.plan_resources(plan, at, step, (id, &task), extra),
                 });
             let is_accepted = result.is_ok();
             plan.verdicts.push(TaskVerdict { task: task.id.clone(), result });
@@ -228,7 +229,7 @@ impl Master {
         plan: &mut Plan,
         at: FieldPath<'_>,
         step: &mut Step,
-        task: &TaskInfo,
+        (id, task): (&FrameworkId, &TaskInfo),
         executor: Option<&ExecutorInfo>,
     ) -> Result<(), Rejection> {
         let mut need = task.resources.clone();
@@ -257,6 +258,7 @@ impl Master {
             let message = format!("{volume} is only part of a volume; a task must use the whole volume");
             return Err(reject(RejectionKind::Invalid, field(), message));
         }
+        let user = self.check_budget(plan, at, (id, task), &need)?;
         let pool = plan.pools.entry(step.agent.clone()).or_default();
         if let Err(insufficient) = pool.subtract(&need) {
             let message =
@@ -266,6 +268,9 @@ impl Master {
         if !beyond.is_empty() {
             ancestors(&step.role).for_each(|role| plan.beyond.entry(role).or_default().join(&beyond));
             plan.taken.join(&beyond);
+        }
+        if let Some(user) = user {
+            plan.by_user.entry(user.to_owned()).or_default().add(&need);
         }
         step.left.saturating_subtract(&need);
         Ok(())

@@ -30,6 +30,8 @@ pub(crate) struct Plan {
     pub(crate) beyond: BTreeMap<Role, Quantities>,
     /// What is taken beyond what was offered, by all of them.
     pub(crate) taken: Quantities,
+    /// What counts towards the budget of each user.
+    pub(crate) by_user: BTreeMap<String, Quantities>,
     pub(crate) executors: BTreeMap<(AgentId, ExecutorId), ExecutorInfo>,
 }
 
@@ -62,6 +64,7 @@ pub(crate) struct Savepoint {
     pool: Resources,
     beyond: Vec<Quantities>,
     taken: Quantities,
+    by_user: BTreeMap<String, Quantities>,
     left: Resources,
 }
 
@@ -71,6 +74,7 @@ impl Savepoint {
             pool: plan.pools.get(&step.agent).cloned().unwrap_or_default(),
             beyond: ancestors(&step.role).map(|role| plan.beyond.get(&role).cloned().unwrap_or_default()).collect(),
             taken: plan.taken.clone(),
+            by_user: plan.by_user.clone(),
             left: step.left.clone(),
         }
     }
@@ -79,6 +83,6 @@ impl Savepoint {
     pub(crate) fn restore(self, plan: &mut Plan, step: &mut Step) {
         plan.pools.insert(step.agent.clone(), self.pool);
         plan.beyond.extend(ancestors(&step.role).zip(self.beyond));
-        (plan.taken, step.left) = (self.taken, self.left);
+        (plan.taken, plan.by_user, step.left) = (self.taken, self.by_user, self.left);
     }
 }

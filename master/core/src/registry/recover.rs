@@ -48,6 +48,7 @@ impl Master {
             last_round: RoundReport::default(),
             allocator: Allocator::default(),
             demands: crate::demands::Demands::default(),
+            budgets: crate::budgets::Accounts::default(),
             history: History::default(),
             last_marked: None,
             missing_agents: None,

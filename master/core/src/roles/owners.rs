@@ -35,7 +35,7 @@ impl Client {
 
 /// The name of the user, as tasks and demands spell it. None for other kinds of principals.
 pub(crate) fn user_of(principal: &Principal) -> Option<&str> {
-    principal.as_str().strip_prefix("user:")
+    access::Owner::user(principal.as_str())
 }
 
 /// Anybody else could gain shares by inventing owners, or use up the shares of others.

@@ -3,6 +3,7 @@
 use crate::{
     Master,
     agents::{Agent, volumes::borrowed_by},
+    budgets::Booking,
     demands::{earmarks::EarmarkId, guarantees::count_offer},
     roles::{owners::user_of, slots::Slot},
     tasks::Task,
@@ -54,6 +55,7 @@ impl Master {
                 self.roles.set_owner(role, framework, Some(user));
             }
         }
+        self.budgets.book_framework(framework, resources, Booking::Add, self.now.wall);
         self.roles.allocate(role, framework, resources);
         self.agents.account(agent);
     }
@@ -66,6 +68,7 @@ impl Master {
         if let Some(framework) = self.frameworks.change(framework) {
             framework.used.subtract(resources);
         }
+        self.budgets.book_framework(framework, resources, Booking::Subtract, self.now.wall);
         self.roles.release(role, framework, resources);
         self.agents.account(agent);
     }
@@ -80,20 +83,24 @@ impl Master {
                 agent.borrowed.add(&borrowed);
             }
             self.charge(agent, &framework, &role, &resources);
-            self.count_for_owners(&framework, &role, &owned, Quantities::add);
+            self.count_for_owners(&framework, &role, &owned, Booking::Add);
         }
     }
 
-    /// Changes the accounts of the users for whom a service runs these tasks.
+    /// Changes the accounts of the owners for whom a service runs these tasks.
     pub(crate) fn count_for_owners(
         &mut self,
         service: &FrameworkId,
         role: &Role,
         tasks: &[Arc<TaskInfo>],
-        change: fn(&mut Quantities, &Resources),
+        booking: Booking,
     ) {
-        for (task, owner) in tasks.iter().filter_map(|task| Some((task, task.owner()?))) {
-            self.roles.count_for_owner(role, service, owner, |amounts| change(amounts, &task.resources));
+        let change = if booking == Booking::Add { Quantities::add } else { Quantities::subtract };
+        for task in tasks {
+            self.budgets.book_task(task, booking, self.now.wall);
+            if let Some(owner) = task.owner() {
+                self.roles.count_for_owner(role, service, owner, |amounts| change(amounts, &task.resources));
+            }
         }
     }
 
@@ -116,7 +123,7 @@ impl Master {
             agent.active_tasks -= 1;
             agent.borrowed.remove(&borrowed);
         }
-        self.count_for_owners(&key.framework, &role, owned.as_slice(), Quantities::subtract);
+        self.count_for_owners(&key.framework, &role, owned.as_slice(), Booking::Subtract);
         self.discharge(&agent, &key.framework, &role, &resources);
     }
 
@@ -161,10 +168,10 @@ impl Master {
             agent.offers.retain(|other| other != id);
         });
         if let Some(framework) = self.frameworks.change(&offer.framework) {
-            let had_credit = framework.has_credit();
+            let had_room = framework.has_credit() && self.budgets.room_for_offers(framework).is_empty();
             framework.offered.subtract(&offer.resources);
             framework.offers.remove(id);
-            if !had_credit {
+            if !had_room {
                 self.frameworks.dirty.insert(offer.framework.clone());
             }
         }

@@ -197,7 +197,7 @@ fn owners_have_what_their_frameworks_and_tasks_have(master: &Master, details: &m
         }
     }
     for task in master.frameworks.iter().flat_map(|(_, framework)| framework.tasks.values()) {
-        if let Some(info) = task.owned_info().filter(|_| task.charged) {
+        if let Some(info) = task.owned_info().filter(|info| task.charged && info.owner().is_some()) {
             held.entry((&task.role, info.owner().unwrap_or_default().to_owned())).or_default().add(&info.resources);
         }
     }

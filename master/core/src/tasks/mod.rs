@@ -11,6 +11,7 @@ pub(crate) mod updates;
 pub(crate) mod validate;
 
 use crate::{effect::TaskView, roles::owners::may_name_owners};
+use access::Owner;
 use proto_types::{
     AgentId, Epoch, ExecutorId, Principal, Resources, Role, TaskId, TaskInfo, TaskState, TaskStatus,
     status::{MASTER_SEQUENCES, Source},
@@ -62,9 +63,10 @@ impl Task {
         self.info.as_ref().map(|info| info.resources.clone()).unwrap_or_default()
     }
 
-    /// Its description, if a service runs it for a user.
+    /// Its description, if a service runs it for a user or an app.
     pub(crate) fn owned_info(&self) -> Option<Arc<TaskInfo>> {
-        self.info.as_ref().filter(|info| info.owner().is_some() && may_name_owners(&self.principal)).cloned()
+        let has_owner = |info: &&Arc<TaskInfo>| Owner::of_task(self.principal.as_str(), &info.options).is_some();
+        self.info.as_ref().filter(|_| may_name_owners(&self.principal)).filter(has_owner).cloned()
     }
 
     /// For how long it keeps its place after its end.

@@ -3,12 +3,11 @@
 
 use crate::{
     Master,
+    budgets::Booking,
     offers::{accept::reject, plan::FieldPath},
     tasks::Task,
 };
-use proto_types::{
-    FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, resources::Quantities, task::Launch,
-};
+use proto_types::{FrameworkId, Rejection, RejectionKind, TaskId, TaskInfo, TaskKey, task::Launch};
 use std::{collections::BTreeMap, sync::Arc};
 
 /// The accepted tasks of one launch that may have successors.
@@ -72,8 +71,8 @@ impl Master {
         if charged {
             // The tasks of a chain may have different owners.
             let (role, after) = (successor.role.clone(), successor.owned_info());
-            self.count_for_owners(&key.framework, &role, after.as_slice(), Quantities::add);
-            self.count_for_owners(&key.framework, &role, before.as_slice(), Quantities::subtract);
+            self.count_for_owners(&key.framework, &role, after.as_slice(), Booking::Add);
+            self.count_for_owners(&key.framework, &role, before.as_slice(), Booking::Subtract);
         }
         Some(next)
     }

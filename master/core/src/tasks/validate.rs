@@ -5,8 +5,11 @@ use crate::{
     offers::{accept::reject, plan::FieldPath},
 };
 use proto_types::{
-    AgentId, Rejection, RejectionKind, TaskInfo,
+    AgentId, FrameworkId, Rejection, RejectionKind, TaskInfo,
+    capabilities::Capability,
     container::{Container, Network},
+    task::ExecutorInfo,
+    unix_id::UnixId,
 };
 
 /// Finds mistakes in a task's description that the types do not exclude.
@@ -61,6 +64,27 @@ impl Master {
         let Some(what) = task.unreadable(format, own_executor) else { return Ok(()) };
         let message =
             format!("agent {agent} runs an earlier version of Proffer that does not support {what}; upgrade the agent");
+        Err(reject(RejectionKind::Invalid, at.to_string(), message))
+    }
+
+    /// An agent of 0.3 would look up an owner's Unix id in the task's image, which may give it any rights.
+    pub(crate) fn check_unix_id(
+        &self,
+        id: &AgentId,
+        at: FieldPath<'_>,
+        (framework, task): (&FrameworkId, &TaskInfo),
+        executor: Option<&ExecutorInfo>,
+    ) -> Result<(), Rejection> {
+        let Some(agent) = self.agents.get(id).filter(|agent| !agent.capabilities.contains(Capability::UnixIds)) else {
+            return Ok(());
+        };
+        let named = executor.map_or(&task.command, |executor| &executor.command).user.as_ref();
+        let user = named.or_else(|| self.frameworks.get(framework)?.info.user.as_ref());
+        if user.and_then(|user| UnixId::parse(user)).is_none() {
+            return Ok(());
+        }
+        let host = &agent.info.hostname;
+        let message = format!("agent {host} is too old to run a task under its owner's Unix id; upgrade the agent");
         Err(reject(RejectionKind::Invalid, at.to_string(), message))
     }
 }

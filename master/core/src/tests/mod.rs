@@ -4,6 +4,7 @@ mod accepting;
 mod addresses;
 mod adopting;
 mod agents_away;
+mod budgets;
 mod controlling;
 mod drain_policies;
 mod explaining;

@@ -9,11 +9,24 @@ pub enum Capability {
     Demands,
     /// An agent can export and import volumes.
     VolumeTransfers,
+    /// An agent or the built-in executor understands a [`crate::unix_id::UnixId`] as a task's user.
+    UnixIds,
+    /// An agent runs as root, so it can run tasks as different users.
+    SwitchesUsers,
+    /// An agent can give owners their own `/tmp`.
+    PrivateTmp,
 }
 
 impl Capability {
     /// Every capability.
-    pub const ALL: &[Self] = &[Self::TaskControl, Self::Demands, Self::VolumeTransfers];
+    pub const ALL: &[Self] = &[
+        Self::TaskControl,
+        Self::Demands,
+        Self::VolumeTransfers,
+        Self::UnixIds,
+        Self::SwitchesUsers,
+        Self::PrivateTmp,
+    ];
 
     const fn bit(self) -> u32 {
         1 << self as u32
@@ -27,10 +40,11 @@ pub struct Capabilities(u32);
 impl Capabilities {
     /// Those of this release's masters.
     pub const MASTER: Self = Self(0).with(Capability::TaskControl).with(Capability::Demands);
-    /// Those of this release's agents.
-    pub const AGENT: Self = Self(0).with(Capability::TaskControl).with(Capability::VolumeTransfers);
+    /// Those of this release's agents, on any machine.
+    pub const AGENT: Self =
+        Self(0).with(Capability::TaskControl).with(Capability::VolumeTransfers).with(Capability::UnixIds);
     /// Those of this release's built-in executor.
-    pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl);
+    pub const EXECUTOR: Self = Self(0).with(Capability::TaskControl).with(Capability::UnixIds);
 
     /// The same set with one more.
     #[must_use]

@@ -16,3 +16,4 @@ pub mod status;
 pub mod successors;
 pub mod task;
 pub(crate) mod task_format;
+pub mod unix_id;

@@ -162,7 +162,7 @@ impl Auth {
     /// Changes the administrator's account, if the cluster is secured. Its first master has to lead.
     pub async fn change_administrator(&self, change: AccountChange) -> Result<()> {
         let Some(tokens) = self.tokens() else { return Ok(()) };
-        let request = UserRequest { name: ADMINISTRATOR.to_owned(), account: Some(change), valid_ms: 0 };
+        let request = UserRequest { name: ADMINISTRATOR.to_owned(), account: Some(change), ..UserRequest::default() };
         let mut client = AccessServiceClient::new(self.channel(&tokens.master).await?);
         client.change_user(request).await.context("change the administrator").map(drop)
     }

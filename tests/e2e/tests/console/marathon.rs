@@ -37,7 +37,7 @@ impl Viewer {
     /// A new user with these permissions.
     async fn user(services: &Services, name: &str, granted: &str) -> Result<Self> {
         let account = Some(v1::AccountChange { granted: granted.to_owned(), ..Default::default() });
-        let request = v1::UserRequest { name: name.to_owned(), account, valid_ms: 0 };
+        let request = v1::UserRequest { name: name.to_owned(), account, ..Default::default() };
         let created = AccessServiceClient::new(master(&services.cluster).await?).add_user(request).await?;
         Ok(Self::new(Credential::of_token(created.into_inner().token.parse()?, "with a token"), &services.marathon))
     }

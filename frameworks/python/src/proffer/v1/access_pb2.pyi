@@ -108,18 +108,20 @@ class CreateTokenRequest(_message.Message):
     def __init__(self, kind: _Optional[str] = ..., name: _Optional[str] = ..., valid_ms: _Optional[int] = ..., uses: _Optional[int] = ..., account: _Optional[_Union[AccountChange, _Mapping]] = ...) -> None: ...
 
 class CreatedToken(_message.Message):
-    __slots__ = ["administrator_token", "masters", "record", "token", "zookeeper"]
+    __slots__ = ["administrator_token", "masters", "notes", "record", "token", "zookeeper"]
     ADMINISTRATOR_TOKEN_FIELD_NUMBER: _ClassVar[int]
     MASTERS_FIELD_NUMBER: _ClassVar[int]
+    NOTES_FIELD_NUMBER: _ClassVar[int]
     RECORD_FIELD_NUMBER: _ClassVar[int]
     TOKEN_FIELD_NUMBER: _ClassVar[int]
     ZOOKEEPER_FIELD_NUMBER: _ClassVar[int]
     administrator_token: str
     masters: _containers.RepeatedScalarFieldContainer[str]
+    notes: _containers.RepeatedScalarFieldContainer[str]
     record: TokenRecord
     token: str
     zookeeper: str
-    def __init__(self, token: _Optional[str] = ..., record: _Optional[_Union[TokenRecord, _Mapping]] = ..., masters: _Optional[_Iterable[str]] = ..., administrator_token: _Optional[str] = ..., zookeeper: _Optional[str] = ...) -> None: ...
+    def __init__(self, token: _Optional[str] = ..., record: _Optional[_Union[TokenRecord, _Mapping]] = ..., masters: _Optional[_Iterable[str]] = ..., administrator_token: _Optional[str] = ..., zookeeper: _Optional[str] = ..., notes: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class EnrolRequest(_message.Message):
     __slots__ = ["hosts", "kind", "signing_request", "token"]
@@ -200,12 +202,13 @@ class IdentifyResponse(_message.Message):
     def __init__(self, identity: _Optional[_Union[Identity, _Mapping]] = ..., refusal: _Optional[str] = ..., expires_ms: _Optional[int] = ..., holder: _Optional[str] = ...) -> None: ...
 
 class Identity(_message.Message):
-    __slots__ = ["administrators", "framework_id", "limits", "permissions", "principal", "task_id", "unix_user"]
+    __slots__ = ["administrators", "framework_id", "limits", "permissions", "principal", "separates_users", "task_id", "unix_user"]
     ADMINISTRATORS_FIELD_NUMBER: _ClassVar[int]
     FRAMEWORK_ID_FIELD_NUMBER: _ClassVar[int]
     LIMITS_FIELD_NUMBER: _ClassVar[int]
     PERMISSIONS_FIELD_NUMBER: _ClassVar[int]
     PRINCIPAL_FIELD_NUMBER: _ClassVar[int]
+    SEPARATES_USERS_FIELD_NUMBER: _ClassVar[int]
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     UNIX_USER_FIELD_NUMBER: _ClassVar[int]
     administrators: _containers.RepeatedScalarFieldContainer[str]
@@ -213,9 +216,10 @@ class Identity(_message.Message):
     limits: PrincipalLimits
     permissions: str
     principal: str
+    separates_users: bool
     task_id: str
     unix_user: str
-    def __init__(self, principal: _Optional[str] = ..., permissions: _Optional[str] = ..., unix_user: _Optional[str] = ..., limits: _Optional[_Union[PrincipalLimits, _Mapping]] = ..., framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., administrators: _Optional[_Iterable[str]] = ...) -> None: ...
+    def __init__(self, principal: _Optional[str] = ..., permissions: _Optional[str] = ..., unix_user: _Optional[str] = ..., limits: _Optional[_Union[PrincipalLimits, _Mapping]] = ..., framework_id: _Optional[str] = ..., task_id: _Optional[str] = ..., administrators: _Optional[_Iterable[str]] = ..., separates_users: bool = ...) -> None: ...
 
 class ListAuditRequest(_message.Message):
     __slots__ = ["action", "after", "by", "limit", "newest_first", "object", "result", "since_ms", "until_ms"]
@@ -274,14 +278,20 @@ class PrincipalLimits(_message.Message):
     def __init__(self, calls: _Optional[int] = ..., frameworks: _Optional[int] = ..., streams: _Optional[int] = ..., bytes: _Optional[int] = ...) -> None: ...
 
 class RemoveUserRequest(_message.Message):
-    __slots__ = ["name"]
+    __slots__ = ["even_if_unknown", "name", "successor"]
+    EVEN_IF_UNKNOWN_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    SUCCESSOR_FIELD_NUMBER: _ClassVar[int]
+    even_if_unknown: bool
     name: str
-    def __init__(self, name: _Optional[str] = ...) -> None: ...
+    successor: str
+    def __init__(self, name: _Optional[str] = ..., successor: _Optional[str] = ..., even_if_unknown: bool = ...) -> None: ...
 
 class RemoveUserResponse(_message.Message):
-    __slots__ = []
-    def __init__(self) -> None: ...
+    __slots__ = ["id"]
+    ID_FIELD_NUMBER: _ClassVar[int]
+    id: str
+    def __init__(self, id: _Optional[str] = ...) -> None: ...
 
 class ReplicateRequest(_message.Message):
     __slots__ = ["after", "positions_of", "store"]
@@ -350,14 +360,16 @@ class TokenRecord(_message.Message):
     def __init__(self, id: _Optional[str] = ..., kind: _Optional[str] = ..., name: _Optional[str] = ..., permissions: _Optional[str] = ..., creator: _Optional[str] = ..., created_ms: _Optional[int] = ..., expires_ms: _Optional[int] = ..., uses_left: _Optional[int] = ...) -> None: ...
 
 class UserRequest(_message.Message):
-    __slots__ = ["account", "name", "valid_ms"]
+    __slots__ = ["account", "name", "restore", "valid_ms"]
     ACCOUNT_FIELD_NUMBER: _ClassVar[int]
     NAME_FIELD_NUMBER: _ClassVar[int]
+    RESTORE_FIELD_NUMBER: _ClassVar[int]
     VALID_MS_FIELD_NUMBER: _ClassVar[int]
     account: AccountChange
     name: str
+    restore: bool
     valid_ms: int
-    def __init__(self, name: _Optional[str] = ..., account: _Optional[_Union[AccountChange, _Mapping]] = ..., valid_ms: _Optional[int] = ...) -> None: ...
+    def __init__(self, name: _Optional[str] = ..., account: _Optional[_Union[AccountChange, _Mapping]] = ..., valid_ms: _Optional[int] = ..., restore: bool = ...) -> None: ...
 
 class Warning(_message.Message):
     __slots__ = ["message", "remedy"]

@@ -127,7 +127,7 @@ class AccessServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def RemoveUser(self, request, context):
-        """Removes a user with their tokens. Their jobs, apps and frameworks stay.
+        """Removes a user with their tokens. Nothing new starts for them, and what runs stays. It can be repeated.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

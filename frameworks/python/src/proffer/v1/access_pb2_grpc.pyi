@@ -81,7 +81,7 @@ class AccessServiceStub:
         proffer.v1.access_pb2.RemoveUserRequest,
         proffer.v1.access_pb2.RemoveUserResponse,
     ]
-    """Removes a user with their tokens. Their jobs, apps and frameworks stay."""
+    """Removes a user with their tokens. Nothing new starts for them, and what runs stays. It can be repeated."""
 
     ChangeAuthority: grpc.UnaryUnaryMultiCallable[
         proffer.v1.access_pb2.ChangeAuthorityRequest,
@@ -154,7 +154,7 @@ class AccessServiceAsyncStub:
         proffer.v1.access_pb2.RemoveUserRequest,
         proffer.v1.access_pb2.RemoveUserResponse,
     ]
-    """Removes a user with their tokens. Their jobs, apps and frameworks stay."""
+    """Removes a user with their tokens. Nothing new starts for them, and what runs stays. It can be repeated."""
 
     ChangeAuthority: grpc.aio.UnaryUnaryMultiCallable[
         proffer.v1.access_pb2.ChangeAuthorityRequest,
@@ -243,7 +243,7 @@ class AccessServiceServicer(metaclass=abc.ABCMeta):
         request: proffer.v1.access_pb2.RemoveUserRequest,
         context: _ServicerContext,
     ) -> typing.Union[proffer.v1.access_pb2.RemoveUserResponse, collections.abc.Awaitable[proffer.v1.access_pb2.RemoveUserResponse]]:
-        """Removes a user with their tokens. Their jobs, apps and frameworks stay."""
+        """Removes a user with their tokens. Nothing new starts for them, and what runs stays. It can be repeated."""
 
     @abc.abstractmethod
     def ChangeAuthority(

@@ -11,7 +11,7 @@ use crate::{
     run_spec::RunSpec,
     scheduler::{Answer, Body, Command, Edit, Marathon, Refused, RequestId},
 };
-use access::{Identity, NOBODY};
+use access::Identity;
 use proto_types::TaskId;
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -50,7 +50,7 @@ impl Marathon {
 
     fn edit(&mut self, caller: Option<&Identity>, edit: &Edit, force: bool, dry_run: bool) -> Result<Answer, Refused> {
         let version = self.next_version();
-        let user = caller.map(|caller| caller.unix_user.as_deref().unwrap_or(NOBODY).to_owned());
+        let user = caller.map(|caller| crate::group::default_user(caller).to_owned());
         let capabilities = Capabilities {
             user,
             catalog: self.view.secrets.clone(),

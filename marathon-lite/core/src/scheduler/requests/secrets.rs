@@ -24,6 +24,10 @@ pub enum SecretChange {
     /// Make a kept version the current one; none: the one that the current version has replaced.
     RollBack(Option<u32>),
     Remove,
+    /// Take over a name with its values from the masters, unless it is here already.
+    Take(Entry, Vec<(u32, Content)>),
+    /// The masters have made the change, because no app uses the name. Clients still expect a deployment.
+    Unused,
 }
 
 impl Marathon {
@@ -38,7 +42,29 @@ impl Marathon {
             SecretChange::Set(content) => self.set_secret(caller, name, content, force),
             SecretChange::RollBack(to) => self.roll_back_secret(caller, name, to, force),
             SecretChange::Remove => self.remove_secret(name, force),
+            SecretChange::Take(entry, contents) => Ok(self.take_secret(name, entry, contents)),
+            SecretChange::Unused => {
+                let (version, root) = (self.next_version(), self.view.root.clone());
+                let deployment = self.deploy_with_retries(caller, root, &BTreeSet::new(), false, false)?;
+                Ok(Answer::Deployed { deployment, version, created: None })
+            }
         }
+    }
+
+    fn take_secret(&mut self, name: &Name, entry: Entry, contents: Vec<(u32, Content)>) -> Answer {
+        let known = self.view.secrets.entries.get(name).map(|known| Entry::clone(known)).unwrap_or_default();
+        if known.last < entry.last {
+            self.drop_contents(
+                name,
+                known.versions.into_keys().filter(|version| !entry.versions.contains_key(version)),
+            );
+            for (number, content) in contents {
+                self.outbox.put(&Key::SecretValue(name.clone(), number), content.0.to_vec());
+                self.view.secrets.contents.insert((name.clone(), number), content);
+            }
+            self.put_secret(name, entry);
+        }
+        Answer::Done
     }
 
     fn set_secret(

@@ -60,6 +60,25 @@ pub(super) fn request(objects: &Objects, session: &Session, case: &Case) -> Vec<
         ("Usage" | "History" | "DryRun" | "Exec" | "Rehearsal" | "Terminal", method) => {
             of_monitoring(method, &objects.task)
         }
+        ("Owner" | "Secret", method) => of_owners(method),
+        _ => Vec::new(),
+    }
+}
+
+fn of_owners(method: &str) -> Vec<u8> {
+    const NAME: &str = "secret:/table/key";
+    match method {
+        "SetTaskUsers" => message!(SetTaskUsersRequest { is_separate: true }),
+        "SetGroupUser" => message!(SetGroupUserRequest { path: "/table" }),
+        "SetBudgets" => message!(SetBudgetsRequest { framework: "table" }),
+        "HoldSecrets" => message!(HoldSecretsRequest { framework: "table" }),
+        "PublishSecret" => {
+            message!(PublishSecretRequest { secret: v1::SecretRecord { name: NAME.into(), ..Default::default() } })
+        }
+        "ChangeSecret" => {
+            message!(ChangeSecretRequest { name: NAME, change: v1::change_secret_request::Change::RollBack(0) })
+        }
+        "ReadSecret" | "TakeSecret" => message!(ReadSecretRequest { name: NAME }),
         _ => Vec::new(),
     }
 }

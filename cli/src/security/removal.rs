@@ -1,0 +1,174 @@
+//! `proffer user remove`: removes a user, and lists or removes the work that they leave.
+
+use super::call;
+use crate::{inspect::status::has_server, master_option::MasterOption, output};
+use anyhow::{Context, Result, bail, ensure};
+use batch_commands::BatchClient;
+use batch_core::JobSummary;
+use clap::Args;
+use proffer_client::{
+    api_address::ApiAddress,
+    credentials::Credential,
+    discovery::{Instances, Wanted},
+    framework_api::Servers,
+    printable,
+};
+use proffer_framework::operator::{Operator, v1};
+use reqwest::Method;
+use serde_json::Value;
+use std::process::ExitCode;
+
+/// The most characters of a name in the list.
+const NAME_CHARACTERS_MAX: usize = 100;
+
+/// How long the token for the user's containers stays valid if this command is interrupted, in milliseconds.
+const TOKEN_VALID_MS: u64 = 3_600_000;
+
+#[derive(Debug, Args)]
+pub(crate) struct Options {
+    /// The user's name. If it was given out again, NAME~1 means the first user with this name, NAME~2 the second.
+    name: String,
+    /// End their frameworks and jobs, and remove their schedules, containers, networks and volumes with all data.
+    #[arg(long)]
+    purge: bool,
+    /// Give their waiting jobs, schedules, containers, networks and volumes to this user.
+    #[arg(long, value_name = "USER", conflicts_with = "purge")]
+    hand_over: Option<String>,
+    #[command(flatten)]
+    master: MasterOption,
+}
+
+/// The work of one removed user.
+struct Leftovers {
+    operator: Operator,
+    id: String,
+    purge: bool,
+    count: usize,
+}
+
+pub(super) async fn run(Options { name, purge, hand_over, master }: Options) -> Result<ExitCode> {
+    let mut operator = master.operator();
+    let request = v1::RemoveUserRequest {
+        name: name.clone(),
+        successor: hand_over.clone().unwrap_or_default(),
+        even_if_unknown: purge || hand_over.is_some(),
+    };
+    let id = call!(operator, remove_user, request)?.id;
+    output::text(&format!("user {name} is removed"))?;
+    if id.is_empty() {
+        ensure!(!purge && hand_over.is_none(), "the leading master is too old to remove or hand over their work");
+        return Ok(ExitCode::SUCCESS);
+    }
+    let mut left = Leftovers { operator, id, purge, count: 0 };
+    let results = [left.frameworks().await, Box::pin(left.jobs()).await, Box::pin(left.docker()).await];
+    let failures: Vec<String> = results.into_iter().filter_map(|one| Some(format!("{:#}", one.err()?))).collect();
+    let user = left.name();
+    match hand_over {
+        Some(other) if left.count > 0 => eprintln!(
+            "{other} has their waiting jobs and schedules now. For the containers and volumes, {other} gets a token with \
+             `proffer token create user {user}`"
+        ),
+        None if left.count > 0 && !purge => eprintln!(
+            "What runs goes on, and nothing new starts. Run `proffer user remove {user}` with --purge, or with \
+             --hand-over USER"
+        ),
+        _ => {}
+    }
+    // Scripts that only remove a user must not fail because a framework is down.
+    ensure!(failures.is_empty() || !purge, "{}; run the command again", failures.join("; "));
+    failures.iter().for_each(|why| eprintln!("proffer: warning: {why}"));
+    Ok(ExitCode::SUCCESS)
+}
+
+impl Leftovers {
+    /// What commands call this user, also after their name was given out again.
+    fn name(&self) -> String {
+        if access::name_of(&self.id) == self.id { format!("{}~1", self.id) } else { self.id.clone() }
+    }
+
+    fn show(&mut self, kind: &str, name: &str) -> Result<()> {
+        self.count += 1;
+        let (name, verb) = (printable::line(name, NAME_CHARACTERS_MAX), if self.purge { "removed" } else { "left" });
+        Ok(output::text(&format!("{verb}: {kind} {name}"))?)
+    }
+
+    async fn frameworks(&mut self) -> Result<()> {
+        let all = self.operator.frameworks().await.context("cannot list their frameworks")?;
+        let id = self.id.clone();
+        for framework in all.iter().filter(|one| !one.removed && access::Owner::user(&one.principal) == Some(&id)) {
+            if self.purge {
+                self.operator.teardown(&framework.id).await.context("cannot end their frameworks")?;
+            }
+            self.show(
+                "framework",
+                &format!("{} ({})", framework.id, framework.info.as_ref().map_or("", |info| &info.name)),
+            )?;
+        }
+        Ok(())
+    }
+
+    async fn jobs(&mut self) -> Result<()> {
+        if !has_server(&mut self.operator, "batch").await? {
+            return Ok(());
+        }
+        let batch = BatchClient::of_cluster(&self.operator);
+        let jobs: Vec<JobSummary> =
+            batch.get(&[], &[("user", self.id.clone())]).await.context("cannot list their jobs")?;
+        let id = self.id.clone();
+        for job in jobs.iter().filter(|job| job.user == id) {
+            if self.purge {
+                let cancelled = batch.ask::<Value>(Method::DELETE, &[&job.id.to_string()], &[], None).await;
+                cancelled.context("cannot cancel their jobs")?;
+            }
+            self.show("job", &format!("{} ({}, {})", job.id, job.name, job.state))?;
+        }
+        Ok(())
+    }
+
+    async fn docker(&mut self) -> Result<()> {
+        if !has_server(&mut self.operator, "docker").await? {
+            return Ok(());
+        }
+        let (kind, name, valid_ms) = ("user".to_owned(), self.name(), Some(TOKEN_VALID_MS));
+        let created =
+            call!(self.operator, create_token, v1::CreateTokenRequest { kind, name, valid_ms, ..Default::default() });
+        let token = created.context("cannot list their containers")?.token;
+        let wanted = Wanted { role: "docker", name: "docker".to_owned(), ..Wanted::default() };
+        let front = Servers::of(Instances::new(wanted, Some(self.operator.discovery().clone())));
+        let done = Box::pin(self.docker_objects(&front.with(Credential::of_token(token.parse()?, "the master")))).await;
+        call!(self.operator, withdraw, v1::WithdrawRequest { id: token })?;
+        done.context(if self.purge { "cannot remove their containers" } else { "cannot list their containers" })
+    }
+
+    /// Containers come first, because they use the others.
+    async fn docker_objects(&mut self, front: &Servers) -> Result<()> {
+        let owner = format!("{}=user:{}", proto_types::task::OWNER_LABEL, self.id);
+        let own = serde_json::json!({ "label": [owner] }).to_string();
+        for (kind, list) in [("container", "containers/json"), ("network", "networks"), ("volume", "volumes")] {
+            let listed = ask(front, Method::GET, list, &[("all", "true"), ("filters", &own)]).await?;
+            for object in listed.get("Volumes").unwrap_or(&listed).as_array().into_iter().flatten() {
+                let name =
+                    object["Name"].as_str().or(object["Names"][0].as_str()).unwrap_or_default().trim_start_matches('/');
+                if self.purge {
+                    ask(front, Method::DELETE, &format!("{kind}s/{name}"), &[("force", "true"), ("v", "true")]).await?;
+                }
+                self.show(kind, name)?;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn ask(front: &Servers, method: Method, path: &str, query: &[(&str, &str)]) -> Result<Value> {
+    let url = |server: &ApiAddress| {
+        let mut url = server.url().clone();
+        url.set_path(path);
+        url.query_pairs_mut().extend_pairs(query);
+        url
+    };
+    let answer = front.ask(&method, url, None).await?;
+    if !answer.status.is_success() {
+        bail!("{}", answer.json()["message"].as_str().unwrap_or(answer.status.as_str()));
+    }
+    Ok(answer.json())
+}

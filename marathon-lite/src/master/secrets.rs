@@ -1,0 +1,225 @@
+//! The cluster's secrets, which the masters keep.
+//!
+//! marathon-lite takes a name when an app first uses it, because a new value must then be deployed. It publishes each
+//! change, so that jobs get the same values. Masters without a key, and those of 0.3, keep nothing. All values then stay
+//! here.
+
+use crate::{api::Failure, cipher::Cipher, leader::term::Term};
+use access::Identity;
+use axum::http::StatusCode;
+use marathon_lite_core::{
+    app::Timestamp,
+    scheduler::{Command, SecretChange, View},
+    secrets::{Catalog, Content, Entry, Kind, Name, Version},
+};
+use membership::Member;
+use proffer_proto::{
+    convert::status::is_unknown_call,
+    v1::{self, change_secret_request::Change, secret_service_client::SecretServiceClient},
+};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::{
+    sync::Mutex,
+    time::{sleep, timeout},
+};
+use tonic::{Code, Response, Status, transport::Channel};
+
+/// The longest wait for the leading master. Clients wait longer for their answer.
+const TIMEOUT: Duration = Duration::from_secs(10);
+
+/// How often all names are compared. The masters may have been restored from a backup, or upgraded.
+const COMPARE_EVERY: Duration = Duration::from_secs(30);
+
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+type Client = SecretServiceClient<Channel>;
+
+pub(crate) struct ClusterSecrets {
+    member: Member,
+    cipher: Cipher,
+    /// Held while a name is published, so that no earlier state overtakes a later one.
+    publishing: Mutex<()>,
+}
+
+pub(crate) fn entry_of(record: &v1::SecretRecord) -> Entry {
+    let versions = record.versions.iter().map(|version| {
+        let principal = Some(version.principal.clone()).filter(|principal| !principal.is_empty());
+        (
+            version.number,
+            Version { created: Timestamp::from_millis(version.created_ms), principal, replaced: version.replaced },
+        )
+    });
+    Entry::new(record.current, record.last, versions.collect())
+}
+
+/// A name's state here. None: it was never here, or the framework has no id yet.
+fn record_of(view: &View, name: &Name) -> Option<v1::SecretRecord> {
+    let entry = view.secrets.entries().get(name)?;
+    let versions = entry.versions.iter().map(|(&number, Version { created, principal, replaced })| {
+        let principal = principal.clone().unwrap_or_default();
+        v1::SecretVersion { number, created_ms: created.millis(), principal, replaced: *replaced }
+    });
+    let (name, taken_by) = (name.to_string(), view.framework.as_ref()?.to_string());
+    Some(v1::SecretRecord { name, current: entry.current, last: entry.last, versions: versions.collect(), taken_by })
+}
+
+fn failure(status: &Status) -> Failure {
+    match status.code() {
+        Code::NotFound => Failure::not_found(status.message()),
+        Code::PermissionDenied => Failure::new(StatusCode::FORBIDDEN, status.message()),
+        Code::InvalidArgument => Failure::argument(status.message()),
+        Code::FailedPrecondition => Failure::new(StatusCode::CONFLICT, status.message()),
+        _ => Failure::unavailable(format!("cannot reach the cluster's secrets: {}", status.message())),
+    }
+}
+
+impl ClusterSecrets {
+    pub(crate) fn new(member: Member, cipher: Cipher) -> Self {
+        Self { member, cipher, publishing: Mutex::new(()) }
+    }
+
+    /// Makes a call. None: the masters keep no secrets, or none for this service.
+    async fn ask<T, F>(&self, call: impl Fn(Client) -> F) -> Result<Option<T>, Failure>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let asked = timeout(TIMEOUT, Box::pin(self.member.ask(|channel| call(Client::new(channel))))).await;
+        match asked.unwrap_or_else(|_| Err(Status::deadline_exceeded("no master answers"))) {
+            Ok(answer) => Ok(Some(answer)),
+            Err(status) if is_unknown_call(&status) => Ok(None),
+            Err(status) => Err(failure(&status)),
+        }
+    }
+
+    /// All names of the masters, or only this one.
+    pub(crate) async fn list(&self, only: Option<&Name>) -> Result<BTreeMap<Name, v1::SecretRecord>, Failure> {
+        let mut request =
+            v1::ListSecretsRequest { name: only.map(Name::to_string).unwrap_or_default(), after: String::new() };
+        let mut all = BTreeMap::new();
+        loop {
+            let asked = &request;
+            let page = self.ask(|mut client| async move { client.list_secrets(asked.clone()).await }).await?;
+            let page = page.unwrap_or_default().secrets;
+            let last = page.last().map(|record| record.name.clone()).filter(|_| only.is_none());
+            all.extend(page.into_iter().filter_map(|record| Some((Name::in_source(&record.name)?, record))));
+            let Some(last) = last else { return Ok(all) };
+            request.after = last;
+        }
+    }
+
+    pub(crate) async fn read(
+        &self,
+        user: &Identity,
+        name: &Name,
+        version: Option<u32>,
+    ) -> Result<Option<v1::SecretValue>, Failure> {
+        let request =
+            &v1::ReadSecretRequest { name: name.to_string(), on_behalf_of: user.principal.to_string(), version };
+        self.ask(|mut client| async move { client.read_secret(request.clone()).await }).await
+    }
+
+    /// Says whether the masters have made the change.
+    pub(crate) async fn change(&self, user: &Identity, name: &Name, change: Change) -> Result<bool, Failure> {
+        let (name, on_behalf_of) = (name.to_string(), user.principal.to_string());
+        let request = &v1::ChangeSecretRequest { name, on_behalf_of, change: Some(change) };
+        Ok(self.ask(|mut client| async move { client.change_secret(request.clone()).await }).await?.is_some())
+    }
+
+    /// Takes a name with all its values, if the masters have it.
+    pub(crate) async fn take(&self, term: &Term, user: Arc<Identity>, name: &Name) -> Result<(), Failure> {
+        let Some(framework_id) = term.view().framework.as_ref().map(ToString::to_string) else { return Ok(()) };
+        let request =
+            &v1::TakeSecretRequest { name: name.to_string(), on_behalf_of: user.principal.to_string(), framework_id };
+        let taken = match self.ask(|mut client| async move { client.take_secret(request.clone()).await }).await {
+            Err(missing) if missing.status == StatusCode::NOT_FOUND => None,
+            taken => taken?,
+        };
+        let (Some(record), mut contents) = (taken, Vec::new()) else { return Ok(()) };
+        for version in &record.versions {
+            let Some(read) = self.read(&user, name, Some(version.number)).await? else { return Ok(()) };
+            let is_secret = name.kind == Kind::Secret;
+            let stored = if is_secret { self.cipher.seal(&name.to_string(), &read.value) } else { read.value };
+            contents.push((version.number, Content(stored.into())));
+        }
+        let change = SecretChange::Take(entry_of(&record), contents);
+        Ok(term.ask(user, Command::Secret { name: name.clone(), change, force: false }, None).await?.map(drop)?)
+    }
+
+    /// Tells the masters the present state of a name.
+    pub(crate) async fn publish(&self, term: &Term, name: &Name) -> Result<(), Failure> {
+        let _turn = self.publishing.lock().await;
+        let view = term.view();
+        let Some(record) = record_of(&view, name) else { return Ok(()) };
+        let mut request = v1::PublishSecretRequest { secret: Some(record.clone()), value: None };
+        for _ in 0..=record.versions.len() {
+            let asked = &request;
+            let answer = self.ask(|mut client| async move { client.publish_secret(asked.clone()).await }).await?;
+            let answer = answer.unwrap_or_default();
+            if answer.is_outdated && !record.versions.is_empty() {
+                return Box::pin(self.take(term, Arc::new(Identity::unchecked()), name)).await;
+            }
+            let Some(version) = answer.lacks else { return Ok(()) };
+            request.value = Some(v1::SecretValue { version, value: self.open(&view, name, version)? });
+        }
+        Err(Failure::unavailable(format!("the masters do not store {}", name.in_words())))
+    }
+
+    fn open(&self, view: &View, name: &Name, version: u32) -> Result<Vec<u8>, Failure> {
+        let (_, content) = view.secrets.content(name, Some(version)).map_err(Failure::not_found)?;
+        crate::secrets::open(&self.cipher, name, content)
+    }
+
+    /// Publishes each change until it is time to compare all names again.
+    async fn follow(&self, term: &Term) -> Result<(), Failure> {
+        let mut views = term.views();
+        let _ = views.wait_for(|view| view.framework.is_some()).await.map(drop);
+        let (mut known, until) = (self.list(None).await?, tokio::time::Instant::now() + COMPARE_EVERY);
+        // A leader may have ended between the two steps of taking a name.
+        let (view, own) = (term.view(), term.view().framework.as_ref().map(ToString::to_string));
+        for (name, _) in known
+            .iter()
+            .filter(|(name, record)| own.as_ref() == Some(&record.taken_by) && view.secrets.entry(name).is_err())
+        {
+            self.take(term, Arc::new(Identity::unchecked()), name).await?;
+        }
+        let mut published = Catalog::default();
+        loop {
+            let view = term.view();
+            for name in view.secrets.changed_since(&published) {
+                let Some(record) = record_of(&view, &name) else { continue };
+                let is_known = match known.get(&name) {
+                    Some(other) => *other == record || record.versions.is_empty() && other.last > record.last,
+                    // The masters also need the numbers that a removed name has used.
+                    None => record.last == 0,
+                };
+                if !is_known {
+                    // A value that cannot be read must not hold up the others.
+                    if let Err(why) = self.publish(term, &name).await {
+                        tracing::warn!(%name, why = why.message(), "cannot tell the masters the present value");
+                        continue;
+                    }
+                    known.insert(name, record);
+                }
+            }
+            published = view.secrets.clone();
+            let changed =
+                async { views.wait_for(|later| later.secrets.entries() != view.secrets.entries()).await.is_ok() };
+            if tokio::time::timeout_at(until, changed).await != Ok(true) {
+                return Ok(());
+            }
+        }
+    }
+}
+
+/// Keeps the masters up to date until the term ends. Rollbacks change values without a request.
+pub(crate) fn keep_publishing(term: &Arc<Term>) {
+    let own = Arc::clone(term);
+    tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(async move {
+        while let Some(secrets) = &own.cluster_secrets {
+            if let Err(why) = secrets.follow(&own).await {
+                tracing::debug!(why = why.message(), "cannot compare the secrets with those of the masters");
+            }
+            sleep(RETRY_PAUSE).await;
+        }
+    })));
+}

@@ -1,0 +1,140 @@
+//! Measures what owners hold outside of batch jobs. The batch framework fetches the sums for its bills.
+
+use super::Booking;
+use access::budget::RESOURCES;
+use proto_types::{resources::Quantities, time::Wall};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
+
+/// An hour is a multiple of it, so each period lies within one hour of a report.
+const PERIOD_MS: u64 = 5 * 60 * 1000;
+
+/// The periods of a week.
+const PERIODS_MAX: usize = 7 * 24 * 12;
+
+/// An answer has no further periods once it has this many sums.
+const SUMS_MAX: usize = 5000;
+
+/// What each owner has held in a period: each of [`RESOURCES`], times milliseconds.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UsagePeriod {
+    pub end: Wall,
+    pub used: BTreeMap<String, [u64; 3]>,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct OtherWork {
+    /// What each owner holds now of each of [`RESOURCES`], in thousandths.
+    pub held: BTreeMap<String, [u64; 3]>,
+    pub periods: Vec<Arc<UsagePeriod>>,
+    /// None: more periods have ended than fit into one answer.
+    pub current: Option<UsagePeriod>,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Meter {
+    /// The owners who have held anything in the current period.
+    owners: BTreeMap<String, Reading>,
+    /// The end of the current period. It only matters while there are owners.
+    end: Wall,
+    ended: VecDeque<Arc<UsagePeriod>>,
+}
+
+#[derive(Debug, Clone, Default)]
+struct Reading {
+    held: Quantities,
+    since: Wall,
+    /// Up to `since`, in thousandths times milliseconds.
+    used: [u128; 3],
+}
+
+impl Reading {
+    fn amounts(&self) -> [u64; 3] {
+        RESOURCES.map(|name| self.held.get(&name).milli())
+    }
+
+    fn advance(&mut self, now: Wall) {
+        let (elapsed, amounts) = (now.0.saturating_sub(self.since.0), self.amounts());
+        for (used, amount) in self.used.iter_mut().zip(amounts) {
+            *used += u128::from(amount) * u128::from(elapsed);
+        }
+        self.since = self.since.max(now);
+    }
+
+    fn used_until(&self, now: Wall) -> [u64; 3] {
+        let mut reading = self.clone();
+        reading.advance(now);
+        reading.used.map(|used| u64::try_from(used / 1000).unwrap_or(u64::MAX))
+    }
+}
+
+impl Meter {
+    pub(super) fn book(&mut self, owner: &str, booking: Booking, amounts: &Quantities, now: Wall) {
+        self.end_period(now);
+        let reading = match self.owners.get_mut(owner) {
+            Some(reading) => reading,
+            None => self.owners.entry(owner.to_owned()).or_default(),
+        };
+        reading.advance(now);
+        booking.apply(&mut reading.held, amounts);
+    }
+
+    /// Ends the current period if its time is over.
+    pub(crate) fn end_period(&mut self, now: Wall) {
+        if now < self.end {
+            return;
+        }
+        // After a longer pause the clock has jumped, or the machine has slept. Neither is billed.
+        let start = Wall(now.0 - now.0 % PERIOD_MS);
+        let period = self.period_until(self.end);
+        if !period.used.is_empty() {
+            self.ended.push_back(Arc::new(period));
+            self.ended.drain(..self.ended.len().saturating_sub(PERIODS_MAX));
+        }
+        self.owners.retain(|_, reading| !reading.held.is_empty());
+        self.owners.values_mut().for_each(|reading| (reading.since, reading.used) = (start, [0; 3]));
+        self.end = Wall(start.0 + PERIOD_MS);
+    }
+
+    fn period_until(&self, end: Wall) -> UsagePeriod {
+        let used = self.owners.iter().map(|(owner, reading)| (owner.clone(), reading.used_until(end)));
+        UsagePeriod { end, used: used.filter(|(_, used)| *used != [0; 3]).collect() }
+    }
+
+    pub(crate) fn read(&mut self, after: Wall, now: Wall) -> OtherWork {
+        self.end_period(now);
+        let (mut periods, mut sums) = (Vec::new(), 0);
+        let mut later = self.ended.range(self.ended.partition_point(|period| period.end <= after)..).peekable();
+        while let Some(period) = later.next_if(|_| sums < SUMS_MAX) {
+            sums += period.used.len();
+            periods.push(Arc::clone(period));
+        }
+        let holding = self.owners.iter().filter(|(_, reading)| !reading.held.is_empty());
+        OtherWork {
+            held: holding.map(|(owner, reading)| (owner.clone(), reading.amounts())).collect(),
+            periods,
+            current: later.peek().is_none().then(|| self.period_until(now)),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use proto_types::Resources;
+
+    #[test]
+    fn usage_is_split_at_the_ends_of_periods() {
+        let (mut meter, two) = (Meter::default(), "cpus:2;mem:10".parse::<Resources>().unwrap().quantities());
+        meter.book("ann", Booking::Add, &two, Wall(PERIOD_MS - 1000));
+        meter.book("ann", Booking::Subtract, &two, Wall(PERIOD_MS + 250));
+        let work = meter.read(Wall(0), Wall(PERIOD_MS + 9000));
+        assert_eq!((work.periods[0].end, work.periods[0].used["ann"]), (Wall(PERIOD_MS), [2000, 10_000, 0]));
+        assert_eq!(work.current.unwrap().used["ann"], [500, 2500, 0]);
+        assert!(work.held.is_empty());
+        let later = meter.read(Wall(PERIOD_MS), Wall(9 * PERIOD_MS));
+        assert_eq!(later.periods.iter().map(|period| period.used["ann"]).collect::<Vec<_>>(), [[500, 2500, 0]]);
+    }
+}

@@ -1,0 +1,118 @@
+//! One budget for each user, and the usage outside of jobs.
+
+use super::harness::{Scheduler, World, launch, principal, task};
+use crate::{OperatorCall, OperatorReply};
+use access::budget::{Budget, Budgets};
+use proto_types::{
+    RejectionKind, TaskInfo, TaskOptions, TaskState,
+    scheduling::{Call, Subject},
+    time::Wall,
+};
+use std::{sync::Arc, time::Duration};
+
+fn limit_to(world: &mut World, cpus: u64) {
+    let budgets = Budgets { others: Budget([Some(cpus * 1000), None, None]), ..Budgets::default() };
+    world.operate(OperatorCall::SetBudgets(vec![budgets])).unwrap();
+}
+
+fn scheduler(world: &mut World, name: &str, by: &str) -> Scheduler {
+    world.subscriber = principal(by);
+    world.scheduler(name, &["*"])
+}
+
+fn task_with(id: &str, resources: &str, options: TaskOptions) -> Arc<TaskInfo> {
+    Arc::new(TaskInfo { options, ..TaskInfo::clone(&task(id, resources)) })
+}
+
+fn job(id: &str, owner: &str, resources: &str) -> Arc<TaskInfo> {
+    task_with(id, resources, TaskOptions { owner: Some(owner.into()), job_id: Some(1), ..TaskOptions::default() })
+}
+
+/// The verdicts for tasks on the first offer. What is left is offered again.
+fn try_tasks(world: &mut World, scheduler: &Scheduler, tasks: &[Arc<TaskInfo>]) -> Vec<Option<RejectionKind>> {
+    world.allocate();
+    let offer = world.offers(scheduler).remove(0);
+    let verdicts = world.accept(scheduler, &[offer], vec![launch(tasks)]);
+    verdicts.into_iter().map(|verdict| verdict.result.err().map(|rejection| rejection.kind)).collect()
+}
+
+#[test]
+fn a_user_is_offered_only_their_budget_and_cannot_take_more() {
+    let mut world = World::new();
+    let agent = world.agent("cpus:8");
+    limit_to(&mut world, 2);
+    let pool = scheduler(&mut world, "pool", "user:ann");
+    world.allocate();
+    assert_eq!(world.offered(&pool), ["cpus:2"]);
+    assert_eq!(try_tasks(&mut world, &pool, &[task("large", "cpus:3")]), [Some(RejectionKind::Conflict)]);
+    let running = world.run(&pool, "fits", "cpus:2");
+    let second = scheduler(&mut world, "run", "user:ann");
+    world.allocate();
+    assert_eq!([world.offered(&pool), world.offered(&second)].concat(), [""; 0]);
+    assert!(world.explain(&second, Subject::Framework).contains("ann may hold cpus:2 in all frameworks together"));
+
+    world.update(&agent, &running, TaskState::Finished, 1);
+    world.allocate();
+    assert_eq!(world.offered(&second), ["cpus:2"]);
+}
+
+#[test]
+fn a_higher_budget_brings_offers_at_once() {
+    let mut world = World::new();
+    world.agent("cpus:8");
+    limit_to(&mut world, 1);
+    let pool = scheduler(&mut world, "pool", "user:ann");
+    world.run(&pool, "first", "cpus:1");
+    world.allocate();
+    limit_to(&mut world, 3);
+    world.allocate();
+    assert_eq!(world.offered(&pool), ["cpus:2"]);
+}
+
+#[test]
+fn the_tasks_of_services_count_for_their_owners() {
+    let mut world = World::new();
+    world.agent("cpus:16");
+    limit_to(&mut world, 3);
+    let pool = scheduler(&mut world, "pool", "user:ann");
+    world.run(&pool, "worker", "cpus:2");
+    world.call(&pool, proto_types::scheduling::Call::Suppress(Vec::new())).unwrap();
+    let batch = scheduler(&mut world, "batch", "service:batch");
+    let jobs = [job("a", "ann", "cpus:1"), job("b", "ann", "cpus:1"), job("c", "bob", "cpus:3")];
+    assert_eq!(try_tasks(&mut world, &batch, &jobs), [None, Some(RejectionKind::Conflict), None]);
+}
+
+#[test]
+fn all_work_but_jobs_is_measured_by_owner_and_group() {
+    let mut world = World::new();
+    let agent = world.agent("cpus:16");
+    let pool = scheduler(&mut world, "pool", "user:ann");
+    world.run(&pool, "worker", "cpus:2");
+    world.call(&pool, proto_types::scheduling::Call::Suppress(Vec::new())).unwrap();
+    let service = scheduler(&mut world, "services", "service:one");
+    let app = task_with("web", "cpus:0.5", TaskOptions { app_id: Some("/shop/web".into()), ..TaskOptions::default() });
+    assert_eq!(try_tasks(&mut world, &service, &[app, job("a", "bob", "cpus:1")]), [None, None]);
+    world.advance_alive(Duration::from_secs(10), &[&agent]);
+    let Ok(OperatorReply::OtherWork(work)) = world.operate(OperatorCall::ReadOtherWork(Wall(0))) else { panic!() };
+    assert_eq!(Vec::from_iter(work.held), [("ann".into(), [2000, 0, 0]), ("group:shop".into(), [500, 0, 0])]);
+    let periods = work.periods.iter().map(Arc::as_ref).chain(&work.current);
+    assert_eq!(periods.map(|period| period.used["ann"][0]).sum::<u64>(), 20_000);
+}
+
+#[test]
+fn a_user_reserves_no_more_than_their_budget() {
+    let mut world = World::new();
+    let agents = [world.agent("cpus:8"), world.agent("cpus:8")];
+    limit_to(&mut world, 2);
+    world.subscriber = principal("user:ann");
+    let own = world.scheduler("own", &["lab"]);
+    let mut reserve = |agent: usize, resources: &str| {
+        let (id, role, resources) =
+            ("kept".parse().unwrap(), proto_types::Role::new("lab").unwrap(), resources.parse().unwrap());
+        let info = proto_types::ReservationInfo { id, role, resources, volumes: Default::default() };
+        world.call(&own, Call::Reserve { agent: agents[agent].id.clone(), reservation: Box::new(info) })
+    };
+    reserve(0, "cpus:1").unwrap();
+    reserve(0, "cpus:2").unwrap();
+    assert!(reserve(1, "cpus:1").unwrap_err().to_string().contains("your budget is cpus:2"));
+}

@@ -1,0 +1,75 @@
+//! The Unix id that the master gives to an owner of tasks. It needs no account on the agents.
+
+use std::fmt;
+
+/// The user that stands for the Unix id of a task's owner. The master replaces it before a task reaches its agent.
+pub const OWNER: &str = "proffer-owner";
+
+/// An owner's Unix id. As a task's user it is written `NAME=NUMBER`, which no account can be called.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct UnixId {
+    name: String,
+    number: u32,
+}
+
+impl UnixId {
+    /// The longest name, in bytes. Many programs cut or refuse longer ones.
+    const NAME_BYTES_MAX: usize = 32;
+
+    /// An id whose name is cut, and has a dash for each character that `/etc/passwd` should not have.
+    #[must_use]
+    pub fn new(name: &str, number: u32) -> Self {
+        let plain = name.chars().map(|one| if is_plain(one) { one } else { '-' });
+        Self { name: plain.take(Self::NAME_BYTES_MAX).collect(), number }
+    }
+
+    /// Reads a task's user. None: it names an account.
+    #[must_use]
+    pub fn parse(user: &str) -> Option<Self> {
+        let (name, number) = user.split_once('=')?;
+        let number = number.parse().ok().filter(|number| (1..u32::MAX).contains(number))?;
+        Some(Self::new(name, number)).filter(|id| !name.is_empty() && id.name == name)
+    }
+
+    /// The name that the task finds for itself in `/etc/passwd` and `/etc/group`.
+    #[must_use]
+    pub fn name(&self) -> &str {
+        &self.name
+    }
+
+    /// The number of the user and of its only group.
+    #[must_use]
+    pub const fn number(&self) -> u32 {
+        self.number
+    }
+}
+
+const fn is_plain(one: char) -> bool {
+    one.is_ascii_alphanumeric() || matches!(one, '.' | '_' | '-')
+}
+
+impl fmt::Display for UnixId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}={}", self.name, self.number)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn any_name_gives_an_id_that_reads_back() {
+        for name in ["user-ann", "user-a:b\nroot=0", "user-é", &"x".repeat(100)] {
+            let id = UnixId::new(name, 70_000);
+            assert_eq!(UnixId::parse(&id.to_string()), Some(id));
+        }
+    }
+
+    #[test]
+    fn accounts_and_root_are_no_ids() {
+        for user in ["nobody", "1000", "1000:1000", "ann=0", "=7", "a:b=7", "ann=7=8", "ann=4294967295", OWNER] {
+            assert_eq!(UnixId::parse(user), None, "{user}");
+        }
+    }
+}
