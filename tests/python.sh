@@ -15,7 +15,7 @@ cache=$(realpath -m "${CARGO_TARGET_DIR:-target}/python")
 junit=$(realpath -m "${CARGO_TARGET_DIR:-target}/junit")
 cd frameworks/python
 
-# The python3 in PATH may be in a home directory, where tasks that run as nobody cannot reach it.
+# The python3 in PATH may be in a home directory, where the users of tasks cannot reach it.
 python=/usr/bin/python3
 # Without stored byte code, each worker of each pass would compile the tests and the package again.
 unset PYTHONPATH PYTHONDONTWRITEBYTECODE
@@ -64,14 +64,16 @@ skip() {
     [ -z "${PROFFER_TEST_SKIP_LIST:-}" ] || echo "$1 needs $lacking" >>"$PROFFER_TEST_SKIP_LIST"
 }
 
-# Installs the package in a copy of the tests' environment, because the target directory may be closed to nobody.
+# Installs the package in a copy of the tests' environment, because the target directory may be closed to tasks.
 install_package() {
     scratch=$(mktemp -d)
+    # Tasks that root starts for a user have their own /tmp.
+    if [ "$EUID" = 0 ]; then venv=$(mktemp -d -p /srv); else venv=$(mktemp -d); fi
     # The temporary files of a failed pass stay.
-    trap 'rm -rf "$scratch/venv"; rmdir --ignore-fail-on-non-empty "$scratch"' EXIT
+    trap 'rm -rf "$venv"; rmdir --ignore-fail-on-non-empty "$scratch"' EXIT
     chmod 755 "$scratch"
-    cp -al "$cache/tests" "$scratch/venv" 2>/dev/null || { rm -rf "$scratch/venv" && cp -a "$cache/tests" "$scratch/venv"; }
-    export PATH=$scratch/venv/bin:$PATH
+    cp -alT "$cache/tests" "$venv" 2>/dev/null || { rm -rf "${venv:?}"/* && cp -aT "$cache/tests" "$venv"; }
+    export PATH=$venv/bin:$PATH
     python -m pip install --quiet --no-index --no-build-isolation .
 }
 

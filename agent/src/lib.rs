@@ -22,6 +22,7 @@ pub mod read_model;
 pub mod resources;
 mod sandbox;
 mod start;
+mod task_users;
 mod usage;
 mod volume_transfers;
 pub mod work_directory;

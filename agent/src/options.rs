@@ -88,6 +88,14 @@ pub struct Options {
     /// How to isolate the processes of tasks.
     #[arg(long, value_enum, default_value_t)]
     pub isolation: Isolation,
+    /// Give the tasks of real accounts their own /tmp, /var/tmp and /dev/shm. Default: only tasks with their owner's
+    /// Unix id get them.
+    #[arg(long, env = "PROFFER_AGENT_PRIVATE_TMP")]
+    pub private_tmp: bool,
+    /// Without root: run the tasks of different owners as the agent's user, so they can read each other's files.
+    /// Default: serve only the first owner.
+    #[arg(long, env = "PROFFER_AGENT_SHARED_USER")]
+    pub shared_user: bool,
     /// Maximum number of processes and threads per task, unless the task sets its own limit. 0: unlimited.
     #[arg(long, value_name = "COUNT", env = "PROFFER_AGENT_TASK_PIDS_MAX", default_value_t = agent_executor::cgroup::PIDS_MAX_DEFAULT)]
     pub task_pids_max: u32,

@@ -178,7 +178,8 @@ async fn begin(options: Options, directory: WorkDirectory, joining: Joining) -> 
     let engine = Engine::new(Settings { socket: Some(options.docker_socket.clone()), ..Settings::default() });
     detect::add_engine(&mut config.info.attributes, &engine).await;
     let claim = claim_cores(&options, &config.info)?;
-    let config = Config { cores: claim.cores.clone(), ..config };
+    let capabilities = crate::task_users::prepare(&options, &layout)?;
+    let config = Config { cores: claim.cores.clone(), capabilities, ..config };
     info!(
         hostname = %config.info.hostname, resources = %config.info.resources, attributes = %config.info.attributes,
         isolation = %config.info.isolation, directory = %layout.root().display(), %address, "the agent starts"

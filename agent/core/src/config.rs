@@ -1,7 +1,7 @@
 //! What an operator may set, and what the shell found out.
 
 use crate::sabotage::Sabotage;
-use proto_types::{AgentInfo, GpuDevice};
+use proto_types::{AgentInfo, GpuDevice, capabilities::Capabilities};
 use std::{collections::BTreeMap, time::Duration};
 
 /// How often the shell must give [`crate::Input::Tick`]. Coarser, and timeouts are late by as much; finer, and an idle
@@ -12,6 +12,8 @@ pub const TICK: Duration = Duration::from_millis(250);
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Config {
     pub info: AgentInfo,
+    /// Those of this release, and those that depend on the machine.
+    pub capabilities: Capabilities,
     /// The GPUs that tasks may get, at least as many as there are in the resources. None: the machine has none that are known,
     /// and tasks see whatever there is.
     pub gpus: Option<Vec<GpuDevice>>,
@@ -52,6 +54,7 @@ impl Default for Config {
     fn default() -> Self {
         Self {
             info: AgentInfo::default(),
+            capabilities: Capabilities::AGENT,
             gpus: None,
             gpu_indexes: BTreeMap::new(),
             has_amd_gpus: false,

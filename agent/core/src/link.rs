@@ -9,7 +9,6 @@ use crate::{
 };
 use proto_types::{
     AgentId, ClusterId, Epoch, TASK_FORMAT, TaskKey,
-    capabilities::Capabilities,
     link::{AgentExecutor, AgentTask, FromAgent, REGISTRATION_PING, RefusedReason, Registration, ToAgent},
     task::ExecutorInfo,
 };
@@ -244,7 +243,7 @@ impl Agent {
             tasks,
             executors,
             task_format: TASK_FORMAT,
-            capabilities: Capabilities::AGENT,
+            capabilities: self.config.capabilities,
             places: self.places.report(self.now.monotonic),
             // The driver reads them from the disk.
             volumes: Vec::new(),

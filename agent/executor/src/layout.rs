@@ -6,6 +6,8 @@
 //! agent.sock                            where executors connect (or a short link to it elsewhere)
 //! agent.raw                             beside it: the same for built-in executors, without HTTP/2
 //! secured                               there while the cluster has users, whose tasks are kept apart more strictly
+//! private-tmp, shared-user              there while the agent has the flag of this name
+//! sole-owner                            of an agent without root: a link whose text is the one user that it serves
 //! security/, history/                   the agent's credentials and its audit log
 //! gpus                                  the GPUs of the machine, for executors; missing if it has none
 //! journal/                              the agent's journal
@@ -17,6 +19,7 @@
 //! shared-files/RANDOM/                  that; whoever does not know its name does not find it
 //! executors/FRAMEWORK/EXECUTOR/         a custom executor's own sandbox
 //! run/FRAMEWORK/EXECUTOR/               an executor's process, output, and handles of its tasks: not for people;
+//!     private/USER/                     the /tmp, /var/tmp, passwd and group of one user's tasks
 //!     draft-N, previous                 a custom executor's next sandbox while it is made, and its last one
 //! removed/                              what is just being removed
 //! past                                  tasks that are over and whose sandboxes are still here
@@ -54,6 +57,24 @@ impl Layout {
     #[must_use]
     pub fn is_secured(&self) -> bool {
         self.secured().exists()
+    }
+
+    /// The file that says that the tasks of real accounts get their own `/tmp` too.
+    #[must_use]
+    pub fn private_tmp(&self) -> PathBuf {
+        self.root.join("private-tmp")
+    }
+
+    /// The file that says that an agent without root may run the tasks of different owners as its own user.
+    #[must_use]
+    pub fn shared_user(&self) -> PathBuf {
+        self.root.join("shared-user")
+    }
+
+    /// The link with which an agent without root remembers whose tasks it runs.
+    #[must_use]
+    pub fn sole_owner(&self) -> PathBuf {
+        self.root.join("sole-owner")
     }
 
     #[must_use]

@@ -9,8 +9,9 @@ use super::{
 };
 use agent_core::journal::fact::ExecutorStart;
 use agent_executor::host::{
+    private_tmp::{self, Confinement},
     rlimits::{self, Limit},
-    safe_path,
+    safe_path, unix_ids,
     users::{self, Account, Owner},
 };
 use nix::unistd::{fchdir, setsid};
@@ -20,6 +21,7 @@ use std::{
     io,
     path::{Path, PathBuf},
     process::Stdio,
+    sync::Arc,
 };
 use tokio::process::Command;
 
@@ -38,7 +40,8 @@ impl StartDirectory {
         if start.info.id.is_built_in() {
             return Ok(Self::BuiltIn(run));
         }
-        let user = other_user(start.info.command.user.as_deref().or(start.user.as_deref()))?;
+        user_name(start).map_or(Ok(()), |name| unix_ids::admit(&launcher.layout, name)).map_err(io::Error::other)?;
+        let user = other_user(user_name(start))?;
         let draft = StagingSandbox::make(&run, user.as_ref().map(Account::owner))?;
         Ok(Self::Custom { draft, user })
     }
@@ -71,14 +74,32 @@ impl StartDirectory {
                 let pipe = |name| pipe_to(draft.output(name)?, launcher, &start.token);
                 command.stdout(pipe("stdout")?).stderr(pipe("stderr")?);
                 let directory = start.info.command.working_directory.as_deref().unwrap_or_default();
+                let relative = draft.working_directory(directory)?;
                 // It is opened while nobody else can put a link in its place.
-                let directory = draft.path().join(draft.working_directory(directory)?).canonicalize()?;
-                let directory = safe_path::root(&directory)?;
+                let directory = safe_path::root(&draft.path().join(&relative).canonicalize()?)?;
+                let confinement =
+                    Confinement::new(user_name(start), namespace(launcher, start)?, &sandbox.join(relative))?;
+                let user = user.map(|account| (account, confinement));
                 draft.hand_over(&sandbox)?;
                 finish(command, launcher, start, &sandbox, user, Some(directory))
             }
         }
     }
+}
+
+fn user_name(start: &ExecutorStart) -> Option<&str> {
+    start.info.command.user.as_deref().or(start.user.as_deref())
+}
+
+/// A new mount namespace with a custom executor's private `/tmp`, if its user gets one.
+fn namespace(launcher: &Launcher, start: &ExecutorStart) -> io::Result<Option<Arc<File>>> {
+    let layout = &launcher.layout;
+    let user = user_name(start).filter(|user| private_tmp::is_wanted(layout, user) && private_tmp::is_possible());
+    let Some(user) = user else { return Ok(None) };
+    let files = private_tmp::directory(&layout.run(&start.framework, &start.info.id), user);
+    // The socket lies outside of a work directory whose path is too long.
+    let sockets = Path::new(&launcher.socket).parent().filter(|sockets| *sockets != layout.root());
+    Ok(Some(Arc::new(private_tmp::create(layout, &files, user, true, sockets.as_slice())?)))
 }
 
 /// A custom executor's command and user, for messages. None: it is the built-in one.
@@ -101,12 +122,12 @@ fn finish(
     launcher: &Launcher,
     start: &ExecutorStart,
     sandbox: &Path,
-    user: Option<Account>,
+    user: Option<(Account, Confinement)>,
     working_directory: Option<File>,
 ) -> io::Result<Command> {
     let limits = start.info.command.rlimits.iter().map(rlimits::resolve);
     let mut limits = limits.collect::<Result<Vec<_>, _>>().map_err(io::Error::other)?;
-    if is_confined(launcher, user.as_ref()) {
+    if is_confined(launcher, user.as_ref().map(|(account, _)| account)) {
         limits = limits.into_iter().map(Limit::capped).collect();
     }
     let setup = PreExec::prepare(launcher, start)?;
@@ -128,7 +149,7 @@ fn finish(
             setsid()?;
             working_directory.as_ref().map_or(Ok(()), fchdir)?;
             limits.iter().try_for_each(|limit| limit.apply())?;
-            user.as_ref().map_or(Ok(()), Account::assume)
+            user.as_ref().map_or(Ok(()), |(account, confinement)| confinement.assume(account))
         });
     }
     Ok(command)

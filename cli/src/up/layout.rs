@@ -212,8 +212,9 @@ impl Layout {
                 let gpus = gpu_devices(&self.resources, index, &agent::resources::gpus::detected());
                 let gpus = gpus.map(|list| vec!["--gpu-devices".to_owned(), list]).unwrap_or_default();
                 let cores = cores(self.resources.len(), index, &agent::resources::cores::detected());
-                [words(&[&place[..], &["--resources", resources, "--cores", &cores, "--stop-tasks"]].concat()), gpus]
-                    .concat()
+                // Without root, one person tries out several users. `proffer status` warns that they are not kept apart.
+                let flags = ["--resources", resources, "--cores", &cores, "--stop-tasks", "--shared-user"];
+                [words(&[&place[..], &flags].concat()), gpus].concat()
             }
             Role::Marathon => {
                 let drain: &[&str] = if self.http.is_some() { &["--drain", DRAIN] } else { &["--reset-setting=drain"] };

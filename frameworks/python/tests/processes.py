@@ -14,8 +14,8 @@ from typing import ClassVar
 BLOCK = 128
 FIRST_PORTS = range(21_000, 31_000 - BLOCK, BLOCK)
 
-# Each agent has its own /tmp, so the files that a test shares with its tasks are elsewhere.
-SHARED = "/var/tmp" if tempfile.gettempdir() == "/tmp" else tempfile.gettempdir()
+# Under root, tasks have their own /tmp and /var/tmp, so the files that a test shares with them are elsewhere.
+SHARED = "/srv" if os.geteuid() == 0 else tempfile.gettempdir()
 
 _claims = []
 
@@ -88,7 +88,7 @@ class Workspace:
 
     def __init__(self):
         self.directory = Path(tempfile.mkdtemp(prefix="proffer-python-", dir=SHARED)).resolve()
-        # Tasks of a secured cluster run as nobody, and write here.
+        # Tasks of a secured cluster run as other users, and write here.
         self.directory.chmod(0o1777)
         self.processes = {}
         self._may_exit = set()

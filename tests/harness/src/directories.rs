@@ -12,6 +12,14 @@ pub fn test_directory() -> Option<PathBuf> {
     env::var_os(TEST_DIRECTORY).map(PathBuf::from)
 }
 
+/// Creates the directory of a test. Under root, tasks have their own `/tmp`, and could not reach the test's files there.
+pub(crate) fn create_for_test() -> io::Result<TempDir> {
+    let mut builder = Builder::new();
+    builder.prefix("proffer-");
+    let is_root = nix::unistd::geteuid().is_root();
+    if is_root { builder.tempdir_in("/srv").or_else(|_| builder.tempdir()) } else { builder.tempdir() }
+}
+
 /// Creates a directory that stays until the test has passed. Outside a test, it is removed when it is dropped.
 pub fn directory(name: &str) -> io::Result<TempDir> {
     match test_directory() {

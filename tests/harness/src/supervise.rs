@@ -34,7 +34,7 @@ pub fn supervise(module: &str, name: &str, body: fn() -> Result<()>) {
     }
     let _delay = interrupts::Delay::begin();
     let path = format!("{module}::{name}");
-    let directory = tempfile::Builder::new().prefix("proffer-").tempdir().expect("create the test's directory");
+    let directory = crate::directories::create_for_test().expect("create the test's directory");
     let status = run_child(&path, directory.path()).expect("run the test's process");
     descendants::kill_all_below(directory.path());
     match fs::read_to_string(directory.path().join(OUTCOME)) {
@@ -83,6 +83,8 @@ fn run_child(path: &str, directory: &Path) -> Result<ExitStatus> {
     command.args([name, "--exact", "--nocapture"]).env(TEST_DIRECTORY, directory).stdin(Stdio::null());
     // Tests read the files of ended tasks, which agents would remove at once on a nearly full disk.
     command.env("PROFFER_AGENT_GC_DISK_HEADROOM", "0");
+    // Without root, an agent would serve only one of a test's users.
+    command.envs((!nix::unistd::geteuid().is_root()).then_some(("PROFFER_AGENT_SHARED_USER", "true")));
     // Failed attempts of a wait are errors, and a backtrace for each is slow. Panics keep theirs.
     command.env("RUST_LIB_BACKTRACE", "0");
     die_with_parent(&mut command);

@@ -11,10 +11,12 @@ use crate::{
 };
 use proto_types::{
     ExecutorId, FrameworkId, Resources, Role, TaskId, TaskInfo, TaskKey, TaskState, TaskStatus,
+    capabilities::Capability,
     executor_messages::{TaskLaunch, ToExecutor},
     link::{AgentLaunch, FromAgent},
     status::{Reason, Source},
     task::ExecutorInfo,
+    unix_id::UnixId,
     weight::{BATCH_MAX, batches_by},
 };
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
@@ -251,8 +253,23 @@ impl Agent {
         }
     }
 
+    /// The built-in executor of a task with an owner's Unix id, if it is of a release that does not know such ids.
+    fn outdated_executor_of(&self, key: &TaskKey) -> Option<(FrameworkId, ExecutorId)> {
+        let task = self.frameworks.task(key)?;
+        let executor = self.frameworks.executor(&key.framework, &task.executor)?;
+        if !executor.is_built_in() || executor.capabilities.contains(Capability::UnixIds) {
+            return None;
+        }
+        let user = task.info.as_ref()?.command.user.as_ref().or(task.user.as_ref())?;
+        UnixId::parse(user).map(|_| (key.framework.clone(), task.executor.clone()))
+    }
+
     /// Hands tasks to their executor, groups as groups.
     pub(crate) fn deliver(&mut self, connection: ConnectionId, keys: Vec<TaskKey>) {
+        if let Some((framework, executor)) = keys.iter().find_map(|key| self.outdated_executor_of(key)) {
+            // Its successor takes over the running tasks, and gets these.
+            return self.kill_executor(&framework, &executor, None);
+        }
         let mut parts: BTreeMap<Option<crate::tasks::GroupId>, (Option<crate::LogIndex>, Vec<TaskLaunch>)> =
             BTreeMap::new();
         let adopting = !self.breaks(Switch::RestartInsteadOfAdopt);

@@ -310,3 +310,15 @@ fn everything_ends_on_request() {
     assert!(world.agent.is_idle());
     assert!(world.done().contains(&"master: b#1 KILLED AgentDisconnected".to_owned()));
 }
+
+#[test]
+fn an_executor_that_knows_no_unix_ids_is_replaced_before_it_gets_such_a_task() {
+    let mut world = World::new();
+    world.executor_capabilities = Default::default();
+    let mut with_id = task("a", "cpus:1");
+    std::sync::Arc::make_mut(&mut with_id).command.user = Some("user-ann=70000".to_owned());
+    world.launch(&[with_id]);
+    world.attach("built-in", &[], vec![]);
+    let done = world.done().join("; ");
+    assert!(done.contains("kill") && !done.contains("executor: launch"), "{done}");
+}

@@ -20,6 +20,8 @@ pub enum Error {
     /// The image was to be pulled anew.
     #[error("image {image:?} cannot be pulled: {reason}")]
     Pull { image: String, reason: String },
+    #[error("the {kind} {name:?} belongs to another user of the Docker front")]
+    Foreign { kind: &'static str, name: String },
     /// Somebody else listens there.
     #[error("port {0} of this machine is already in use")]
     PortTaken(String),

@@ -4,6 +4,7 @@ use super::{
     Spec,
     engine::{Engine, SHORT_TIMEOUT, call},
     error::{Error, lacks_image},
+    owners,
     pull::{self, credentials},
 };
 use bollard::{Docker, models::ImageConfig};
@@ -27,7 +28,7 @@ impl Engine {
     ) -> Result<Image, Error> {
         let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
         if !spec.docker.force_pull
-            && let Some(image) = find(docker, name, pinned).await?
+            && let Some(image) = find(docker, spec).await?
         {
             return Ok(image);
         }
@@ -36,7 +37,7 @@ impl Engine {
         let credentials = credentials::search(&self.shared.searches, spec, of_agent).await;
         let source = by_digest(name, pinned).unwrap_or_else(|| name.to_owned());
         let reason = match pull::pull(docker, &source, credentials, !spec.docker.force_pull, progress).await {
-            Ok(()) => match find(docker, name, pinned).await? {
+            Ok(()) => match find(docker, spec).await? {
                 Some(image) => return Ok(image),
                 None => "the pull did not bring this image".to_owned(),
             },
@@ -51,7 +52,8 @@ impl Engine {
     }
 }
 
-async fn find(docker: &Docker, name: &str, pinned: Option<&ResolvedImage>) -> Result<Option<Image>, Error> {
+async fn find(docker: &Docker, spec: &Spec) -> Result<Option<Image>, Error> {
+    let (name, pinned) = (spec.docker.image.as_str(), spec.task.options.pinned_image.as_deref());
     // The name comes first, because `docker ps` shows the reference.
     let references = [Some(name.to_owned()), by_digest(name, pinned), pinned.map(|pinned| pinned.id.clone())];
     for reference in references.into_iter().flatten() {
@@ -66,6 +68,7 @@ async fn find(docker: &Docker, name: &str, pinned: Option<&ResolvedImage>) -> Re
             Some(pinned) if pinned.id == id || pinned.digest.iter().any(|one| digests.contains(one)) => pinned.clone(),
             Some(_) => continue,
         };
+        owners::check_image(spec, &reference, &found.repo_tags.unwrap_or_default())?;
         return Ok(Some(Image { reference, resolved, config: found.config.unwrap_or_default() }));
     }
     Ok(None)

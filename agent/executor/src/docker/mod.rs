@@ -13,6 +13,7 @@ mod error;
 mod image;
 mod list;
 mod logs;
+mod owners;
 mod pull;
 mod remove;
 mod shared_namespaces;
@@ -21,6 +22,7 @@ mod state;
 mod stop;
 pub(crate) mod tasks;
 mod usage;
+mod user_name;
 mod version;
 
 pub(crate) use create::init::not_started;

@@ -6,8 +6,9 @@ use super::{
     error::{Error, lacks_image, lacks_init, status},
     image::Image,
     logs::Output,
+    owners,
     remove::discard,
-    shared_namespaces, state,
+    shared_namespaces, state, user_name,
     version::EngineKind,
 };
 use crate::output::retention::Rotation;
@@ -17,7 +18,7 @@ use bollard::{
     query_parameters::CreateContainerOptionsBuilder,
 };
 use proffer_server::shutdown::CancellationToken;
-use proto_types::{GpuDevice, ResolvedImage, TaskInfo, container};
+use proto_types::{GpuDevice, ResolvedImage, TaskInfo, container, unix_id::UnixId};
 use std::{path::PathBuf, sync::Arc};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 
@@ -72,6 +73,7 @@ impl Engine {
         cancelled: &CancellationToken,
     ) -> Result<Started, Error> {
         let (docker, engine_kind) = self.connect().await?;
+        Box::pin(owners::check_network(&docker, spec)).await?;
         let mut body = self.prepare(spec, engine_kind).await?;
         unless_cancelled(cancelled, Box::pin(self.set_cgroup_parent(&docker, engine_kind, &mut body))).await?;
         Box::pin(gpus::add(&docker, engine_kind, spec, &mut body)).await?;
@@ -132,8 +134,9 @@ impl Engine {
         let permit = unless_cancelled(cancelled, self.permit(&self.shared.starts)).await.map_err(Failure::Other)?;
         let (answer, launched) = oneshot::channel();
         let (docker, name) = (docker.clone(), spec.name.clone());
+        let id = spec.user.as_deref().and_then(UnixId::parse).filter(|_| user_name::is_possible(&body));
         tokio::spawn(async move {
-            let launched = create_and_start(&docker, &name, body).await;
+            let launched = create_and_start(&docker, &name, id.as_ref(), body).await;
             drop(permit);
             if let Err(Ok(cancelled)) = answer.send(launched) {
                 discard(&docker, &cancelled.id).await;
@@ -169,13 +172,14 @@ fn begins_in_sandbox(image: &ImageConfig, spec: &Spec) -> bool {
 async fn create_and_start(
     docker: &Docker,
     name: &str,
+    id: Option<&UnixId>,
     mut body: ContainerCreateBody,
 ) -> Result<ContainerCreateResponse, Failure> {
-    match Box::pin(try_to_start(docker, name, body.clone())).await {
+    match Box::pin(try_to_start(docker, name, id, body.clone())).await {
         Err(Failure::Other(Error::LacksInit(reason))) => {
             tracing::warn!(reason, "containers get no init process, so they may ignore SIGTERM");
             body.host_config.get_or_insert_default().init = Some(false);
-            Box::pin(try_to_start(docker, name, body)).await
+            Box::pin(try_to_start(docker, name, id, body)).await
         }
         started => started,
     }
@@ -184,6 +188,7 @@ async fn create_and_start(
 async fn try_to_start(
     docker: &Docker,
     name: &str,
+    id: Option<&UnixId>,
     body: ContainerCreateBody,
 ) -> Result<ContainerCreateResponse, Failure> {
     let options = CreateContainerOptionsBuilder::default().name(name).build();
@@ -206,6 +211,9 @@ async fn try_to_start(
             return Err(Failure::Other(timed_out));
         }
     };
+    if let Some(id) = id {
+        user_name::add(docker, &created.id, id).await;
+    }
     let started = call(LONG_TIMEOUT, docker.start_container(&created.id, None)).await;
     match started.and_then(|answer| answer.map_err(|error| Error::of_start(&error))) {
         Ok(()) => Ok(created),

@@ -8,7 +8,13 @@ use crate::{
     health::{Commands, Target, probe},
     options::Options,
     output::rotation::Rotations,
-    process::{self, Client, ipc::Namespaces},
+    process::{
+        self, Client,
+        ipc::{self, Namespaces},
+        launcher,
+        owners::OwnerNamespaces,
+        spec::TaskNamespaces,
+    },
     sandbox::prepare,
     scripts::Scripts,
 };
@@ -32,6 +38,8 @@ pub(crate) struct Runtimes {
     controls: Controls,
     rotations: Rotations,
     namespaces: Namespaces,
+    owners: OwnerNamespaces,
+    has_old_launcher: bool,
     scripts: Scripts,
     containers: Containers,
     /// Tasks in containers.
@@ -59,6 +67,8 @@ impl Runtimes {
             controls: Controls::new(&options.directory),
             rotations: Rotations::start(),
             namespaces: Namespaces::default(),
+            owners: OwnerNamespaces::new(&options.directory),
+            has_old_launcher: launcher::may_be_outdated(&options.directory),
             scripts: Scripts::default(),
             contained: BTreeMap::new(),
             fetches: BTreeMap::new(),
@@ -94,7 +104,7 @@ impl Runtimes {
 
     pub(crate) fn prepare(&mut self, group: Vec<Arc<TaskLaunch>>, launch: Arc<TaskLaunch>) {
         // The other tasks of its pod may end during the fetch, and their memory has to stay. The start reports errors.
-        let _ = self.namespaces.open(&launch.task);
+        let _ = self.open_namespaces(&launch);
         let (events, cache) = (self.events.clone(), self.options.cache.clone());
         let task = launch.task.id.clone();
         let fetch = tokio::spawn(async move {
@@ -123,14 +133,14 @@ impl Runtimes {
             self.containers.start(&self.context, launch, group);
             return;
         }
-        let ipc = match self.namespaces.open(&launch.task) {
-            Ok(ipc) => ipc,
+        let namespaces = match self.open_namespaces(&launch) {
+            Ok(namespaces) => namespaces,
             Err(error) => return self.fail(launch.task.id.clone(), chain(&error)),
         };
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
         let (client, events, context) = (self.processes().clone(), self.events.clone(), self.context.clone());
         tokio::spawn(async move {
-            match process::spec(&context, &launch, ipc).await {
+            match process::spec(&context, &launch, namespaces).await {
                 Ok(spec) => client.start(spec).await,
                 Err(error) => {
                     let (task, message) = (launch.task.id.clone(), chain(&error));
@@ -138,6 +148,15 @@ impl Runtimes {
                 }
             }
         });
+    }
+
+    fn open_namespaces(&mut self, launch: &TaskLaunch) -> Result<TaskNamespaces, process::Error> {
+        let of_user = self.owners.open(launch)?;
+        let (ipc, of_user) =
+            (self.namespaces.open(&launch.task, of_user.as_deref())?, of_user.as_deref().map(ipc::path_of));
+        // A launcher of 0.3 can only enter a namespace in the way that it enters those for IPC.
+        let for_old_launcher = of_user.clone().filter(|_| self.has_old_launcher);
+        Ok(TaskNamespaces { of_user, ipc: ipc.or_else(|| Some(["/proc/self/ns/ipc".to_owned(), for_old_launcher?])) })
     }
 
     fn fail(&self, task: TaskId, message: String) {
@@ -155,6 +174,8 @@ impl Runtimes {
             self.containers.adopt(&self.context, launch);
             return;
         }
+        // Its temporary files have to stay, and its health checks need them.
+        let _ = self.owners.open(&launch);
         let otherwise = self.options.docker.rotation;
         let rotation = otherwise.of(&launch.task).unwrap_or(otherwise);
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
@@ -218,7 +239,8 @@ impl Runtimes {
             let sandbox = launch.sandbox.clone();
             let environment = with_machine(environment(&self.context, launch, &sandbox), &sandbox);
             let user = launch.task.command.user.clone().or_else(|| launch.user.clone());
-            Commands::Process { sandbox, environment: environment.into_iter().collect(), user }
+            let namespace = self.owners.of(&launch.task.id);
+            Commands::Process { sandbox, environment: environment.into_iter().collect(), user, namespace }
         };
         Ok(Target { address, commands })
     }
@@ -228,6 +250,7 @@ impl Runtimes {
         self.fetches.remove(task);
         self.controls.remove(task);
         self.namespaces.release(task);
+        self.owners.release(task);
         if self.contained.remove(task).is_some() {
             self.containers.release(task);
         } else if let Some(client) = self.processes.clone() {
@@ -240,6 +263,7 @@ impl Runtimes {
     /// No task is left: ends what served them.
     pub(crate) async fn end(&mut self) {
         self.containers.end().await;
+        self.owners.end().await;
         if let Some(client) = self.processes.take() {
             client.end().await;
         }

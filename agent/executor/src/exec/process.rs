@@ -3,7 +3,7 @@
 use super::{Error, ExecSession, client::supervised, request::Request};
 use crate::{
     environment::{own_variables, with_machine},
-    host::users,
+    host::users::{self, Account},
     layout::Layout,
     process::{
         launcher::{Recorded, read_records},
@@ -11,7 +11,7 @@ use crate::{
     },
 };
 use proffer_proto::v1::{ExecStart, exec_start::Action};
-use proto_types::{ExecutorId, TaskInfo, TaskKey};
+use proto_types::{ExecutorId, TaskInfo, TaskKey, unix_id::UnixId};
 use std::{os::unix::fs::MetadataExt, path::Path, sync::Arc};
 
 /// Begins an exec session to a process task of this executor. With `only_user`, the task must run as that user.
@@ -38,11 +38,11 @@ fn request(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>)
         None => return Err(Error::UnknownProcess),
     };
     // The process itself is not asked for its user, because it may be a setuid program at this moment.
-    let name = match &task.command.user {
-        Some(name) => name.clone(),
-        None => sandbox.metadata().map_err(Error::Sandbox)?.uid().to_string(),
+    let user = match &task.command.user {
+        Some(name) if *name == users::own().to_string() => None,
+        Some(name) => users::find_other(name)?,
+        None => owner_of(sandbox)?,
     };
-    let user = if name == users::own().to_string() { None } else { users::find_other(&name)? };
     if let Some(only) = only_user
         && users::find_other(only)?.map(|only| only.user) != user.as_ref().map(|user| user.user)
     {
@@ -58,5 +58,20 @@ fn request(run: &Path, sandbox: &Path, task: &TaskInfo, only_user: Option<&str>)
             .chain(with_machine(own_variables(task), sandbox))
             .collect(),
         ..Request::default()
+    })
+}
+
+/// The user of a task that runs as its framework's user. None: that of this process.
+fn owner_of(sandbox: &Path) -> Result<Option<Account>, Error> {
+    let number = sandbox.metadata().map_err(Error::Sandbox)?.uid();
+    if number == users::own() {
+        return Ok(None);
+    }
+    Ok(match users::find_other(&number.to_string()) {
+        // An owner's id has no account. The session gets its name from the task's variables.
+        Err(users::Error::Unknown(_) | users::Error::Lookup { .. }) if number > u16::MAX.into() => {
+            users::find_other(&UnixId::new("owner", number).to_string())?
+        }
+        found => found?,
     })
 }

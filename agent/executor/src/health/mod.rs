@@ -3,6 +3,7 @@
 use crate::{
     fetch::{io_message, root_cause},
     host::{
+        private_tmp::Confinement,
         recent_users,
         users::{self, Account},
     },
@@ -18,10 +19,12 @@ use nix::{
 };
 use proto_types::health::Probe;
 use std::{
+    fs::File,
     net::{IpAddr, SocketAddr},
     os::unix::process::ExitStatusExt,
     path::PathBuf,
     process::Stdio,
+    sync::Arc,
     sync::OnceLock,
 };
 use subreaper::run_under_subreaper;
@@ -73,6 +76,8 @@ pub(crate) enum Commands {
     Process {
         sandbox: PathBuf,
         environment: Vec<(String, String)>,
+        /// The mount namespace of its user.
+        namespace: Option<Arc<File>>,
         user: Option<String>,
     },
     Container {
@@ -98,9 +103,9 @@ pub(crate) async fn probe(probe: &Probe, target: &Target) -> Result<(), Error> {
             };
             let added = environment.iter().map(|(name, value)| (name.clone(), value.clone()));
             match &target.commands {
-                Commands::Process { sandbox, environment, user } => {
+                Commands::Process { sandbox, environment, user, namespace } => {
                     let environment = environment.iter().cloned().chain(added).collect();
-                    process(command, sandbox.clone(), environment, user.clone()).await
+                    process(command, sandbox.clone(), environment, user.clone(), namespace.clone()).await
                 }
                 Commands::Container { docker, id } => in_container(docker, id, command, added.collect()).await,
             }
@@ -158,8 +163,10 @@ async fn process(
     sandbox: PathBuf,
     environment: Vec<(String, String)>,
     user: Option<String>,
+    namespace: Option<Arc<File>>,
 ) -> Result<(), Error> {
     let (program, arguments) = command.split_first().ok_or(Error::NoCommand)?;
+    let confinement = Confinement::new(user.as_deref(), namespace, &sandbox).map_err(Error::Io)?;
     let user = match user {
         Some(name) => recent_users::look_up_other(name).await?,
         None => None,
@@ -176,7 +183,7 @@ async fn process(
         .stderr(Stdio::null());
     run_under_subreaper(&mut starting);
     if let Some(user) = user {
-        run_as(&mut starting, user);
+        run_as(&mut starting, user, confinement);
     }
     let mut child = starting.spawn().map_err(|cause| Error::Spawn { program: program.clone(), cause })?;
     let subreaper = child.id().and_then(|pid| i32::try_from(pid).ok()).map(|pid| Subreaper(Pid::from_raw(pid)));
@@ -194,11 +201,11 @@ async fn process(
 }
 
 /// Has the command run as the task's user with all groups, as the task does.
-fn run_as(command: &mut tokio::process::Command, user: Account) {
+fn run_as(command: &mut tokio::process::Command, user: Account, confinement: Confinement) {
     // SAFETY: between fork and exec only system calls that are async-signal-safe are made, and no memory is allocated.
     #[expect(unsafe_code, reason = "no safe form sets more than one group")]
     unsafe {
-        command.pre_exec(move || user.assume());
+        command.pre_exec(move || confinement.assume(&user));
     }
 }
 

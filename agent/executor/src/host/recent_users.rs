@@ -23,8 +23,18 @@ struct Recent(BTreeMap<String, (Moment, Option<Account>)>);
 #[derive(Debug, Clone, Copy)]
 struct Moment {
     time: Instant,
-    /// The inode, length and time of change of each of [`FILES`].
-    files: [Option<(u64, u64, i64, i64)>; 2],
+    files: FileVersions,
+}
+
+/// The inode, length and time of change of each of [`FILES`].
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct FileVersions([Option<(u64, u64, i64, i64)>; 2]);
+
+impl FileVersions {
+    pub(crate) fn now() -> Self {
+        let version = |file: fs::Metadata| (file.ino(), file.len(), file.ctime(), file.ctime_nsec());
+        Self(FILES.map(|path| fs::metadata(path).ok().map(version)))
+    }
 }
 
 /// Like [`find_other`], without holding up the thread: the answer of a directory service may take long.
@@ -56,8 +66,7 @@ impl Recent {
 
 impl Moment {
     fn now() -> Self {
-        let version = |file: fs::Metadata| (file.ino(), file.len(), file.ctime(), file.ctime_nsec());
-        Self { time: Instant::now(), files: FILES.map(|path| fs::metadata(path).ok().map(version)) }
+        Self { time: Instant::now(), files: FileVersions::now() }
     }
 
     fn holds_at(self, now: Self) -> bool {
@@ -74,7 +83,7 @@ mod tests {
         let (mut recent, now) = (Recent(BTreeMap::new()), Moment::now());
         recent.insert("ann".to_owned(), now, None);
         assert_eq!([recent.get("ann", now), recent.get("bob", now)], [Some(None), None]);
-        assert_eq!(recent.get("ann", Moment { files: [Some((0, 0, 0, 0)); 2], ..now }), None);
+        assert_eq!(recent.get("ann", Moment { files: FileVersions([Some((0, 0, 0, 0)); 2]), ..now }), None);
         let later = Moment { time: now.time + AGE_MAX, ..now };
         assert_eq!(recent.get("ann", later), None);
         recent.insert("bob".to_owned(), later, None);

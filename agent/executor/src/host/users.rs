@@ -1,13 +1,13 @@
 //! Looks up Unix users and their groups, and switches to them.
 
+use super::unix_ids;
+use access::NOBODY;
 use nix::{
     errno::Errno,
     unistd::{Gid, Uid, User, getgrouplist, setgid, setgroups, setuid},
 };
+use proto_types::unix_id::{OWNER, UnixId};
 use std::{collections::BTreeMap, ffi::CString, io, sync::LazyLock};
-
-/// The user that masters give to tasks which name none.
-const NOBODY: &str = "nobody";
 
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
@@ -15,6 +15,21 @@ pub enum Error {
     Unknown(String),
     #[error("cannot look up {what} {name:?} on this agent: {}", describe(.errno))]
     Lookup { what: &'static str, name: String, errno: Errno },
+    #[error(
+        "the Unix id {} of {} {other} on this agent; free it there, or move the ids with `proffer task-users --uids RANGE`",
+        .id.number(), .id.name()
+    )]
+    Clash { id: UnixId, other: String },
+    #[error(
+        "this agent is not root, so it cannot keep the tasks of {refused} apart from those of {first}, which it has run; \
+         run it as root, or with --shared-user if these owners trust each other. To hand it to another owner, \
+         remove sole-owner in its directory"
+    )]
+    OtherOwner { first: String, refused: String },
+    #[error("cannot note whose tasks this agent runs")]
+    SoleOwner(#[source] io::Error),
+    #[error("the leading master is too old to run tasks as {OWNER}; upgrade it")]
+    OldMaster,
     #[error(transparent)]
     Interrupted(#[from] tokio::task::JoinError),
 }
@@ -69,9 +84,9 @@ pub(crate) fn substitute(name: &str) -> Option<Account> {
     substitute_of(Uid::effective(), Gid::effective(), name)
 }
 
-/// Only root can become `nobody`, so any other agent runs such tasks as itself.
+/// Only root can become `nobody` or an owner's id, so any other agent runs such tasks as itself.
 fn substitute_of(user: Uid, group: Gid, name: &str) -> Option<Account> {
-    (name == NOBODY && !user.is_root()).then(|| Account {
+    (!user.is_root() && (name == NOBODY || UnixId::parse(name).is_some())).then(|| Account {
         user,
         group,
         groups: vec![group],
@@ -84,12 +99,23 @@ pub fn find(name: &str) -> Result<Account, Error> {
     if let Some(own) = substitute(name) {
         return Ok(own);
     }
+    if let Some(account) = owner_account(name)? {
+        return Ok(account);
+    }
     let number = name.parse().ok().map(Uid::from_raw);
     let found = match (User::from_name(name), number) {
         (Ok(None) | Err(_), Some(uid)) => User::from_uid(uid),
         (found, _) => found,
     };
     account(name, found)?.ok_or_else(|| Error::Unknown(name.to_owned()))
+}
+
+/// The account for an owner's id. None: `name` is something else.
+fn owner_account(name: &str) -> Result<Option<Account>, Error> {
+    if name == OWNER {
+        return Err(Error::OldMaster);
+    }
+    UnixId::parse(name).as_ref().map(unix_ids::account).transpose()
 }
 
 /// The account that a lookup of `name` has found.
@@ -105,6 +131,9 @@ fn account(name: &str, found: nix::Result<Option<User>>) -> Result<Option<Accoun
 pub(crate) fn container_account(user: &str) -> Result<Option<Account>, Error> {
     if user.contains(':') || user.parse::<u32>().is_ok() {
         return Ok(None);
+    }
+    if let Some(account) = owner_account(user)? {
+        return Ok(Some(account));
     }
     match User::from_name(user) {
         // Many machines list a service that they never run, and their images' users must keep working.

@@ -4,6 +4,7 @@
 //! kernel frees them when the executor has closed them and their last process has ended.
 
 use super::Error;
+use crate::host::private_tmp;
 use nix::{
     mount::{MsFlags, mount},
     sched::{CloneFlags, setns, unshare},
@@ -36,8 +37,9 @@ struct Namespace {
 }
 
 impl Namespaces {
-    /// Finds or creates the namespaces that a task asks for, and keeps them until [`Self::release`].
-    pub(crate) fn open(&mut self, task: &TaskInfo) -> Result<Option<NamespacePaths>, Error> {
+    /// Finds or creates the namespaces that a task asks for, and keeps them until [`Self::release`]. New ones begin
+    /// with the mounts of `base`.
+    pub(crate) fn open(&mut self, task: &TaskInfo, base: Option<&File>) -> Result<Option<NamespacePaths>, Error> {
         if task.container.is_some() {
             return Ok(None);
         }
@@ -46,10 +48,9 @@ impl Namespaces {
         let name = name.map(|text| Name { text, owner, path });
         let namespace = match self.by_task.get(&task.id).or_else(|| self.by_name.get(name.as_ref()?)) {
             Some(known) => Arc::clone(known),
-            None => Arc::new(Namespace { name, files: create(shm_size).map_err(Error::CreateIpc)? }),
+            None => Arc::new(Namespace { name, files: create(shm_size, base).map_err(Error::CreateIpc)? }),
         };
-        let path = |file: &File| format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd());
-        let paths = namespace.files.each_ref().map(path);
+        let paths = namespace.files.each_ref().map(path_of);
         if let Some(name) = &namespace.name {
             self.by_name.insert(name.clone(), Arc::clone(&namespace));
         }
@@ -66,16 +67,20 @@ impl Namespaces {
     }
 }
 
-/// Creates the namespaces on a thread of their own, because the creating thread stays in them.
-fn create(shm_size: u32) -> io::Result<[File; 2]> {
-    let thread = std::thread::Builder::new().spawn(move || {
-        unshare(CloneFlags::CLONE_NEWIPC)?;
+/// The path through which another process enters a namespace that this one keeps open.
+pub(crate) fn path_of(namespace: &File) -> String {
+    format!("/proc/{}/fd/{}", std::process::id(), namespace.as_raw_fd())
+}
+
+fn create(shm_size: u32, base: Option<&File>) -> io::Result<[File; 2]> {
+    private_tmp::on_own_thread(|| {
+        unshare(CloneFlags::CLONE_NEWIPC | CloneFlags::CLONE_FS)?;
+        base.map_or(Ok(()), private_tmp::enter)?;
         separate_mounts()?;
         let (flags, options) = (MsFlags::MS_NOSUID | MsFlags::MS_NODEV, format!("mode=1777,size={shm_size}m"));
         mount(Some("shm"), "/dev/shm", Some("tmpfs"), flags, Some(options.as_str()))?;
         Ok([File::open("/proc/thread-self/ns/ipc")?, File::open("/proc/thread-self/ns/mnt")?])
-    })?;
-    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
 }
 
 pub(crate) fn separate_mounts() -> nix::Result<()> {

@@ -5,6 +5,7 @@ mod client;
 pub(crate) mod ipc;
 pub(crate) mod launcher;
 pub(crate) mod mounts;
+pub(crate) mod owners;
 pub(crate) mod spec;
 
 pub(crate) use adoption::adopt;
@@ -32,6 +33,8 @@ pub(crate) enum Error {
          otherwise run the task in an image"
     )]
     CreateIpc(io::Error),
+    #[error("cannot create the private /tmp of the task's user: {0}")]
+    CreatePrivateTmp(io::Error),
     #[error(transparent)]
     User(#[from] users::Error),
     #[error(transparent)]

@@ -68,7 +68,7 @@ pub(crate) fn wrap(spec: &mut ProcessSpec, launch: &TaskLaunch, ipc: Option<Name
         let mode = if read_only { "ro" } else { "rw" };
         arguments.extend([source.display().to_string(), path.to_owned(), mode.to_owned()]);
     }
-    if has_mounts && spec.user.is_some() && Layout::around(&launch.sandbox).is_secured() {
+    if spec.no_new_privileges || has_mounts && spec.user.is_some() && Layout::around(&launch.sandbox).is_secured() {
         spec.environment.insert(UNPRIVILEGED.to_owned(), "1".to_owned());
     }
     arguments.extend([END.to_owned(), user_text(spec.user.take().as_ref()), std::mem::take(&mut spec.program)]);

@@ -6,6 +6,7 @@ use crate::{
     host::{
         gpus, oom_score, recent_users,
         rlimits::{self, Limit},
+        unix_ids,
         users::{self, Account},
     },
     layout::Layout,
@@ -14,14 +15,22 @@ use proffer_proto::{
     storage::v1::{ProcessRlimit, ProcessSpec, ProcessUser},
     v1,
 };
-use proto_types::{ResourceName, Scalar, executor_messages::TaskLaunch, task::Rlimit};
+use proto_types::{ResourceName, Scalar, executor_messages::TaskLaunch, task::Rlimit, unix_id::UnixId};
 use std::path::Path;
+
+/// The namespaces that a task enters. The executor keeps them open while it runs.
+#[derive(Debug)]
+pub(crate) struct TaskNamespaces {
+    /// The path of its user's mount namespace.
+    pub(crate) of_user: Option<String>,
+    pub(crate) ipc: Option<NamespacePaths>,
+}
 
 /// What the launcher needs to know, or why the task cannot be started.
 pub(crate) async fn spec(
     context: &ExecutorContext,
     launch: &TaskLaunch,
-    ipc: Option<NamespacePaths>,
+    namespaces: TaskNamespaces,
 ) -> Result<ProcessSpec, Error> {
     let (task, sandbox) = (&launch.task, launch.sandbox.as_path());
     let command = &task.command;
@@ -35,7 +44,9 @@ pub(crate) async fn spec(
         let arguments = [&command.value].into_iter().chain(&command.arguments).cloned().collect();
         (command.value.clone(), arguments)
     };
-    let user = match command.user.as_ref().or(launch.user.as_ref()) {
+    let name = command.user.as_ref().or(launch.user.as_ref());
+    name.map_or(Ok(()), |name| unix_ids::admit(&Layout::around(sandbox), name))?;
+    let user = match name {
         Some(name) => recent_users::look_up_other(name.clone()).await?,
         None => None,
     };
@@ -66,8 +77,10 @@ pub(crate) async fn spec(
         cpu_limit_milli: task.cpu_limit().map_or(0, Scalar::milli),
         job_start: v1::JobStart::from(task.options.job_start).into(),
         oom_score: oom_score::of(task).unwrap_or(0),
+        mount_namespace: namespaces.of_user.unwrap_or_default(),
+        no_new_privileges: name.is_some_and(|name| UnixId::parse(name).is_some()),
     };
-    mounts::wrap(&mut spec, launch, ipc)?;
+    mounts::wrap(&mut spec, launch, namespaces.ipc)?;
     Ok(spec)
 }
 

@@ -8,7 +8,10 @@ pub mod volume_list;
 pub mod volumes;
 
 use crate::{
-    host::users::{self, Owner},
+    host::{
+        unix_ids,
+        users::{self, Owner},
+    },
     layout::Layout,
 };
 use proto_types::executor_messages::TaskLaunch;
@@ -55,6 +58,9 @@ impl Access {
     /// Who gets at the sandbox of a task; an error says why the task cannot be started.
     pub(crate) fn to(launch: &TaskLaunch) -> Result<Self, users::Error> {
         let named = launch.task.command.user.as_deref();
+        if let Some(user) = named.or(launch.user.as_deref()) {
+            unix_ids::admit(&Layout::around(&launch.sandbox), user)?;
+        }
         if launch.task.container.is_some() {
             let Some(named) = named else { return Ok(Self::Unnamed) };
             if substitute_in_container(launch).is_some() {

@@ -214,6 +214,8 @@ fn reserve(files: &Path, note: &Path, owner: Owner) -> io::Result<()> {
     if previous == Some(owner.uid) || !is_root && fs::metadata(files)?.uid() != owner.uid {
         return Ok(());
     }
+    // If this is cut short, the files have two owners. Without a note, the next task gets them all, whoever its user is.
+    forget(note)?;
     fs::set_permissions(files, Permissions::from_mode(ONE_USER))?;
     if is_root {
         chown(files, Some(owner.uid), Some(owner.gid))?;
@@ -222,8 +224,6 @@ fn reserve(files: &Path, note: &Path, owner: Owner) -> io::Result<()> {
             chown_contents(files, previous, owner)?;
         }
     }
-    // The note comes last: if this is cut short, it is done again.
-    forget(note)?;
     symlink(owner.uid.to_string(), note)
 }
 

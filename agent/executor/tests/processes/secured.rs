@@ -17,6 +17,7 @@ use std::{
 tests! {
     sandboxes_and_volumes_are_closed_to_other_users,
     users_who_share_a_directory_can_both_write_there,
+    each_owner_has_a_name_and_own_temporary_files,
     limits_are_not_raised_for_another_user,
     a_process_with_mounts_gains_no_privileges,
     one_mount_does_not_change_the_source_of_the_next,
@@ -54,6 +55,20 @@ async fn sandboxes_and_volumes_are_closed_to_other_users() {
     }
     for path in [world.sandbox("nobody"), world.sandbox("nobody").join("data"), world.sandbox("daemon")] {
         assert_eq!(path.metadata().unwrap().mode() & 0o777, 0o700, "{}", path.display());
+    }
+    world.end().await;
+}
+
+async fn each_owner_has_a_name_and_own_temporary_files() {
+    require!(Root, Mounts);
+    let mut world = secured().await;
+    let line =
+        "id -un; for path in /tmp /var/tmp /dev/shm; do cat $path/note; echo $USER >$path/note; done 2>/dev/null";
+    for (name, user, seen) in [("a", "user-ann=70000", 1), ("b", "user-bob=70001", 1), ("c", "user-ann=70000", 4)] {
+        let mut task = shell(name, line);
+        task.command.user = Some(user.to_owned());
+        assert_eq!(world.outcome(task).await.state, TaskState::Finished);
+        assert_eq!(world.file(name, "stdout"), format!("{}\n", &user[..8]).repeat(seen));
     }
     world.end().await;
 }

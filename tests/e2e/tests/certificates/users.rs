@@ -14,7 +14,7 @@ async fn a_user_does_what_they_may_and_is_recorded() -> Result<()> {
     let Small { site, master: _master, agent: _agent } = Small::start("").await?;
     let joe = site.run("user add joe --role research --unix-user daemon --quiet").await?;
     assert_eq!(site.run_as(&joe, "run -- id -un").await?.output, "daemon");
-    assert_eq!(site.run("run -- id -un").await?, "nobody");
+    assert!(site.run("run -- id -u").await?.parse::<u32>()? > 65535);
     let refused = site.refusal(&joe, "run --role shop -- true").await?;
     assert!(
         refused.contains("user:joe lacks the permission framework:shop; an administrator (admin) can grant it"),

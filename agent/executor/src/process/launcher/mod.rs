@@ -42,6 +42,14 @@ pub(crate) const ARGUMENTS: [&str; 3] = ["launcher", "--directory", "."];
 /// The launcher's file of records in the executor's run directory.
 pub(crate) const RECORDS: &str = "processes";
 
+/// A launcher creates this file beside its socket to say that it reads `mount_namespace` in a task's description.
+const ENTERS_NAMESPACES: &str = "enters-namespaces";
+
+/// Whether a launcher of 0.3 may still run in an executor's directory.
+pub(crate) fn may_be_outdated(run: &Path) -> bool {
+    run.join(SOCKET).exists() && !run.join(ENTERS_NAMESPACES).exists()
+}
+
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("cannot use the directory {}", path.display())]
@@ -80,6 +88,8 @@ pub(crate) enum StartError {
     Output { path: PathBuf, source: std::io::Error },
     #[error("cannot create pipes for its output")]
     Pipes(#[source] std::io::Error),
+    #[error("cannot open the private /tmp of its user")]
+    Namespace(#[source] std::io::Error),
     #[error("cannot read /dev/null")]
     Input(#[source] std::io::Error),
     /// Names the text without quoting it, because it may be a secret.
@@ -100,6 +110,8 @@ pub fn launcher(directory: &Path, choice: Choice) -> Result<(), Error> {
     spawn::prepare_signals();
     let wrong = |source| Error::Directory { path: directory.to_owned(), source };
     std::env::set_current_dir(directory).map_err(wrong)?;
+    // On a full disk, tasks only take the slower way.
+    let _ = std::fs::write(ENTERS_NAMESPACES, "");
     // What a task's first process leaves behind becomes this one's child, so that its end is noticed.
     nix::sys::prctl::set_child_subreaper(true).map_err(|error| Error::Wait(error.into()))?;
     let hierarchy = match Isolation::detect(choice)? {

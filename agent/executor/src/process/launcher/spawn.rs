@@ -27,6 +27,7 @@ use std::{
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Stage {
     Limits,
+    Namespace,
     User,
     Directory,
     Execute,
@@ -51,6 +52,8 @@ pub(super) struct Prepared {
     errors: File,
     input: File,
     user: Option<(libc::uid_t, libc::gid_t, Vec<libc::gid_t>)>,
+    mount_namespace: Option<File>,
+    no_new_privileges: bool,
     rlimits: Vec<(u32, libc::rlimit)>,
     affinity: Option<CpuSet>,
     /// None: it inherits its `oom_score_adj`.
@@ -148,6 +151,7 @@ pub(super) fn explain(spec: &ProcessSpec, (stage, error): (Stage, i32)) -> Strin
     };
     match stage {
         Stage::Limits => format!("cannot set its limits: {what}"),
+        Stage::Namespace => format!("cannot enter the private /tmp of its user: {what}"),
         Stage::User => format!("cannot switch to its user: {what}; the agent must run as root for that"),
         Stage::Directory => format!("cannot enter the working directory {:?}: {what}", spec.directory),
         Stage::Execute => format!("cannot execute {:?}: {what}", spec.program),
@@ -169,6 +173,7 @@ fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, 
         texts.iter().map(|text| text.as_ptr()).chain([std::ptr::null()]).collect::<Vec<*const libc::c_char>>()
     };
     let limit = |value: u64| if value == u64::MAX { libc::RLIM_INFINITY } else { value };
+    let namespace = Some(&spec.mount_namespace).filter(|path| !path.is_empty());
     Ok(Prepared {
         candidates: candidates(spec)?,
         arguments: pointers(&arguments),
@@ -178,6 +183,8 @@ fn prepare(spec: &ProcessSpec, [output, errors]: [File; 2]) -> Result<Prepared, 
         errors,
         input,
         user: spec.user.as_ref().map(|user| (user.uid, user.gid, user.groups.clone())),
+        mount_namespace: namespace.map(File::open).transpose().map_err(StartError::Namespace)?,
+        no_new_privileges: spec.no_new_privileges,
         rlimits: spec
             .rlimits
             .iter()
@@ -216,7 +223,7 @@ fn candidates(spec: &ProcessSpec) -> Result<Vec<CString>, StartError> {
     texts.map_err(|_| StartError::ZeroByte(format!("{:?}", spec.program)))
 }
 
-/// Gives the child the task's session, limits, streams, user and directory. Nothing here allocates or locks.
+/// Gives the child the task's session, limits, streams, mounts, user and directory. Nothing here allocates or locks.
 #[expect(unsafe_code, reason = "before exec only plain system calls are allowed")]
 pub(super) fn enter_task(prepared: &Prepared) -> Result<(), (Stage, i32)> {
     let failed = |stage: Stage| Err((stage, Errno::last_raw()));
@@ -246,6 +253,12 @@ pub(super) fn enter_task(prepared: &Prepared) -> Result<(), (Stage, i32)> {
         // The rest is done by `prepare_signals`.
         libc::signal(libc::SIGPIPE, libc::SIG_DFL);
         let _ = SigSet::empty().thread_set_mask();
+        if prepared.mount_namespace.as_ref().is_some_and(|file| libc::setns(file.as_raw_fd(), libc::CLONE_NEWNS) < 0) {
+            return failed(Stage::Namespace);
+        }
+        if prepared.no_new_privileges && nix::sys::prctl::set_no_new_privs().is_err() {
+            return failed(Stage::User);
+        }
         if let Some((uid, gid, groups)) = &prepared.user {
             // The kernel's own calls: those of the C library speak to the threads of the process whose memory this is.
             let switched = libc::syscall(libc::SYS_setgroups, groups.len(), groups.as_ptr()) == 0

@@ -3,9 +3,9 @@
 //! All users and frameworks share an engine's images. So a tag that a user without `privileged` makes is stored as
 //! `proffer.invalid/OWNER/NAME`. No registry has that domain, so no pull can set such a tag.
 
+pub(super) use access::docker::is_private;
 use std::fmt;
 
-const PRIVATE_DOMAIN: &str = "proffer.invalid/";
 /// Stands for the colon before a registry's port, which only the first part of a name may contain.
 const PORT_SEPARATOR: &str = "__";
 
@@ -85,11 +85,6 @@ fn is_word(text: &str, punctuation: &str) -> bool {
         && text.chars().all(|c| c.is_ascii_alphanumeric() || punctuation.contains(c))
 }
 
-/// Whether the name is a private one, of any user.
-pub(super) fn is_private(name: &str) -> bool {
-    name.get(..PRIVATE_DOMAIN.len()).is_some_and(|start| start.eq_ignore_ascii_case(PRIVATE_DOMAIN))
-}
-
 /// The private names of one user.
 #[derive(Clone, Debug)]
 pub(super) struct Namespace {
@@ -98,9 +93,7 @@ pub(super) struct Namespace {
 
 impl Namespace {
     pub(super) fn of(owner: &str) -> Self {
-        let is_plain = !owner.is_empty() && owner.bytes().all(|b| b.is_ascii_lowercase() || b.is_ascii_digit());
-        let owner = if is_plain { owner.to_owned() } else { format!("x-{}0", hex::encode(owner)) };
-        Self { prefix: format!("{PRIVATE_DOMAIN}{owner}/") }
+        Self { prefix: access::docker::private_prefix(owner) }
     }
 
     pub(super) fn prefix(&self) -> &str {

@@ -52,7 +52,7 @@ async fn strangers_tasks_and_other_users_get_nothing_from_any_listener() -> Resu
     let [masters, agent, stranger] = &machines(&site).await?;
     let _roles = start_roles(masters, agent).await?;
     start_work(&site, masters).await?;
-    assert_eq!(masters.run("proffer run -- id -un").await?, "nobody");
+    assert!(masters.run("proffer run -- id -u").await?.parse::<u32>()? > 65535);
 
     let listeners: Vec<Listener> =
         [masters.listeners().await?, agent.listeners().await?].into_iter().flatten().collect();

@@ -1,0 +1,113 @@
+//! Keeps one mount namespace for each user with private temporary files, so that a launch only has to enter it.
+
+use super::Error;
+use crate::{
+    host::{private_tmp, recent_users::FileVersions},
+    layout::Layout,
+};
+use proto_types::{TaskId, executor_messages::TaskLaunch, task::DirectorySource};
+use std::{
+    collections::BTreeMap,
+    fs::{self, File},
+    io::ErrorKind,
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+/// How long a user's temporary files stay after their last task.
+const KEEP: Duration = Duration::from_secs(60);
+
+#[derive(Debug)]
+pub(crate) struct OwnerNamespaces {
+    /// The executor's directory.
+    run: PathBuf,
+    by_user: BTreeMap<String, User>,
+    by_task: BTreeMap<TaskId, (String, Arc<File>)>,
+    /// Set once the kernel has refused a namespace. The agent reports that, and tasks run without one.
+    is_refused: bool,
+}
+
+#[derive(Debug)]
+struct User {
+    /// Without and with temporary directories. Each has copies of `/etc/passwd` and `/etc/group` in these versions.
+    namespaces: [Option<(FileVersions, Arc<File>)>; 2],
+    tasks: usize,
+    last_end: Instant,
+}
+
+/// Whether a task names a directory of the machine that private ones would hide.
+fn needs_machine_tmp(launch: &TaskLaunch) -> bool {
+    let command = &launch.task.command;
+    let sources = command.directories.iter().filter_map(|directory| match &directory.source {
+        DirectorySource::Host(path) => Some(path.as_str()),
+        DirectorySource::Shared(_) | DirectorySource::Volume(_) => None,
+    });
+    let targets = command.directories.iter().map(|directory| directory.path.as_str());
+    // A mount over one of the private directories itself needs nothing of the machine.
+    let inner = targets.chain(command.secret_files().map(|(path, _)| path)).filter_map(|path| Path::new(path).parent());
+    sources.map(Path::new).chain(inner).any(private_tmp::hides)
+}
+
+impl OwnerNamespaces {
+    pub(crate) fn new(run: &Path) -> Self {
+        Self { run: run.to_owned(), by_user: BTreeMap::new(), by_task: BTreeMap::new(), is_refused: false }
+    }
+
+    pub(crate) fn of(&self, task: &TaskId) -> Option<Arc<File>> {
+        self.by_task.get(task).map(|(_, namespace)| Arc::clone(namespace))
+    }
+
+    /// Finds or creates the namespace of a task's user, and keeps it until [`Self::release`].
+    pub(crate) fn open(&mut self, launch: &TaskLaunch) -> Result<Option<Arc<File>>, Error> {
+        let layout = Layout::around(&launch.sandbox);
+        let name = launch.task.command.user.as_ref().or(launch.user.as_ref());
+        let is_process = launch.task.container.is_none();
+        let name = name.filter(|name| is_process && !self.is_refused && private_tmp::is_wanted(&layout, name));
+        let Some(name) = name.filter(|_| !self.by_task.contains_key(&launch.task.id)) else {
+            return Ok(self.of(&launch.task.id));
+        };
+        let new = || User { namespaces: [None, None], tasks: 0, last_end: Instant::now() };
+        let (user, has_tmp) = (self.by_user.entry(name.clone()).or_insert_with(new), !needs_machine_tmp(launch));
+        let (slot, versions) = (&mut user.namespaces[usize::from(has_tmp)], FileVersions::now());
+        // Running tasks keep sharing their `/dev/shm` with new ones, at the price of an older list of accounts.
+        let namespace = match slot.as_ref().filter(|(known, _)| *known == versions || user.tasks > 0) {
+            Some((_, namespace)) => Arc::clone(namespace),
+            None => match private_tmp::create(&layout, &private_tmp::directory(&self.run, name), name, has_tmp, &[]) {
+                Ok(namespace) => Arc::clone(&slot.insert((versions, Arc::new(namespace))).1),
+                Err(error) if error.kind() == ErrorKind::PermissionDenied && !private_tmp::is_possible() => {
+                    self.is_refused = true;
+                    return Ok(None);
+                }
+                Err(error) => return Err(Error::CreatePrivateTmp(error)),
+            },
+        };
+        user.tasks += 1;
+        self.by_task.insert(launch.task.id.clone(), (name.clone(), Arc::clone(&namespace)));
+        Ok(Some(namespace))
+    }
+
+    /// Forgets a task, and removes the files of the users who have long had none.
+    pub(crate) fn release(&mut self, task: &TaskId) {
+        if let Some(user) = self.by_task.remove(task).and_then(|(name, _)| self.by_user.get_mut(&name)) {
+            (user.tasks, user.last_end) = (user.tasks - 1, Instant::now());
+        }
+        for (name, _) in self.by_user.extract_if(.., |_, user| user.tasks == 0 && user.last_end.elapsed() > KEEP) {
+            // The user's next task may come while the files are being removed.
+            let files = private_tmp::directory(&self.run, &name);
+            let removed = files.with_extension(uuid::Uuid::new_v4().to_string());
+            if fs::rename(files, &removed).is_ok() {
+                tokio::task::spawn_blocking(move || fs::remove_dir_all(removed));
+            }
+        }
+    }
+
+    /// No task is left: removes the files of all users.
+    pub(crate) async fn end(&mut self) {
+        self.by_user.clear();
+        let all = self.run.join(private_tmp::USERS);
+        if all.exists() {
+            let _ = tokio::task::spawn_blocking(move || fs::remove_dir_all(all)).await;
+        }
+    }
+}
