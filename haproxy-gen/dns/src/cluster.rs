@@ -27,8 +27,15 @@ pub(crate) struct Cluster {
     pub(crate) agents: OrdMap<String, Agent>,
     pub(crate) masters: Vec<HostPort>,
     pub(crate) leader: Option<HostPort>,
-    /// Where schedulers are found, by the id of their framework: its name, and where.
-    pub(crate) schedulers: OrdMap<String, (String, HostPort)>,
+    /// Where schedulers are found, by the id of their framework.
+    pub(crate) schedulers: OrdMap<String, Scheduler>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(crate) struct Scheduler {
+    pub(crate) framework: String,
+    pub(crate) place: HostPort,
+    pub(crate) is_of_user: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -128,7 +135,9 @@ impl Cluster {
     /// Returns whether the cluster changed.
     fn take_framework(&mut self, framework: FrameworkRecord) -> bool {
         let info = framework.info.filter(|_| framework.connected && !framework.removed).unwrap_or_default();
-        set(&mut self.schedulers, framework.id, parse_url_host(&info.webui_url).map(|place| (info.name, place)))
+        let is_of_user = access::Owner::user(&framework.principal).is_some();
+        let known = parse_url_host(&info.webui_url).map(|place| Scheduler { framework: info.name, place, is_of_user });
+        set(&mut self.schedulers, framework.id, known)
     }
 }
 

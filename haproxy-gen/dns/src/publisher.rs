@@ -135,8 +135,9 @@ impl Publisher {
         let masters = cluster.masters.iter().filter_map(|place| {
             Some(Master { address: address(&place.0)?, port: place.1, leading: cluster.leader.as_ref() == Some(place) })
         });
-        let schedulers = cluster.schedulers.values().filter_map(|(framework, (host, port))| {
-            Some(Scheduler { framework: framework.clone(), address: address(host)?, port: Some(*port) })
+        let schedulers = cluster.schedulers.values().filter_map(|known| {
+            let (framework, (host, port), is_of_user) = (known.framework.clone(), &known.place, known.is_of_user);
+            Some(Scheduler { framework, address: address(host)?, port: Some(*port), is_of_user })
         });
         let zone = &mut self.names.zone;
         zone.set_masters(&masters.collect::<Vec<_>>());
@@ -181,7 +182,7 @@ fn hosts<'a>(zone: &'a Zone, cluster: &'a Cluster) -> BTreeSet<&'a str> {
     let of_place = |(host, _): &'a HostPort| host.as_str();
     let machines = cluster.agents.values().map(|agent| agent.host.as_str());
     let machines = machines.chain(cluster.masters.iter().map(of_place));
-    let machines = machines.chain(cluster.schedulers.values().map(|(_, place)| of_place(place)));
+    let machines = machines.chain(cluster.schedulers.values().map(|known| of_place(&known.place)));
     let mut hosts: BTreeSet<&str> = zone.hosts_named().collect();
     hosts.extend(machines.filter(|host| !host.is_empty() && host.parse::<IpAddr>().is_err()));
     hosts

@@ -16,6 +16,8 @@ pub struct Scheduler {
     pub address: IpAddr,
     /// The port at which people find it; none if that is not known.
     pub port: Option<u16>,
+    /// Whether a user has started it, and so has chosen its name.
+    pub is_of_user: bool,
 }
 
 pub(crate) type Records = BTreeMap<Name, Vec<Record>>;
@@ -44,9 +46,12 @@ pub(crate) fn masters(masters: &[Master], options: &DnsOptions) -> Result<Record
 }
 
 /// `marathon.proffer` has the scheduler of the framework `marathon`.
-pub(crate) fn schedulers(schedulers: &[Scheduler], options: &DnsOptions) -> Records {
+pub(crate) fn schedulers<'a>(schedulers: impl Iterator<Item = &'a Scheduler>, options: &DnsOptions) -> Records {
     let mut records = Records::new();
-    for Scheduler { framework, address, port } in schedulers {
+    for Scheduler { framework, address, port, is_of_user } in schedulers {
+        if *is_of_user && options.is_reserved(&plain(framework)) {
+            continue;
+        }
         // What cannot be written as a name has none: nobody would look for it.
         let Ok(own) = options.machine(&plain(framework)) else { continue };
         if let (Some(port), Ok(ports)) = (*port, options.machine(&format!("_framework._tcp.{}", plain(framework)))) {

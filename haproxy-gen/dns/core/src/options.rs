@@ -34,6 +34,12 @@ impl DnsOptions {
         Name::new(&format!("{name}.{}", self.domain))
     }
 
+    /// Whether a name in the domain is that of one of the cluster's own parts, or lies below one.
+    pub(crate) fn is_reserved(&self, name: &str) -> bool {
+        let is_within = |own: &str| name.strip_suffix(own).is_some_and(|rest| rest.is_empty() || rest.ends_with('.'));
+        [self.framework.as_str(), "marathon", "batch", "docker", "vip", "agent", "slave"].into_iter().any(is_within)
+    }
+
     pub(crate) fn task(&self, name: &str) -> Result<Name, NameError> {
         Name::new(&format!("{name}.{}.{}", self.framework, self.domain))
     }

@@ -22,6 +22,8 @@ pub(crate) enum Owner {
     Shortened(AppId),
     /// An app, by the names of its stable addresses.
     Stable(AppId),
+    /// The frameworks that users have started.
+    UserSchedulers,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]

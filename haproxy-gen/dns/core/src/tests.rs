@@ -206,12 +206,31 @@ fn machines_have_names() {
 }
 
 #[test]
+fn a_framework_of_a_user_takes_no_name_of_the_cluster() {
+    let mut zone = zone();
+    let scheduler = |framework: &str, is_of_user| Scheduler {
+        framework: framework.to_owned(),
+        address: [10, 0, 2, u8::from(is_of_user)].into(),
+        port: None,
+        is_of_user,
+    };
+    let chosen = ["db.shop.vip", "DB.shop.Marathon.", "marathon", "spark", "lab"].map(|name| scheduler(name, true));
+    zone.set_schedulers(&[&chosen[..], &[scheduler("spark", false)]].concat());
+    for name in ["db.shop.vip.proffer", "db.shop.marathon.proffer", "marathon.proffer"] {
+        assert!(!ask(&zone, name, Kind::A).contains(&"10.0.2.1".to_owned()), "{name}");
+    }
+    assert_eq!(ask(&zone, "spark.proffer", Kind::A), ["10.0.2.0"]);
+    assert_eq!(ask(&zone, "lab.proffer", Kind::A), ["10.0.2.1"]);
+}
+
+#[test]
 fn schedulers_have_the_names_of_their_frameworks() {
     let mut zone = zone();
     let scheduler = |framework: &str, number: u8, port| Scheduler {
         framework: framework.to_owned(),
         address: [10, 0, 2, number].into(),
         port,
+        is_of_user: false,
     };
     zone.set_schedulers(&[
         scheduler("marathon", 1, Some(8080)),

@@ -74,7 +74,10 @@ impl Zone {
     }
 
     pub fn set_schedulers(&mut self, list: &[Scheduler]) {
-        self.replace(Owner::Schedulers, machines::schedulers(list, &self.options));
+        for (owner, is_of_user) in [(Owner::Schedulers, false), (Owner::UserSchedulers, true)] {
+            let schedulers = list.iter().filter(|scheduler| scheduler.is_of_user == is_of_user);
+            self.replace(owner, machines::schedulers(schedulers, &self.options));
+        }
     }
 
     pub fn set_server(&mut self, addresses: &[IpAddr]) {
