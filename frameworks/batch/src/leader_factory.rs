@@ -1,6 +1,9 @@
 //! Starts the driver and its background tasks when this instance becomes the leader.
 
-use crate::{Options, accounting::Accounting, agents::Agents, driver::BatchShell, metrics::Metrics, term::Term};
+use crate::{
+    Options, accounting::Accounting, agents::Agents, driver::BatchShell, metrics::Metrics, other_work::OtherWorkReader,
+    term::Term,
+};
 use batch_core::{Batch, Input, RestoreCheck};
 use coordination::Objects;
 use framework_durable::{DurableCore, Error, Fallback, Instance, LeaderFactory, NewTerm, StoredSettings};
@@ -45,6 +48,7 @@ impl LeaderFactory for BatchLeaderFactory {
         let mut durable = DurableCore::new(core, objects, framework.handle());
         durable.change(settings.into_objects().into_iter().map(|(key, value)| (key, Some(value))).collect());
         let view = Arc::unwrap_or_clone(durable.handle(Input::RestoreCheck(RestoreCheck::Begin)));
+        let other_work = OtherWorkReader::new(&instance.member, view.other_work_billed_ms);
         let (common, messages) = framework_durable::Term::new(view, framework.handle(), TIMEOUT);
         let operator = Operator::of(masters);
         let accounting = self.accounting.clone();
@@ -56,12 +60,16 @@ impl LeaderFactory for BatchLeaderFactory {
             operator,
             role,
             secrets,
+            other_work,
             derive_key,
         });
         let shell = BatchShell::new(options.instance.framework_name.clone(), crate::mail::Mailer::start(&options.mail));
         crate::restore::check(&term);
         crate::secrets::supply(&term);
         crate::agents::supply(&term);
+        crate::users::supply(&term, &instance.member);
+        crate::other_work::supply(&term);
+        crate::budgets::publish(&term, &instance.member, &options.instance.framework_name);
         crate::step_files::supply(&term);
         if let Some(accounting) = &self.accounting {
             accounting.write_during(&term);

@@ -9,18 +9,21 @@
 mod accounting;
 mod agents;
 mod api;
+mod budgets;
 mod driver;
 mod keys;
 mod leader_factory;
 mod mail;
 mod metrics;
 mod options;
+mod other_work;
 mod problem_detector;
 mod restore;
 mod secret_holds;
 mod secrets;
 mod step_files;
 mod term;
+mod users;
 
 pub use accounting::backup;
 pub use api::{openapi, routes};

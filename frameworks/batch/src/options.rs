@@ -59,6 +59,7 @@ impl Options {
             keep: settings.keep,
             sends_mail: self.mail.mail_program.is_some(),
             accounting: self.accounting,
+            awaits_users: !member.is_open(),
             key: Arc::new(move || keys::draw(&drawer)),
             derive_key: keys::deriver(member.clone()),
             address: address.to_owned(),

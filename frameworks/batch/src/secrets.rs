@@ -1,4 +1,4 @@
-//! Fetches the secrets and configuration files of jobs from marathon-lite.
+//! Fetches the secrets and configuration files of jobs from the master, or else from marathon-lite.
 
 use crate::{
     api::Failure,
@@ -8,12 +8,16 @@ use crate::{
 };
 use axum::http::{Method, StatusCode};
 use base64::{Engine, prelude::BASE64_STANDARD};
-use batch_core::{Caller, Input, Refused, SecretValues, Spec, spec::Source};
+use batch_core::{Caller, Input, Refused, SecretValues, Spec, View, spec::Source};
 use membership::Member;
 use proffer_client::{
     api_address::ApiAddress,
     discovery::{Instances, Wanted},
     framework_api::Servers,
+};
+use proffer_proto::{
+    convert::status::is_unknown_call,
+    v1::{self, secret_service_client::SecretServiceClient, status_service_client::StatusServiceClient},
 };
 use std::{
     collections::BTreeMap,
@@ -21,9 +25,11 @@ use std::{
     time::Duration,
 };
 use tokio::time::{sleep, timeout};
+use tonic::{Code, Response, Status, transport::Channel};
 
-/// The longest wait for one value. It is shorter than a submitter's wait for the answer.
-const TIMEOUT: Duration = Duration::from_secs(15);
+/// The longest waits for one value. Together they are shorter than a submitter's wait for the answer.
+const MASTER_TIMEOUT: Duration = Duration::from_secs(5);
+const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The pause after a pass over the waiting jobs, in which the core takes in the values.
 const PAUSE: Duration = Duration::from_millis(50);
@@ -31,8 +37,9 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// The same if a value could not be fetched.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// The cluster's marathon-lite, as the masters list it.
 pub(crate) struct SecretStore {
+    member: Member,
+    /// The cluster's marathon-lite. It has the values if the masters share no key or are of 0.3.
     servers: Servers,
     pub(crate) holds: SecretHolds,
 }
@@ -40,11 +47,44 @@ pub(crate) struct SecretStore {
 impl SecretStore {
     pub(crate) fn of(member: &Member, framework: String) -> Self {
         let wanted = Wanted { role: "marathon", name: "marathon".to_owned(), ..Wanted::default() };
-        Self { servers: Servers::of(Instances::new(wanted, member.discovery())), holds: SecretHolds::new(framework) }
+        let servers = Servers::of(Instances::new(wanted, member.discovery()));
+        Self { member: member.clone(), servers, holds: SecretHolds::new(framework) }
     }
 
-    /// Sends the list of [`SecretHolds`].
-    pub(crate) async fn hold(&self, body: &serde_json::Value) -> Result<(), String> {
+    /// Sends the list of [`SecretHolds`] to the master. Says whether marathon-lite needs it too.
+    pub(crate) async fn hold_at_master(&self, request: &v1::HoldSecretsRequest) -> Result<bool, String> {
+        let call = |channel| async move { SecretServiceClient::new(channel).hold_secrets(request.clone()).await };
+        match self.ask_master(call).await {
+            Ok(answer) => Ok(answer.concerns_marathon),
+            Err(status) if status.code() == Code::Unimplemented => Ok(true),
+            Err(status) => Err(status.message().to_owned()),
+        }
+    }
+
+    async fn ask_master<T, F>(&self, call: impl Fn(Channel) -> F) -> Result<T, Status>
+    where
+        F: Future<Output = Result<Response<T>, Status>>,
+    {
+        let answer = timeout(MASTER_TIMEOUT, Box::pin(self.member.ask(call))).await;
+        let answer = answer.unwrap_or_else(|_| Err(Status::unavailable("no master answers")));
+        answer.map_err(|status| if is_unknown_call(&status) { Status::unimplemented(status.message()) } else { status })
+    }
+
+    /// Whether the cluster may have a marathon-lite.
+    pub(crate) async fn has_marathon(&self) -> bool {
+        let call = |channel| async move {
+            StatusServiceClient::new(channel)
+                .max_decoding_message_size(usize::MAX)
+                .get_status(v1::GetStatusRequest {})
+                .await
+        };
+        let is_marathon =
+            |server: &v1::ServerRecord| server.announcement.as_ref().is_some_and(|one| one.role == "marathon");
+        self.ask_master(call).await.ok().is_none_or(|status| status.servers.iter().any(is_marathon))
+    }
+
+    /// The same list for marathon-lite.
+    pub(crate) async fn hold_at_marathon(&self, body: &serde_json::Value) -> Result<(), String> {
         let url = |server: &ApiAddress| server.at("/v2/secret-holds").unwrap_or_else(|_| server.url().clone());
         let answer = timeout(TIMEOUT, self.servers.ask_idempotent(&Method::PUT, url, Some(body))).await;
         let status = answer.map_err(|_| "it does not answer")?.map_err(|why| why.to_string())?.status;
@@ -52,22 +92,42 @@ impl SecretStore {
     }
 
     /// Checks the sources of a submission with the caller's permissions, and gives each one its version.
-    pub(crate) async fn pin(&self, caller: &Caller, spec: &mut Spec) -> Result<(), Failure> {
+    pub(crate) async fn pin(&self, view: &View, caller: &Caller, spec: &mut Spec) -> Result<(), Failure> {
         if spec.sources().next().is_none() {
             return Ok(());
         }
         spec.check_secrets().map_err(Refused::from)?;
         caller.require_sources(spec)?;
-        let mut values = SecretValues::default();
+        let (mut values, submitter) = (SecretValues::default(), caller.submitter(view));
         for source in spec.secret_environment.values_mut().chain(spec.secret_files.values_mut()) {
-            let (version, value) = Box::pin(self.fetch(source)).await?;
+            let (version, value) = Box::pin(self.fetch(source, submitter.as_deref())).await?;
             source.version = Some(version);
             values.0.insert(source.clone(), value);
         }
         Ok(values.check(spec).map_err(Refused::from)?)
     }
 
-    async fn fetch(&self, source: &Source) -> Result<(u32, Arc<[u8]>), Failure> {
+    /// A value for a job of this submitter.
+    async fn fetch(&self, source: &Source, submitter: Option<&str>) -> Result<(u32, Arc<[u8]>), Failure> {
+        let (name, on_behalf_of) =
+            (format!("{}:{}", source.kind(), source.path()), submitter.unwrap_or_default().to_owned());
+        let request = &v1::ReadSecretRequest { name, on_behalf_of, version: source.version };
+        let call = |channel| async move { SecretServiceClient::new(channel).read_secret(request.clone()).await };
+        let status = match self.ask_master(call).await {
+            Ok(answer) => return Ok((answer.version, answer.value.into())),
+            Err(status) => status,
+        };
+        let refusal = |code| Err(Failure::new(code, format!("{source}: {}", status.message())));
+        match status.code() {
+            Code::PermissionDenied => refusal(StatusCode::FORBIDDEN),
+            Code::NotFound | Code::Unimplemented if !Box::pin(self.has_marathon()).await => {
+                refusal(StatusCode::BAD_REQUEST)
+            }
+            _ => Box::pin(self.fetch_from_marathon(source)).await,
+        }
+    }
+
+    async fn fetch_from_marathon(&self, source: &Source) -> Result<(u32, Arc<[u8]>), Failure> {
         let failed = |why: &str| Failure::unavailable(format!("cannot get {source} from marathon-lite: {why}"));
         let url = |server: &ApiAddress| {
             let path = format!("/v2/{}-values{}", source.kind(), source.path());
@@ -94,19 +154,24 @@ pub(crate) fn supply(term: &Arc<Term>) {
     tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(keep_supplying(Arc::clone(term)))));
 }
 
+/// A value, or why it is missing.
+type Fetched = Result<Arc<[u8]>, String>;
+
 async fn keep_supplying(term: Arc<Term>) {
     let (mut views, mut in_use) = (term.views(), InUse::default());
     while views.wait_for(|view| view.without_secrets().next().is_some()).await.is_ok() {
         let view = term.view();
-        let mut fetched: BTreeMap<Source, Result<Arc<[u8]>, String>> = BTreeMap::new();
+        // The master checks each submitter's permissions, so one job's answer only serves the same submitter.
+        let mut by_submitter: BTreeMap<Option<String>, BTreeMap<Source, Fetched>> = BTreeMap::new();
         let mut pause = PAUSE;
         for job in view.without_secrets().cloned().collect::<Vec<_>>() {
             // A requeued job needs its values again.
             term.secrets.holds.add(&term, &job).await;
             let sources: Vec<Source> = job.spec.sources().cloned().collect();
+            let fetched = by_submitter.entry(job.submitter.clone()).or_default();
             for source in &sources {
                 if !fetched.contains_key(source) {
-                    let value = match term.secrets.fetch(source).await {
+                    let value = match term.secrets.fetch(source, job.submitter.as_deref()).await {
                         Ok((_, value)) => Ok(in_use.share(source, value)),
                         Err(failure) => Err(failure.message().to_owned()),
                     };

@@ -2,6 +2,7 @@
 
 use crate::{
     Body, ElementId, Input, Job, JobId,
+    auth::users::Users,
     demands::{DemandName, Demands},
     dependencies::DependencyTracker,
     policy::{AgentPartitions, Policy},
@@ -56,6 +57,8 @@ pub struct Config {
     pub accounting: bool,
     /// Whether the framework has a mail program.
     pub sends_mail: bool,
+    /// Whether a new leader starts no job before [`Input::Users`].
+    pub awaits_users: bool,
 }
 
 /// When room that is set aside is looked at again. Offers are at once; reports on tasks come by the thousand, and wait
@@ -101,6 +104,9 @@ pub struct View {
     pub(crate) without_secrets: OrdSet<JobId>,
     /// What each user has used.
     pub(crate) shares: Shares,
+    /// The end of the last period of other work that `shares` includes, in milliseconds since 1970.
+    pub other_work_billed_ms: u64,
+    pub(crate) users: Users,
     pub(crate) sends_mail: bool,
     pub(crate) maintenance: Maintenance,
     /// The agents that are out of service, by hostname.
@@ -175,6 +181,7 @@ impl Default for Config {
             derive_key: Arc::new(str::to_owned),
             address: String::new(),
             sends_mail: false,
+            awaits_users: false,
             backfill: true,
             accounting: false,
         }
@@ -212,6 +219,9 @@ impl OfferPacing {
                 true
             }
             Input::Secrets { .. }
+            | Input::Users(_)
+            | Input::OtherWork(_)
+            | Input::OtherUsage(_)
             | Input::Tick
             | Input::AgentPartitions(_)
             | Input::Agents(_)
@@ -252,6 +262,9 @@ impl Machine for Batch {
             Input::AgentPartitions(partitions) => self.set_agent_partitions(partitions),
             Input::Secrets { job, values } => self.on_secrets(job, values),
             Input::Agents(agents) => self.demands.set_agents(agents),
+            Input::Users(states) => self.on_users(states),
+            Input::OtherWork(work) => self.on_other_work(work),
+            Input::OtherUsage(periods) => self.on_other_usage(&periods),
             Input::Tick => self.on_tick(),
         }
         self.propagate_changes();
@@ -322,7 +335,7 @@ impl Batch {
     #[must_use]
     pub fn new(config: Config, now: Now) -> Self {
         Self {
-            view: View { sends_mail: config.sends_mail, ..View::default() },
+            view: View { sends_mail: config.sends_mail, users: Users::new(config.awaits_users), ..View::default() },
             config,
             last: JobId(0),
             queue: Queue::default(),

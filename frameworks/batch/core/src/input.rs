@@ -36,6 +36,12 @@ pub enum Input {
         job: JobId,
         values: Result<crate::SecretValues, String>,
     },
+    /// What the master says about [`crate::View::users`]. Those whom it does not know are left out.
+    Users(BTreeMap<String, crate::UserState>),
+    /// What owners hold outside of jobs now.
+    OtherWork(crate::OtherWork),
+    /// Periods of such work that have ended, the oldest first.
+    OtherUsage(Vec<crate::UsagePeriod>),
     /// Time passes; several times a second.
     Tick,
 }

@@ -121,7 +121,8 @@ impl Job {
 impl View {
     /// The jobs that wait for [`crate::Input::Secrets`].
     pub fn without_secrets(&self) -> impl Iterator<Item = &Job> {
-        self.without_secrets.iter().filter_map(|id| self.jobs.get(id).map(Arc::as_ref))
+        let jobs = self.without_secrets.iter().filter_map(|id| self.jobs.get(id).map(Arc::as_ref));
+        jobs.filter(|job| job.lost_permission.is_none())
     }
 }
 

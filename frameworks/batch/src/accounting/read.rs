@@ -90,18 +90,26 @@ impl Accounting {
         Ok(records)
     }
 
-    /// The usage that the caller may see in each period, with that of running jobs. Periods start and end at full hours.
+    /// The usage that the caller may see in each period, with that of running work. Periods start and end at full hours.
     pub(crate) async fn usage(
         &self,
         term: &Term,
         caller: &Caller,
         periods: &[Range<u64>],
     ) -> Result<Vec<Vec<UsageSum>>, Unread> {
-        self.catch_up(term).await?;
-        let mut all: Vec<Vec<UsageSum>> = Vec::new();
-        for period in periods {
-            all.push(self.unless_down(self.store.usage(period.clone())).await?.into_iter().map(sum).collect());
-        }
+        let all = loop {
+            let (work, ended_ms) = term.other_work.read().await;
+            self.catch_up(term).await?;
+            let mut all: Vec<Vec<UsageSum>> = Vec::new();
+            for period in periods {
+                let stored = self.unless_down(self.store.usage(period.clone())).await?;
+                all.push(stored.into_iter().map(sum).chain(term.view().other_usage(&work.current, period)).collect());
+            }
+            // A period that has ended meanwhile could be counted twice.
+            if term.other_work.ended_ms() == ended_ms {
+                break all;
+            }
+        };
         // What still runs after the searches was not in their results.
         let view = term.view();
         let running = view.running_usage(periods, now()).map_err(|error| Unread::TooMany(error.to_string()))?;

@@ -3,12 +3,14 @@
 use super::{Accounting, PAUSE};
 use crate::{driver::Message, term::Term};
 use batch_core::{
-    Input,
+    Input, Outcome, UsagePeriod,
     accounting::{Record, RecordKey},
-    listing::Amounts,
+    listing::{Amounts, Reason, State},
+    policy::Policy,
 };
 use framework_durable::now;
 use history::JobRecord;
+use serde_json::json;
 use std::sync::Arc;
 
 /// The most records in one transaction.
@@ -35,7 +37,11 @@ impl Accounting {
     /// derives the same records.
     pub(super) async fn write(&self, term: &Term) -> Result<(), history::Error> {
         let _writing = self.writing.lock().await;
-        let view = term.view();
+        let (view, periods) = (term.view(), term.other_work.unbilled());
+        for period in &periods {
+            self.store.insert(&rows_of_period(&view.policy, period)).await?;
+        }
+        term.other_work.bill(term, periods).await;
         let mut records = view.unconfirmed_records(now()).map(|(key, record)| (key, row(key, &record)));
         loop {
             let (keys, rows) = next_batch(&mut records);
@@ -71,6 +77,20 @@ fn next_batch(records: &mut impl Iterator<Item = (RecordKey, JobRecord)>) -> (Ve
     (keys, rows)
 }
 
+fn rows_of_period(policy: &Policy, period: &UsagePeriod) -> Vec<JobRecord> {
+    // A standby of 0.3 stores these where its searches find them, so it has to be able to read the body.
+    let state = State::Ended(Outcome::Completed);
+    let row = json!({"job": 0, "name": "", "request": 0, "state": state, "reason": Reason::None, "submitted_ms": 0, "end_ms": 0});
+    let body = json!({"request": {}, "row": row}).to_string();
+    let row = |(position, (owner, used)): (i64, (&String, &[u64; 3]))| JobRecord {
+        owner: owner.clone(),
+        body: body.clone(),
+        account: policy.default_account(owner).unwrap_or_default().to_owned(),
+        ..JobRecord::of_other_work(period.end_ms, position, *used)
+    };
+    (0..).zip(&period.used).map(row).collect()
+}
+
 fn row(key: RecordKey, record: &Record) -> JobRecord {
     let held: Amounts = record.row.run.iter().flat_map(|run| &run.hosts).map(|(_, held)| *held).sum();
     JobRecord {
@@ -94,6 +114,22 @@ fn row(key: RecordKey, record: &Record) -> JobRecord {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test]
+    async fn other_work_is_summed_once_and_listed_as_no_job() {
+        let directory = tempfile::tempdir().unwrap();
+        let store = history::JobStore::new(&directory.path().join("file"), None, "batch").unwrap();
+        let period = UsagePeriod { end_ms: 3_600_000, used: [("ann".to_owned(), [1500, 2000, 0])].into() };
+        let rows = rows_of_period(&Policy::default(), &period);
+        for _leader in 0..2 {
+            store.insert(&rows).await.unwrap();
+        }
+        let expected = history::JobUsage { owner: "ann".into(), cpu_ms: 1500, mem_seconds: 2, ..Default::default() };
+        assert_eq!(store.usage(0..3_600_000).await.unwrap(), [expected]);
+        let all = history::JobFilter { numbers: Vec::new(), owners: Vec::new(), period: 0..=u64::MAX, limit: 9 };
+        assert_eq!(store.query(&all).await.unwrap(), []);
+        assert!(crate::accounting::parse(rows).is_ok());
+    }
 
     #[test]
     fn large_records_take_several_transactions_and_none_is_skipped() {

@@ -261,7 +261,7 @@ pub(crate) async fn submit(
     body: Body,
 ) -> Result<(StatusCode, Json<Submitted>), Failure> {
     let mut spec = read_spec(&term, &caller, body).await?;
-    term.secrets.pin(&caller.0, &mut spec).await?;
+    term.secrets.pin(&term.view(), &caller.0, &mut spec).await?;
     term.await_restore_check().await;
     super::policy::learn_partitions(&term, &spec).await;
     // Each user has ids of their own.

@@ -28,7 +28,7 @@ pub(super) async fn answer(
     body: Body,
 ) -> Result<Json<StartEstimate>, Failure> {
     let mut spec = read_spec(&term, &caller, body).await?;
-    term.secrets.pin(&caller.0, &mut spec).await?;
+    term.secrets.pin(&term.view(), &caller.0, &mut spec).await?;
     super::policy::learn_partitions(&term, &spec).await;
     let owner = caller.0.owner_of_submission(&term.view(), &user);
     let internal = |why: String| Failure::new(StatusCode::INTERNAL_SERVER_ERROR, why);

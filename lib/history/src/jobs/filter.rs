@@ -53,7 +53,8 @@ impl JobStore {
                 Some(number) => by_number(number, &framework, &mut values),
                 None => by_period(filter, dialect, &framework, &mut values),
             };
-            let select = |condition: &String| format!("SELECT {COLUMNS} FROM job_records WHERE {condition}");
+            let select =
+                |condition: &String| format!("SELECT {COLUMNS} FROM job_records WHERE {condition} AND job <> 0");
             let selections: Vec<String> = conditions.iter().map(select).collect();
             let limit = values.number(filter.limit.saturating_sub(records.len()) as u64);
             let statement = format!("{} LIMIT {limit}", selections.join(" UNION ALL "));

@@ -87,6 +87,15 @@ pub struct JobRecord {
 }
 
 impl JobRecord {
+    /// What one owner has held outside of jobs in a period: CPUs, MiB and GPUs, each times milliseconds. Only the sums
+    /// show it. `position` tells the owners of a period apart.
+    #[must_use]
+    pub fn of_other_work(end_ms: u64, position: i64, [cpus, mem, gpus]: [u64; 3]) -> Self {
+        // No job has the number 0. The sums multiply the amounts by this one millisecond.
+        let times = Self { submitted_ms: end_ms, start_ms: end_ms.saturating_sub(1), end_ms, ..Self::default() };
+        Self { element: position, attempt: end_ms, cpus, mem, gpus, ..times }
+    }
+
     /// The store keeps one record with each id. The submission tells jobs apart whose number was used again. An
     /// element that is cancelled before a retry has the number of its last attempt, but no start.
     pub(super) const fn attempt_id(&self) -> (u64, i64, u64, u64, bool) {
@@ -114,6 +123,8 @@ impl JobRecord {
         let number = |number| Field::Number(signed(number));
         let span_ms = self.end_ms.saturating_sub(self.submitted_ms);
         let span = SPAN_HOURS.partition_point(|hours| hours * HOUR_MS < span_ms);
+        // Other work is in a class that no search by time reads.
+        let span = if self.job == 0 { SPAN_HOURS.len() + 1 } else { span };
         let mut row = vec![number(self.job), Field::Number(self.element), number(self.number), number(self.attempt)];
         row.extend([&self.owner, &self.account, &self.partition].map(|text| Field::Text(name(text).into())));
         row.extend([self.submitted_ms, self.start_ms, self.end_ms, self.cpus, self.mem, self.gpus].map(number));

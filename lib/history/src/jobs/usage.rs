@@ -96,7 +96,7 @@ impl Sums {
             // A record does not say when it was suspended, so each hour loses the same share.
             let ran_ms = held_ms * whole_ms.saturating_sub(suspended_ms) / whole_ms.max(1);
             let [cpus, mem, gpus] = [record.cpus, record.mem, record.gpus].map(|amount| amount.saturating_mul(ran_ms));
-            let parts = [(hour == start_ms / HOUR_MS).into(), cpus, mem / 1000, gpus];
+            let parts = [(hour == start_ms / HOUR_MS && record.job > 0).into(), cpus, mem / 1000, gpus];
             for (sum, part) in self.0.entry((names.clone(), hour)).or_default().iter_mut().zip(parts) {
                 *sum = sum.saturating_add(sign * signed(part));
             }

@@ -124,7 +124,7 @@ impl Record {
         };
         let is_named = |host: &str| selection.hosts.iter().any(|name| hostlist::matches_host(name, host));
         overlaps(row.submitted_ms, end_ms)
-            && has(&selection.users, &self.request.user)
+            && (has(&selection.users, &self.request.user) || has(&selection.users, access::name_of(&self.request.user)))
             && has(&selection.names, &row.name)
             && selection.labels.iter().all(|(name, wanted)| self.label(name).split(',').any(|one| has(wanted, one)))
             && selection.states.as_ref().is_none_or(|states| states.iter().any(was_in))

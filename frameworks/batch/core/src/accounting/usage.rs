@@ -1,7 +1,7 @@
 //! Sums of the resources that jobs have held.
 
 use crate::{
-    Caller, View,
+    Caller, UsagePeriod, View,
     listing::{Amounts, Request, Row, Selection, State, TooManyRows},
     slurm::PARTITION,
 };
@@ -11,13 +11,15 @@ use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, ops::Range};
 use utoipa::ToSchema;
 
-/// What the jobs of one user, account and partition have held in a period.
+/// What one owner has held in a period, in one account and partition.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
 pub struct UsageSum {
+    /// A user, or `group:` and the top-level group of services.
     pub user: String,
     /// Empty for jobs without an account.
     pub account: String,
+    /// Empty for work outside of jobs.
     pub partition: String,
     /// The attempts that have started in the period.
     pub jobs: u64,
@@ -51,6 +53,17 @@ impl UsageSum {
 }
 
 impl View {
+    /// The work outside of jobs in an open period, if that lies within `range`.
+    #[must_use]
+    pub fn other_usage(&self, period: &UsagePeriod, range: &Range<u64>) -> Vec<UsageSum> {
+        let sum = |(owner, used): (&String, &[u64; 3])| {
+            let [cpu_seconds, mem_seconds, gpu_seconds] = used.map(|amount| amount as f64 / 1000.0);
+            let account = self.policy.default_account(owner).unwrap_or_default().to_owned();
+            UsageSum { user: owner.clone(), account, cpu_seconds, mem_seconds, gpu_seconds, ..UsageSum::default() }
+        };
+        period.used.iter().filter(|_| range.contains(&period.end_ms)).map(sum).collect()
+    }
+
     /// What each running attempt has held so far in each period, in milliseconds since 1970.
     pub fn running_usage(&self, periods: &[Range<u64>], now: Now) -> Result<Vec<Vec<UsageSum>>, TooManyRows> {
         let states = Some(State::all().filter(|state| !matches!(state, State::Pending | State::Ended(_))).collect());

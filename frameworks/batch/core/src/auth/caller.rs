@@ -174,6 +174,13 @@ impl Caller {
         owner
     }
 
+    /// The principal whose permissions the caller's new jobs need. None: the caller has no credential.
+    #[must_use]
+    pub fn submitter(&self, view: &View) -> Option<String> {
+        let checked = self.checked(view)?;
+        checked.parent().map_or_else(|| Some(checked.identity.principal.to_string()), |job| job.submitter.clone())
+    }
+
     /// The caller's Unix id, if it counts.
     pub(crate) const fn uid(&self) -> Option<u32> {
         if let Self::Local(user) = self { Some(user.uid) } else { None }

@@ -3,3 +3,4 @@
 pub(crate) mod caller;
 pub(crate) mod identity;
 pub(crate) mod permissions;
+pub(crate) mod users;

@@ -1,7 +1,7 @@
 //! Checks the permissions for jobs in a secured cluster.
 
 use crate::{ANONYMOUS, Command, Job, JobId, RankId, Refused, Spec, Update, View, spec::Dependencies};
-use access::{Forbidden, Identity, Kind, NOBODY, Permission};
+use access::{Forbidden, Identity, Kind, NOBODY, OWNER, Permission};
 use std::collections::BTreeMap;
 
 /// A job that names no Unix user was submitted without a credential, and may run as the user of the agents.
@@ -23,7 +23,12 @@ impl From<Forbidden> for Refused {
 /// The owner of the jobs that a principal submits. Only users go without their kind, so no service has a user's jobs.
 #[must_use]
 pub fn owner(identity: &Identity) -> &str {
-    if identity.kind == Kind::User { identity.name() } else { identity.principal.as_str() }
+    if identity.kind == Kind::User { identity.id() } else { identity.principal.as_str() }
+}
+
+/// The Unix user of a user's jobs that name none.
+pub(super) fn default_unix_user(identity: &Identity) -> &str {
+    identity.unix_user.as_deref().unwrap_or(NOBODY)
 }
 
 /// Whether a job has the owner and the Unix user of another, and does not leave that one's container.
@@ -72,7 +77,17 @@ impl<'a> Checked<'a> {
             return Ok(());
         }
         let user = job.spec.run_as.as_deref().unwrap_or(AGENTS_USER);
-        self.require_for(&format!("job {} runs as {user}", job.id), &Permission::RunAs(user.to_owned()))
+        self.require_for(&format!("job {} runs as {user}", job.id), &Permission::RunAs(user.to_owned()))?;
+        self.require_id_of(&job.user, user)
+    }
+
+    /// Checks that the caller may run code as `unix_user` in a job of this owner.
+    fn require_id_of(self, user: &str, unix_user: &str) -> Result<(), Refused> {
+        if unix_user != OWNER || user == owner(self.identity) {
+            return Ok(());
+        }
+        let refuse = |lack| Refused::Forbidden(format!("the job runs under the Unix id of {user:.128}, and {lack}"));
+        self.identity.require_ids_of_others().map_err(refuse)
     }
 
     /// Checks a submission, and fills in the users that it leaves open.
@@ -81,20 +96,29 @@ impl<'a> Checked<'a> {
             return self.authorise_child(parent, user, spec);
         }
         self.identity.require(&Permission::Jobs)?;
-        if user == ANONYMOUS {
+        if user == ANONYMOUS || (self.identity.kind == Kind::User && user == self.identity.name()) {
             owner(self.identity).clone_into(user);
         } else if user != owner(self.identity) {
             self.require_for(&format!("the job is for {user:.128}"), &Permission::AllJobs)?;
+            if self.view.users.is_removed(user) {
+                let why =
+                    format!("the user {user} was removed; a later user with this name has an id such as {user}~2");
+                return Err(crate::commands::invalid("user", why));
+            }
         }
-        let own = || self.identity.unix_user.as_deref().unwrap_or(NOBODY).to_owned();
-        self.identity.require(&Permission::RunAs(spec.run_as.get_or_insert_with(own).clone()))?;
+        let unix_user = spec.run_as.get_or_insert_with(|| default_unix_user(self.identity).to_owned());
+        self.identity.require(&Permission::RunAs(unix_user.clone()))?;
+        self.require_id_of(user, unix_user)?;
         self.require_priority(0, spec.priority)?;
         self.require_dependencies(&spec.dependency)
     }
 
     /// A job submits jobs for its own owner and Unix user.
     fn authorise_child(self, parent: &Job, user: &mut String, spec: &mut Spec) -> Result<(), Refused> {
-        if user == ANONYMOUS {
+        if let Some(why) = self.view.lost_permission(parent) {
+            return Err(Refused::Forbidden(format!("job {} cannot submit jobs: {why}", parent.id)));
+        }
+        if user == ANONYMOUS || user == access::name_of(&parent.user) {
             user.clone_from(&parent.user);
         }
         spec.run_as = spec.run_as.take().or_else(|| parent.spec.run_as.clone());

@@ -53,7 +53,7 @@ impl Batch {
             Command::Once { id, command } => self.submit_once(caller, id, *command),
             Command::Submit { user, spec } => {
                 let spec = self.checked_spec(&user, *spec)?;
-                Ok(Answer::Submitted(self.add_job(user, spec)))
+                Ok(Answer::Submitted(self.add_job(user, caller.submitter(&self.view), spec)))
             }
             Command::Test { user, spec } => {
                 self.checked_spec(&user, *spec).map(|_| Answer::Submitted(JobId(self.last.0 + 1)))
@@ -254,6 +254,9 @@ impl Batch {
         let job = self.known_job(id)?;
         if let Some(Cancelled { why, .. }) = &job.cancelled {
             return Err(Refused::Conflict(format!("job {id} cannot be requeued: {why}; submit it again")));
+        }
+        if let Some(why) = self.view.lost_permission(&job) {
+            return Err(Refused::Forbidden(format!("job {id} cannot be requeued: {why}")));
         }
         if job.is_interactive() {
             return Err(Refused::Conflict(format!("job {id} is interactive; only jobs with a script can be requeued")));

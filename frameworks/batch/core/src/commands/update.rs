@@ -235,7 +235,7 @@ impl Batch {
     }
 
     /// Takes a job out of everything that is ordered by its description, and lets it enter anew.
-    fn replace_spec(&mut self, before: &Job, spec: Spec) {
+    pub(crate) fn replace_spec(&mut self, before: &Job, spec: Spec) {
         let id = before.id;
         self.dependencies.remove(before);
         self.queue.remove(id);

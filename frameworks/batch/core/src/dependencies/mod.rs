@@ -95,8 +95,9 @@ impl Batch {
     pub(crate) fn update_queue(&mut self, id: JobId) {
         self.find_predecessor(id);
         self.count_waiting(id);
+        self.check_permissions(id);
         let Some(job) = self.view.jobs.get(&id) else { return };
-        if job.may_start(self.now.wall.0) && !self.view.restore.stops_queue() {
+        if job.may_start(self.now.wall.0) && !self.view.restore.stops_queue() && !self.view.users.is_awaited {
             return self.enqueue(id);
         }
         if let Some((DependencyState::Never, dependency)) =
@@ -121,6 +122,7 @@ impl Job {
         let is_due = self.spec.begin_ms.is_none_or(|begin| begin <= now_ms) && self.spec.schedule.is_none();
         is_due
             && !self.spec.held
+            && self.lost_permission.is_none()
             && !self.lacks_secrets()
             && !self.ready.is_empty()
             && self.free_array_slots() > 0

@@ -24,6 +24,10 @@ use utoipa::ToSchema;
 pub struct Job {
     pub id: JobId,
     pub user: String,
+    /// The principal who submitted it, or its schedule or parent. None: they had no credential, or 0.3 stored the job.
+    pub submitter: Option<String>,
+    /// Why it may not start with the permissions that its users have now.
+    pub(crate) lost_permission: Option<String>,
     /// When, in milliseconds since 1970.
     pub submitted_ms: u64,
     pub spec: Arc<Spec>,
@@ -162,6 +166,8 @@ impl Job {
         let mut job = Self {
             id,
             user,
+            submitter: None,
+            lost_permission: None,
             submitted_ms,
             spec: Arc::new(spec),
             cancelled: None,

@@ -115,7 +115,7 @@ impl Selection {
             wanted.is_empty() || value().is_some_and(|value| value.split(',').any(|one| wanted.contains(one)))
         };
         job.ended_ms().is_none_or(|end| end >= self.bounds(now_ms).0)
-            && has(&self.users, &job.user)
+            && (has(&self.users, &job.user) || has(&self.users, access::name_of(&job.user)))
             && has(&self.names, job.spec.title())
             && self.labels.iter().all(has_label)
     }

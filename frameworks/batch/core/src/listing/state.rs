@@ -173,7 +173,7 @@ impl Reason {
     pub(super) fn of_waiting(job: &Job, index: u32, element: Option<&Element>, now_ms: u64) -> Option<Self> {
         let retry_ms = element.and_then(retry_ms);
         Some(match job.unmet_dependency() {
-            _ if job.admin_holds.has(index) => Self::JobHeldAdmin,
+            _ if job.admin_holds.has(index) || job.lost_permission.is_some() => Self::JobHeldAdmin,
             _ if job.is_held(index) => Self::JobHeldUser,
             Some((DependencyState::Never, _)) => Self::DependencyNeverSatisfied,
             Some(_) => Self::Dependency,

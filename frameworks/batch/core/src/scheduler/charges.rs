@@ -1,7 +1,7 @@
 //! Keeps the counts of limits in line with the jobs. Everything is derived, so a new leader or policy counts again.
 
 use super::{
-    counts::{Claim, Counts, Shortage},
+    counts::{Claim, Shortage},
     limits::{Counter, Need},
     queue::Level,
     size::Size,
@@ -32,7 +32,7 @@ impl View {
     /// A copy as it would be under another policy.
     #[must_use]
     pub fn with_policy(&self, policy: Arc<Policy>) -> Self {
-        let mut counts = Counts::default();
+        let mut counts = self.counts.without_jobs();
         for job in self.unended().filter(|job| job.tally.active > 0) {
             let running = job.elements.values().filter(|element| element.is_active() && !element.waits_on_agent());
             running.for_each(|element| counts.add(&policy.needs_of_element(job, element)));
@@ -89,8 +89,9 @@ impl Batch {
     /// Counts all attempts again. A new leader does not know the chains, so it counts each successor, which errs on the
     /// safe side for the second that a successor may wait.
     pub(crate) fn recount(&mut self) {
-        (self.view.counts, self.charges) = Default::default();
+        (self.view.counts, self.charges) = (self.view.counts.without_jobs(), Charges::default());
         self.view.shares.regroup(&self.view.policy, self.now.wall.0);
+        self.share_other_work(1);
         let attempts: Vec<_> = self.attempts.iter().map(|(id, attempt)| (*id, attempt.chain.clone())).collect();
         let mut chains = BTreeMap::new();
         for (id, chain) in attempts {

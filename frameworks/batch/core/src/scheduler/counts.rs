@@ -4,13 +4,15 @@ use super::{
     limits::{Counter, Need},
     queue::Level,
 };
-use crate::JobId;
+use crate::{JobId, OtherWork};
 use imbl::OrdMap;
+use std::sync::Arc;
 
 /// Only what the policy limits is counted.
 #[derive(Debug, Clone, Default)]
 pub(crate) struct Counts {
     used: OrdMap<Counter, u64>,
+    pub(crate) other_work: Arc<OtherWork>,
     pub(super) claims: OrdMap<Counter, Claim>,
     /// Jobs that fit their limits by their least size, but not with what they would have got on the offered agents.
     pub(crate) oversized: OrdMap<JobId, Need>,
@@ -34,8 +36,13 @@ pub(crate) struct Shortage {
 }
 
 impl Counts {
+    /// These counts without any job.
+    pub(super) fn without_jobs(&self) -> Self {
+        Self { other_work: Arc::clone(&self.other_work), ..Self::default() }
+    }
+
     pub(crate) fn used(&self, counter: &Counter) -> u64 {
-        self.used.get(counter).copied().unwrap_or(0)
+        self.used.get(counter).copied().unwrap_or(0).saturating_add(self.other_work.counted_by(counter))
     }
 
     pub(crate) fn add(&mut self, needs: &[Need]) {

@@ -134,8 +134,13 @@ pub(crate) fn cost_of_amounts(cpus: f64, mem: f64, gpus: f64) -> f64 {
 
 /// The name under which a job's usage is kept.
 pub(super) fn key_of<'a>(policy: &Policy, job: &'a Job) -> Cow<'a, str> {
-    let account = job.spec.account().filter(|account| policy.accounts.contains_key(*account));
-    account.map_or(Cow::Borrowed(job.user.as_str()), |account| Cow::Owned(format!("{account}/{}", job.user)))
+    key_in(policy, job.spec.account(), &job.user)
+}
+
+/// The same for a user's work in an account.
+pub(super) fn key_in<'a>(policy: &Policy, account: Option<&str>, user: &'a str) -> Cow<'a, str> {
+    let account = account.filter(|account| policy.accounts.contains_key(*account));
+    account.map_or(Cow::Borrowed(user), |account| Cow::Owned(format!("{account}/{user}")))
 }
 
 /// The account and the user of a key. Either may be empty. A user's name has no slash.
@@ -162,11 +167,22 @@ impl Batch {
     /// Charges and stores the usage of an attempt that ends now.
     pub(crate) fn end_share(&mut self, job: &Job, attempt: &Attempt, held_ms: u64) {
         let (key, now_ms) = (key_of(&self.view.policy, job), self.now.wall.0);
-        for account in keys_above(&self.view.policy, &key) {
-            self.view.shares.end(&account, attempt, held_ms, now_ms);
+        for key in keys_above(&self.view.policy, &key).chain([key.to_string()]) {
+            self.view
+                .shares
+                .change_running(key, -1, |running| running.add(-attempt.cost, attempt.counted_from_ms, now_ms));
         }
-        let usage = self.view.shares.end(&key, attempt, held_ms, now_ms);
-        self.outbox.put(&Key::Usage(key.into_owned()), store::usage(usage));
+        self.charge(&key, attempt.cost * held_ms as f64 / 1000.0);
+    }
+
+    /// Adds to the stored usage under a key, and to the sums of its accounts.
+    pub(super) fn charge(&mut self, key: &str, cpu_seconds: f64) {
+        let now_ms = self.now.wall.0;
+        for account in keys_above(&self.view.policy, key) {
+            self.view.shares.add_used(account, cpu_seconds, now_ms);
+        }
+        let usage = self.view.shares.add_used(key.to_owned(), cpu_seconds, now_ms);
+        self.outbox.put(&Key::Usage(key.to_owned()), store::usage(usage));
     }
 }
 
@@ -221,26 +237,44 @@ impl Shares {
     pub(crate) fn begin(&mut self, policy: &Policy, job: &Job, attempt: &Attempt, now_ms: u64) {
         let key = key_of(policy, job);
         for key in keys_above(policy, &key).chain([key.to_string()]) {
-            let running = self.running.entry(key).or_default();
-            running.attempts += 1;
-            running.add(attempt.cost, attempt.counted_from_ms, now_ms);
+            self.change_running(key, 1, |running| running.add(attempt.cost, attempt.counted_from_ms, now_ms));
         }
     }
 
-    /// It is over; tells what their ended attempts have used in all.
-    fn end(&mut self, user: &str, attempt: &Attempt, held_ms: u64, now_ms: u64) -> Usage {
-        if let Some(running) = self.running.get_mut(user) {
-            running.attempts -= 1;
-            running.add(-attempt.cost, attempt.counted_from_ms, now_ms);
-            if running.attempts == 0 {
-                self.running.remove(user);
-            }
+    /// Counts other work like an attempt that had used `cpu_seconds` at `from_ms`. A negative sign takes that back.
+    pub(super) fn count_other(
+        &mut self,
+        policy: &Policy,
+        key: &str,
+        sign: i32,
+        (cost, cpu_seconds): (f64, f64),
+        (from_ms, now_ms): (u64, u64),
+    ) {
+        for key in keys_above(policy, key).chain([key.to_owned()]) {
+            self.change_running(key, sign, |running| {
+                running.add(f64::from(sign) * cost, from_ms, now_ms);
+                running.cpu_seconds += f64::from(sign) * cpu_seconds;
+            });
         }
-        let before = self.used.get(user).map_or(0.0, |usage| usage.at(now_ms));
-        let seconds = held_ms as f64 / 1000.0;
-        let usage = Usage { cpu_seconds: before + attempt.cost * seconds, at_ms: now_ms };
-        self.used.insert(user.to_owned(), usage);
-        usage
+    }
+
+    /// Changes a sum, and the number of its attempts. A sum without any is forgotten.
+    fn change_running(&mut self, key: String, attempts: i32, change: impl FnOnce(&mut Running)) {
+        let mut running = self.running.get(&key).copied().unwrap_or_default();
+        running.attempts = running.attempts.saturating_add_signed(attempts);
+        change(&mut running);
+        if running.attempts == 0 {
+            self.running.remove(&key);
+        } else {
+            self.running.insert(key, running);
+        }
+    }
+
+    /// Returns all that is used under this key.
+    fn add_used(&mut self, key: String, cpu_seconds: f64, now_ms: u64) -> Usage {
+        let usage = self.used.entry(key).or_default();
+        *usage = Usage { cpu_seconds: usage.at(now_ms) + cpu_seconds, at_ms: now_ms };
+        *usage
     }
 }
 
@@ -255,8 +289,9 @@ mod tests {
         let attempt = Attempt::new(1, 2.0);
         shares.begin(&Policy::default(), &job, &attempt, 0);
         assert!(shares.score("ann", 0) > shares.score("ben", 0));
-        let usage = shares.end("ann", &attempt, 100_000, 100_000);
-        assert_eq!(usage.cpu_seconds, 200.0);
+        assert_eq!(shares.used_at("ann", 100_000), 200.0);
+        shares.change_running("ann".to_owned(), -1, |running| running.add(-2.0, 0, 100_000));
+        shares.add_used("ann".to_owned(), 200.0, 100_000);
         assert_eq!(shares.score("ann", 100_000), 200.0);
         let week = 7 * 86_400_000;
         assert_eq!(shares.score("ann", 100_000 + week), 100.0);

@@ -15,6 +15,7 @@ pub(crate) mod maintenance;
 pub(crate) mod nodes;
 mod offers;
 pub(crate) mod order;
+pub(crate) mod other_work;
 pub mod pilots;
 pub(crate) mod placement;
 pub(crate) mod preemption;

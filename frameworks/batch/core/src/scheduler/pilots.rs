@@ -7,7 +7,7 @@ use crate::{
     listing::{Amounts, Part, Reason, Row, Selection, State},
     spec::Array,
 };
-use access::NOBODY;
+use access::{NOBODY, OWNER};
 use proto_types::{
     AgentInfo, Now, Resource, ResourceName, Scalar,
     resources::{Quantities, parse_attributes},
@@ -233,7 +233,7 @@ impl<'a> Planner<'a> {
             None => return Err(Cause::NoTimeLimit),
             Some(limit) if limit > self.request.seconds => return Err(Cause::TooLong),
             _ if spec.docker.is_some() => return Err(Cause::Container),
-            _ if own != "root" && spec.run_as.as_deref().is_some_and(|user| user != own && user != NOBODY) => {
+            _ if own != "root" && spec.run_as.as_deref().is_some_and(|user| ![own, NOBODY, OWNER].contains(&user)) => {
                 return Err(Cause::OtherUser);
             }
             _ => {}

@@ -27,9 +27,9 @@ impl Batch {
     }
 
     /// A job is there from now on.
-    pub(crate) fn add_job(&mut self, user: String, spec: Spec) -> JobId {
+    pub(crate) fn add_job(&mut self, user: String, submitter: Option<String>, spec: Spec) -> JobId {
         let id = JobId(self.last.0 + 1);
-        let job = Job::new(id, user, self.now.wall.0, spec);
+        let job = Job { submitter, ..Job::new(id, user, self.now.wall.0, spec) };
         self.last = job.last_number();
         self.outbox.put(&Key::Last, self.last.to_string().into_bytes());
         self.outbox.put(&Key::Job(id), crate::store::job(&job));
@@ -53,13 +53,13 @@ impl Batch {
             return;
         }
         let goes_on = job.last_run.and_then(|last| self.job(last)).is_some_and(|last| !last.is_over());
-        if !goes_on && !job.spec.held {
+        if !goes_on && !job.spec.held && job.lost_permission.is_none() {
             let plain = Spec { schedule: None, ..(*job.spec).clone() };
             // The policy may be newer than the schedule. A run that it refuses keeps the names that it has.
             let mut completed = plain.clone();
             let spec =
                 if self.view.complete(&job.user, &mut completed, self.now.wall.0).is_ok() { completed } else { plain };
-            let run = self.add_job(job.user.clone(), spec);
+            let run = self.add_job(job.user.clone(), job.submitter.clone(), spec);
             self.change_job(id, |job| job.last_run = Some(run));
         }
         self.await_next_time(id);

@@ -18,6 +18,9 @@ impl View {
         if job.tally.waiting() == 0 {
             return cancelled(job);
         }
+        if let Some(why) = &job.lost_permission {
+            return Some(format!("it cannot start: {why}"));
+        }
         if job.spec.held || (job.ready.is_empty() && !job.ready_when_released.is_empty()) {
             return Some(match job.has_admin_holds() {
                 true => format!("it is held, and only an administrator can release it with `proffer job release {id}`"),

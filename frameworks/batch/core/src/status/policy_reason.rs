@@ -25,7 +25,12 @@ impl View {
                 let needs = policy.running_needs(&job.user, &spec, partition, || self.expected_size(&spec));
                 let level = policy.level(&spec, partition);
                 let shortage = self.counts.shortage(job.id, level, &needs);
-                shortage.or_else(|| self.counts.shortage_if_placed(job.id, level)).map(|one| one.explain())
+                let shortage = shortage.or_else(|| self.counts.shortage_if_placed(job.id, level))?;
+                let (reason, why) = shortage.explain();
+                Some(match self.counts.other_work.counted_by(&shortage.need.counter) {
+                    0 => (reason, why),
+                    _ => (reason, format!("{why}; pools, containers and other tasks count too, see `proffer tasks`")),
+                })
             })
         };
         let all: Option<Vec<_>> = self.partitions_for(&spec).into_iter().map(in_partition).collect();

@@ -28,6 +28,8 @@ pub(crate) enum Key {
     /// An element that was begun or is over.
     Element(ElementId),
     Usage(String),
+    /// The end of the last period of other work that the usage includes.
+    OtherWork,
     /// An agent that is out of service, by its hostname.
     Node(String),
     /// The record of an attempt that its element no longer describes.
@@ -38,6 +40,8 @@ pub(crate) enum Key {
 #[derive(Serialize, Deserialize)]
 pub(crate) struct StoredJob<'a> {
     pub(crate) user: Cow<'a, str>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) submitter: Option<Cow<'a, str>>,
     pub(crate) submitted_ms: u64,
     pub(crate) spec: Cow<'a, Spec>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -69,6 +73,7 @@ impl Key {
                 "framework" => Some(Self::Framework),
                 "policy" => Some(Self::Policy),
                 "agent-partitions" => Some(Self::AgentPartitions),
+                "other-work" => Some(Self::OtherWork),
                 "last" => Some(Self::Last),
                 RESTORED_KEY => Some(Self::Restored),
                 "last-restore" => Some(Self::Restore),
@@ -94,6 +99,7 @@ impl fmt::Display for Key {
             Self::Framework => f.write_str("framework"),
             Self::Policy => f.write_str("policy"),
             Self::AgentPartitions => f.write_str("agent-partitions"),
+            Self::OtherWork => f.write_str("other-work"),
             Self::Last => f.write_str("last"),
             Self::Restored => f.write_str(RESTORED_KEY),
             Self::Restore => f.write_str("last-restore"),
@@ -114,6 +120,7 @@ pub(crate) fn job(job: &Job) -> Vec<u8> {
     };
     json(&StoredJob {
         user: Cow::Borrowed(&job.user),
+        submitter: job.submitter.as_deref().map(Cow::Borrowed),
         submitted_ms: job.submitted_ms,
         spec,
         cancelled: job.cancelled.clone(),

@@ -104,6 +104,7 @@ impl Batch {
                 self.view.framework = Some(FrameworkId::new(text()?)?);
             }
             Key::Last => self.last = text()?.parse()?,
+            Key::OtherWork => self.view.other_work_billed_ms = text()?.parse()?,
             Key::Restored => {}
             Key::AgentPartitions => self.view.agent_partitions = Arc::new(from_slice(bytes)?),
             Key::Policy => self.set_policy(from_slice(bytes)?),
@@ -112,6 +113,7 @@ impl Batch {
                 let stored: StoredJob<'_> = from_slice(bytes)?;
                 let mut job = Job::new(id, stored.user.into_owned(), stored.submitted_ms, stored.spec.into_owned());
                 (job.cancelled, job.cancelled_by) = (stored.cancelled, stored.cancelled_by);
+                job.submitter = stored.submitter.map(Into::into);
                 (job.next_ms, job.last_run) = (stored.next_ms, stored.last_run);
                 self.submissions.extend(stored.submission.clone().map(|submission| (submission, id)));
                 job.submission = stored.submission;

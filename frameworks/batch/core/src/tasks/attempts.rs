@@ -39,6 +39,8 @@ pub(crate) struct Attempt {
     pub(crate) start_failure: Option<String>,
     /// Whether an earlier leader has launched it.
     pub(crate) is_taken_over: bool,
+    /// The shortest time before the next attempt.
+    pub(crate) least_pause: std::time::Duration,
     /// When its start is to be stored. None: the next leader does not need it, or it is stored.
     pub(crate) store_at: Option<Monotonic>,
 }
@@ -97,6 +99,7 @@ impl Attempt {
             is_followed: false,
             start_failure: None,
             is_taken_over: false,
+            least_pause: std::time::Duration::ZERO,
             store_at: None,
         }
     }

@@ -17,6 +17,9 @@ use std::time::Duration;
 /// How often tasks are killed that should have ended: a kill may be lost with a master.
 const KILL_EVERY: Duration = Duration::from_secs(10);
 
+/// The pause after the master has refused a launch for its owner's budget. The framework learns of their other work in it.
+const BUDGET_PAUSE: Duration = Duration::from_secs(2);
+
 impl Batch {
     /// All known tasks are asked about: the master reports those that ended unnoticed, and what was stored and never launched is begun again.
     pub(crate) fn on_subscribed(&mut self, framework: FrameworkId, resumed: bool) {
@@ -169,6 +172,12 @@ impl Batch {
             | RejectionKind::AgentGone
             | RejectionKind::GangAborted => Verdict::NeverRan,
         };
+        if rejection.kind == RejectionKind::Conflict
+            && let Some(attempt) =
+                self.attempts.get_mut(&id.element).filter(|_| rejection.field.ends_with(".resources"))
+        {
+            attempt.least_pause = BUDGET_PAUSE;
+        }
         let field = if rejection.field.is_empty() { String::new() } else { format!("{}: ", rejection.field) };
         let message = format!("{field}{}", rejection.message);
         self.end_rank(id, TaskEnd { verdict, exit_code: None, signal: None, message });
@@ -280,7 +289,7 @@ impl Batch {
                 if is_unasked && !is_unstarted {
                     self.record_retry(id, &element, wait);
                 }
-                let wait = u64::try_from(wait.as_millis()).unwrap_or(u64::MAX);
+                let wait = u64::try_from(wait.max(attempt.least_pause).as_millis()).unwrap_or(u64::MAX);
                 self.retry_at(id, element, now.saturating_add(wait));
             }
             None => self.put_element(id, Element { phase: Phase::Over, ..element }),

@@ -16,7 +16,7 @@ pub(crate) fn user(name: &str, permissions: &str) -> Caller {
     Caller::Checked(Arc::new(Identity { permissions, unix_user, ..Identity::new(Kind::User, name) }))
 }
 
-fn task(framework: &str, task: &str) -> Caller {
+pub(crate) fn task(framework: &str, task: &str) -> Caller {
     let key = TaskKey { framework: FrameworkId::new(framework).unwrap(), task: TaskId::new(task).unwrap() };
     Caller::Checked(Arc::new(Identity::of_task(key)))
 }
@@ -25,7 +25,7 @@ pub(crate) fn ask(world: &mut World, caller: &Caller, command: Command) -> Resul
     world.ask(Command::As { caller: caller.clone(), command: Box::new(command) })
 }
 
-fn submit(user: &str, spec: &str) -> Command {
+pub(crate) fn submit(user: &str, spec: &str) -> Command {
     Command::Submit { user: user.to_owned(), spec: serde_json::from_str(spec).unwrap() }
 }
 

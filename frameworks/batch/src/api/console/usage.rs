@@ -1,4 +1,4 @@
-//! The usage page: bar charts of the resources that jobs have held, by month, account and user.
+//! The usage page: bar charts of the resources that jobs and other work have held, by month, account and user.
 
 use super::{PageContext, TABS};
 use crate::api::{Failure, accounting};
@@ -13,7 +13,7 @@ const MONTHS: usize = 12;
 
 const COLUMNS: [&str; 4] = ["CPU hours", "GPU hours", "GiB hours of memory", "Jobs"];
 
-const NONE: &str = "No job has run in these months.";
+const NONE: &str = "Nothing has run in these months.";
 
 pub(super) async fn show(context: PageContext) -> Result<Response, Failure> {
     let (names, periods): (Vec<String>, Vec<_>) = months(now().wall.0, MONTHS).into_iter().unzip();
@@ -35,7 +35,10 @@ pub(super) async fn show(context: PageContext) -> Result<Response, Failure> {
         .tabs(&TABS, "Usage")
         .section(Section::new("By month", Body::table(&of_months, months, NONE)).note("Months start in UTC"))
         .section(Section::new("By account", Body::table(&of_accounts, accounts, NONE)))
-        .section(Section::new("By user", users));
+        .section(
+            Section::new("By user", users)
+                .note("With pools, containers and other tasks. Services count for their group"),
+        );
     Ok(context.render(&page))
 }
 

@@ -1,0 +1,109 @@
+//! Counts what owners hold outside of jobs: in their own frameworks, pools, containers and services.
+
+use super::{
+    fair_share::{cost_of_amounts, key_in},
+    limits::{Counter, Measure, Scope},
+};
+use crate::{
+    Batch,
+    policy::{Limits, Policy},
+    store::Key,
+};
+use access::budget::{Budget, Budgets};
+use std::{borrow::Cow, collections::BTreeMap, sync::Arc};
+
+/// The measures of a budget, in the order of its amounts.
+const MEASURES: [Measure; 3] = [Measure::Cpus, Measure::Mem, Measure::Gpus];
+
+/// The work outside of jobs that goes on. Amounts are CPUs, MiB and GPUs.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct OtherWork {
+    /// What each owner holds, in thousandths.
+    pub held: BTreeMap<String, [u64; 3]>,
+    /// The period that has not ended.
+    pub current: UsagePeriod,
+}
+
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UsagePeriod {
+    /// In milliseconds since 1970.
+    pub end_ms: u64,
+    /// The amounts of each owner, times milliseconds.
+    pub used: BTreeMap<String, [u64; 3]>,
+}
+
+impl OtherWork {
+    /// How much of a limit this work takes.
+    pub(crate) fn counted_by(&self, counter: &Counter) -> u64 {
+        let held = (counter.scope == Scope::User).then(|| self.held.get(&counter.name)).flatten();
+        match (counter.measure, held) {
+            (Measure::Cpus, Some([cpus, ..])) => *cpus,
+            (Measure::Mem, Some([_, mem, _])) => mem.div_ceil(1000),
+            (Measure::Gpus, Some([.., gpus])) => gpus.div_ceil(1000),
+            _ => 0,
+        }
+    }
+}
+
+/// The cost in processors of amounts in thousandths. For amounts times milliseconds, it is in seconds of a processor.
+fn cost(amounts: [u64; 3]) -> f64 {
+    let [cpus, mem, gpus] = amounts.map(|amount| amount as f64 / 1000.0);
+    cost_of_amounts(cpus, mem, gpus)
+}
+
+impl Policy {
+    /// The users' limits that the master enforces for all frameworks.
+    #[must_use]
+    pub fn budgets(&self) -> Budgets {
+        let budget =
+            |Limits { cpus, mem, gpus, .. }| Budget([cpus, mem, gpus].map(|most| Some(u64::from(most?) * 1000)));
+        let others = budget(self.per_user);
+        let users = self.users.keys().map(|user| (user.clone(), budget(self.user_limits(user))));
+        Budgets { users: users.filter(|(_, own)| *own != others).collect(), others }
+    }
+
+    /// Other work names no account, so it counts for its owner's default account.
+    fn key_of_other_work<'a>(&self, owner: &'a str) -> Cow<'a, str> {
+        key_in(self, self.default_account(owner), owner)
+    }
+}
+
+impl Batch {
+    pub(crate) fn on_other_work(&mut self, work: OtherWork) {
+        self.share_other_work(-1);
+        let before = std::mem::replace(&mut self.view.counts.other_work, Arc::new(work));
+        self.share_other_work(1);
+        let now = &self.view.counts.other_work.held;
+        for (user, _) in before.held.iter().filter(|(user, held)| now.get(*user) != Some(held)) {
+            for measure in MEASURES {
+                let counter = Counter { measure, scope: Scope::User, name: user.clone(), user: None };
+                self.has_changes |= self.queue.release(&counter);
+            }
+            self.has_changes |= !self.view.counts.oversized.is_empty();
+        }
+    }
+
+    /// Adds the work that goes on to the fair shares, or with a negative sign takes it out.
+    pub(super) fn share_other_work(&mut self, sign: i32) {
+        let (work, policy) = (&self.view.counts.other_work, &self.view.policy);
+        let held = work.held.iter().map(|(owner, held)| (owner, cost(*held), 0.0));
+        let used = work.current.used.iter().map(|(owner, used)| (owner, 0.0, cost(*used)));
+        for (owner, cost, cpu_seconds) in held.chain(used) {
+            let times = (work.current.end_ms, self.now.wall.0);
+            self.view.shares.count_other(policy, &policy.key_of_other_work(owner), sign, (cost, cpu_seconds), times);
+        }
+    }
+
+    /// Charges ended periods, each once.
+    pub(crate) fn on_other_usage(&mut self, periods: &[UsagePeriod]) {
+        let (policy, billed_ms) = (Arc::clone(&self.view.policy), self.view.other_work_billed_ms);
+        for period in periods.iter().filter(|period| period.end_ms > billed_ms) {
+            // A name from a cluster without credentials may be anything.
+            for (owner, used) in period.used.iter().filter(|(owner, _)| !owner.is_empty() && !owner.contains('/')) {
+                self.charge(&policy.key_of_other_work(owner), cost(*used));
+            }
+            self.view.other_work_billed_ms = period.end_ms;
+            self.outbox.put(&Key::OtherWork, period.end_ms.to_string().into_bytes());
+        }
+    }
+}

@@ -1,0 +1,51 @@
+//! Tells the core which of its jobs' users still exist, and what they may do now.
+
+use crate::{driver::Message, term::Term};
+use access::RESPONSIBLE_FOR;
+use batch_core::{Input, UserState};
+use membership::Member;
+use proffer_server::gate::{Denial, Proof, Verifier};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use tokio::time::timeout;
+
+/// The master announces changes. This covers the owners of new jobs, and jobs that can be handed over later.
+const REPEAT: Duration = Duration::from_secs(10);
+
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// Follows the users in the background until the term ends.
+pub(crate) fn supply(term: &Arc<Term>, member: &Member) {
+    tokio::spawn(term.over().run_until_cancelled_owned(Box::pin(keep_supplying(Arc::clone(term), member.clone()))));
+}
+
+async fn keep_supplying(term: Arc<Term>, member: Member) {
+    let mut changes = member.changes();
+    loop {
+        changes.mark_unchanged();
+        let states = Box::pin(states(&term, &member)).await;
+        let pause = if states.is_some() { REPEAT } else { RETRY_PAUSE };
+        if let Some(states) = states {
+            term.inbox().put(Message::Input(Input::Users(states))).await;
+        }
+        drop(timeout(pause, changes.changed()).await);
+    }
+}
+
+/// None: no master answers.
+async fn states(term: &Term, member: &Member) -> Option<BTreeMap<String, UserState>> {
+    let mut states = BTreeMap::new();
+    if member.is_open() {
+        return Some(states);
+    }
+    let ids: Vec<String> = term.view().users().into_iter().map(str::to_owned).collect();
+    for id in ids {
+        let state = match member.verify(&Proof::Certified(format!("{RESPONSIBLE_FOR}{id}")), false).await {
+            Ok(verified) => UserState::Present(verified.identity),
+            Err(Denial::ExpiredOrWithdrawn { .. }) => UserState::Removed,
+            Err(Denial::Unavailable(_)) => return None,
+            Err(_) => continue,
+        };
+        states.insert(id, state);
+    }
+    Some(states)
+}
