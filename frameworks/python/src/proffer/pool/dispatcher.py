@@ -25,6 +25,7 @@ from proffer.pool.modules import Modules
 from proffer.pool.progress import Progress
 from proffer.pool.remote.chunks import Chunks
 from proffer.pool.remote.protocol import Header
+from proffer.pool.role import own_roles
 from proffer.pool.sender import Sender
 from proffer.pool.settings import Settings
 from proffer.pool.stats import PoolStats
@@ -71,7 +72,7 @@ class Dispatcher:
         self._subscription = scheduler.start(
             settings.name,
             self.cluster,
-            roles=[settings.role] if settings.role else [],
+            roles=[settings.role] if settings.role else own_roles(self.cluster),
             user=settings.user,
             failover_timeout=FAILOVER_TIMEOUT,
             drain_policy=DrainPolicy.FINISH_JOBS,

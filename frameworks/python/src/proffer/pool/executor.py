@@ -68,7 +68,7 @@ class Pool(Executor):
         workers: A number, or (minimum, maximum) to follow the number of unfinished calls.
         cpus, mem, gpus: The resources of one worker. `mem` is in MiB, or like ``"2GiB"``.
         master, token, ca: The cluster, as for `Cluster`. Default: the same as for the `proffer` command.
-        role: The role whose resources the pool uses.
+        role: The role whose resources the pool uses. Default: `*`, or else the first role that you may use.
         user: The Unix user of the workers. Default: that of your login.
         name: The framework's name. Default: the script's name.
         python: The workers' interpreter. Default: this one if the worker can run it, else python3.X or python3.
