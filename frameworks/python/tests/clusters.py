@@ -50,7 +50,8 @@ class LocalCluster(Workspace):
         self._ca = ca
         self._master_flags = ["--secure"] * secure + list(master_flags)
         self.resources = resources
-        self._agent_flags = list(agent_flags)
+        # Without root, an agent would serve only one of a test's users.
+        self._agent_flags = [*agent_flags, *["--shared-user"] * (os.geteuid() != 0)]
         self._join = {"master": [], "agent": [], "service": []}
         try:
             self._start_masters()
@@ -76,9 +77,10 @@ class LocalCluster(Workspace):
     def client(self):
         return proffer.Cluster(**self.arguments, ca=self._ca)
 
-    def run(self, *arguments):
-        """Runs the `proffer` command as the administrator, and returns its output."""
-        done = subprocess.run([self.binary, *arguments], env=self.environment, capture_output=True, text=True)
+    def run(self, *arguments, token=None, stdin=None):
+        """Runs the `proffer` command, by default as the administrator, and returns its output."""
+        environment = {**self.environment, "PROFFER_TOKEN": token or self.token}
+        done = subprocess.run([self.binary, *arguments], env=environment, input=stdin, capture_output=True, text=True)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -119,6 +121,11 @@ class LocalCluster(Workspace):
         self.batch = f"127.0.0.1:{free_port()}"
         flags = ["--master", ",".join(self.masters), "--listen", self.batch, *self._join["service"]]
         self._start_role("batch", "batch", flags)
+
+    def start_marathon(self):
+        flags = ["--master", ",".join(self.masters), "--listen", f"127.0.0.1:{free_port()}", *self._join["service"]]
+        self._start_role("marathon", "marathon", flags)
+        until("marathon-lite is listed", lambda: "marathon" in self.run("frameworks"))
 
     def close(self):
         for name in self.processes:

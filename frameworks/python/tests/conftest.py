@@ -3,11 +3,13 @@
 import contextlib
 import os
 import shutil
+import subprocess
+from pathlib import Path
 
 import pytest
 
 from clusters import ZOOKEEPER, LocalCluster
-from processes import Workspace
+from processes import Workspace, until
 
 pytest_plugins = ["failures"]
 
@@ -23,6 +25,7 @@ LONGEST = [
     "pool_libraries",
     "pool",
     "pool_image",
+    "teams",
 ]
 
 
@@ -106,3 +109,23 @@ def start_cluster(binary, request):
 def evidence():
     """A directory in which the tasks of any user can write."""
     return Workspace().directory
+
+
+@pytest.fixture
+def engine(monkeypatch):
+    """A Docker engine in its own namespaces, so that it cannot disturb the machine's engine."""
+    with Workspace() as workspace:
+        directory = workspace.directory
+        Path(directory, "config.json").write_text("{}")
+        monkeypatch.setenv("DOCKER_HOST", f"unix://{directory}/docker.sock")
+        paths = {"config-file": "config.json", "data-root": "data", "exec-root": "exec", "pidfile": "pid"}
+        flags = [f"--{flag}={directory}/{name}" for flag, name in paths.items()]
+        flags += [f"--host={os.environ['DOCKER_HOST']}", "--storage-driver=vfs", "--log-level=error"]
+        flags += ["--bridge=none", "--iptables=false", "--ip6tables=false"]
+        workspace.start("dockerd", ["unshare", "--net", "--mount", "dockerd", *flags])
+        try:
+            until("the engine listens", (directory / "docker.sock").exists)
+            until("the engine answers", lambda: subprocess.run(["docker", "version"]).returncode == 0)
+            yield f"{directory}/docker.sock"
+        finally:
+            workspace.stop("dockerd")

@@ -83,6 +83,29 @@ async fn users_prune_only_their_own_volumes_and_use_only_the_memory_that_they_cl
     engine.prints(count, "1").await
 }
 
+#[harness::test]
+async fn tasks_reach_only_their_owners_networks_and_images_which_a_purge_removes() -> Result<()> {
+    e2e::require_pool!();
+    let mut pool = PoolPlan { agents: 1, security: Security::Secured, ..PoolPlan::default() }.start().await?;
+    let (ann, joe) = (pool.user("ann", "docker,framework:lab").await?, pool.user("joe", "docker,framework:lab").await?);
+    let (admin, engine) = (pool.docker.clone(), pool.engine(0));
+    ann.run("docker network create --internal back; docker create --name db --network back -v data:/d $IMAGE true")
+        .await?;
+    let id = ann.run("docker commit db own").await?;
+    let name = engine.run(&format!("docker inspect -f '{{{{index .RepoTags 0}}}}' {id}")).await?;
+    for options in ["$IMAGE --network back", &name, &id] {
+        let line = format!("proffer run --cpus 0.1 --docker {options} -- true");
+        ann.run(&line).await?;
+        joe.prints(&format!("{line} 2>&1 | grep -o -m 1 'belongs to another user'"), "belongs to another user").await?;
+    }
+
+    let left = "user ann is removed\nleft: container db\nleft: network back\nleft: volume data";
+    admin.prints("proffer user remove ann", left).await?;
+    pool.user("ann", "docker").await?.prints("docker ps -aq; docker volume ls -q", "").await?;
+    admin.run("proffer user remove ann~1 --purge").await?;
+    engine.prints("docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom", "").await
+}
+
 async fn others_are_hidden(ann: &Client, joe: &Client) -> Result<()> {
     let id = ann.run("docker inspect --format '{{.Id}}' shop_db_1").await?;
     let agent = ann.run("docker inspect --format '{{.Node.Name}}' shop_db_1").await?;
