@@ -34,6 +34,8 @@ use std::{num::NonZeroUsize, path::PathBuf};
 enum Name {
     /// `job submit --array`, `sbatch --array` and `map`, two at a time, against xargs and HyperQueue.
     Arrays,
+    /// The same on a secured cluster: under the Unix id of their owner, against `nobody`. Needs root.
+    UnixIds,
     /// Time of `proffer --version`, against that of `true`.
     StartUp,
     /// Short processes per second on one agent, against xargs; without and with TLS.
@@ -175,6 +177,7 @@ async fn measure(name: Name, options: &Options) -> Result<()> {
             let peer = if options.compared { None } else { HyperQueue::find(options.hq.as_deref())? };
             launch::arrays::run(&figures("arrays"), peer, runs).await
         }
+        Name::UnixIds => launch::arrays::run_with_unix_ids(&figures("unix-ids"), runs).await,
         Name::StartUp => start_up::run(&figures("start-up"), runs),
         Name::LaunchProcess => launch::process::run(&figures("launch-process"), options.zk, runs).await,
         Name::LaunchDocker => launch::docker::run(&figures("launch-docker"), runs).await,

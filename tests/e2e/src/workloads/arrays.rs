@@ -5,7 +5,7 @@ use crate::{
     roles::batch::Batch,
 };
 use anyhow::{Context, Result, ensure};
-use std::process::Stdio;
+use std::{path::Path, process::Stdio};
 use tokio::process::Command;
 
 /// A command that runs many short processes.
@@ -28,9 +28,20 @@ impl Array {
         }
     }
 
-    /// Runs so many elements on a cluster without security, and waits until all have succeeded. `prefix` is a program
+    /// Runs so many elements as the administrator, and waits until all have succeeded. `prefix` is a program
     /// with its arguments that starts the command, or empty.
     pub async fn run(self, cluster: &Cluster, batch: &Batch, elements: usize, prefix: &[String]) -> Result<()> {
+        self.run_in(cluster.home(), (cluster, batch), elements, prefix).await
+    }
+
+    /// The same in a directory, where `sbatch` leaves its output files.
+    pub async fn run_in(
+        self,
+        directory: &Path,
+        (cluster, batch): (&Cluster, &Batch),
+        elements: usize,
+        prefix: &[String],
+    ) -> Result<()> {
         let (program, arguments) = match self {
             Self::JobSubmit => (cluster.binary().to_owned(), format!("job submit --wait --array 1-{elements} -- true")),
             Self::Sbatch => (batch.links.join("sbatch"), format!("--wait --array 1-{elements} --wrap true")),
@@ -38,7 +49,7 @@ impl Array {
         };
         let words = [prefix, &[program.display().to_string()]].concat();
         let mut command = Command::new(&words[0]);
-        command.args(&words[1..]).args(arguments.split(' ')).current_dir(cluster.home());
+        command.args(&words[1..]).args(arguments.split(' ')).current_dir(directory).envs(cluster.auth.environment());
         command.env("PROFFER_MASTER", &cluster.address).env("PROFFER_BATCH", &batch.api.address);
         command.envs([logins_below(cluster.home())]).stdin(Stdio::null()).kill_on_drop(true);
         let output = command.output().await.with_context(|| format!("start {}", words[0]))?;
