@@ -64,7 +64,7 @@ pub(super) async fn run(Options { name, purge, hand_over, master }: Options) -> 
     let failures: Vec<String> = results.into_iter().filter_map(|one| Some(format!("{:#}", one.err()?))).collect();
     let user = left.name();
     match hand_over {
-        Some(other) if left.count > 0 => eprintln!(
+        Some(other) => eprintln!(
             "{other} has their waiting jobs and schedules now. For the containers and volumes, {other} gets a token with \
              `proffer token create user {user}`"
         ),
@@ -142,10 +142,13 @@ impl Leftovers {
 
     /// Containers come first, because they use the others.
     async fn docker_objects(&mut self, front: &Servers) -> Result<()> {
-        let owner = format!("{}=user:{}", proto_types::task::OWNER_LABEL, self.id);
-        let own = serde_json::json!({ "label": [owner] }).to_string();
-        for (kind, list) in [("container", "containers/json"), ("network", "networks"), ("volume", "volumes")] {
-            let listed = ask(front, Method::GET, list, &[("all", "true"), ("filters", &own)]).await?;
+        let lists = [
+            ("container", "containers/json", ("all", "true")),
+            ("network", "networks", ("filters", r#"{"type": ["custom"]}"#)),
+            ("volume", "volumes", ("filters", "{}")),
+        ];
+        for (kind, list, query) in lists {
+            let listed = ask(front, Method::GET, list, &[query]).await?;
             for object in listed.get("Volumes").unwrap_or(&listed).as_array().into_iter().flatten() {
                 let name =
                     object["Name"].as_str().or(object["Names"][0].as_str()).unwrap_or_default().trim_start_matches('/');

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use e2e::{
-    cluster::Security,
+    cluster::{Security, running::Running},
     docker::{Client, PoolPlan, TEST_HOST},
 };
 
@@ -96,11 +96,12 @@ async fn tasks_reach_only_their_owners_networks_and_images_which_a_purge_removes
     for options in ["$IMAGE --network back", &name, &id] {
         let line = format!("proffer run --cpus 0.1 --docker {options} -- true");
         ann.run(&line).await?;
-        joe.prints(&format!("{line} 2>&1 | grep -o -m 1 'belongs to another user'"), "belongs to another user").await?;
+        joe.fails(&format!("{line} || exit 1"), 1, "belongs to another user").await?;
     }
 
     let left = "user ann is removed\nleft: container db\nleft: network back\nleft: volume data";
     admin.prints("proffer user remove ann", left).await?;
+    std::fs::rename(pool.cluster.home().join("ann"), pool.cluster.home().join("first-ann"))?;
     pool.user("ann", "docker").await?.prints("docker ps -aq; docker volume ls -q", "").await?;
     admin.run("proffer user remove ann~1 --purge").await?;
     engine.prints("docker ps -aq; docker volume ls -q; docker network ls -q --filter type=custom", "").await
