@@ -51,6 +51,11 @@ fn cost(amounts: [u64; 3]) -> f64 {
     cost_of_amounts(cpus, mem, gpus)
 }
 
+/// Whether an owner can have a fair share. On a cluster without credentials, tasks may name anything.
+fn is_name(owner: &str) -> bool {
+    !owner.is_empty() && !owner.contains('/')
+}
+
 impl Policy {
     /// The users' limits that the master enforces for all frameworks.
     #[must_use]
@@ -88,7 +93,7 @@ impl Batch {
         let (work, policy) = (&self.view.counts.other_work, &self.view.policy);
         let held = work.held.iter().map(|(owner, held)| (owner, cost(*held), 0.0));
         let used = work.current.used.iter().map(|(owner, used)| (owner, 0.0, cost(*used)));
-        for (owner, cost, cpu_seconds) in held.chain(used) {
+        for (owner, cost, cpu_seconds) in held.chain(used).filter(|(owner, ..)| is_name(owner)) {
             let times = (work.current.end_ms, self.now.wall.0);
             self.view.shares.count_other(policy, &policy.key_of_other_work(owner), sign, (cost, cpu_seconds), times);
         }
@@ -98,8 +103,7 @@ impl Batch {
     pub(crate) fn on_other_usage(&mut self, periods: &[UsagePeriod]) {
         let (policy, billed_ms) = (Arc::clone(&self.view.policy), self.view.other_work_billed_ms);
         for period in periods.iter().filter(|period| period.end_ms > billed_ms) {
-            // A name from a cluster without credentials may be anything.
-            for (owner, used) in period.used.iter().filter(|(owner, _)| !owner.is_empty() && !owner.contains('/')) {
+            for (owner, used) in period.used.iter().filter(|(owner, _)| is_name(owner)) {
                 self.charge(&policy.key_of_other_work(owner), cost(*used));
             }
             self.view.other_work_billed_ms = period.end_ms;

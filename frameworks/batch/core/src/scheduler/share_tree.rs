@@ -89,7 +89,8 @@ impl View {
             account.users.iter().map(String::as_str).chain([""]).map(move |user| format!("{name}/{user}"))
         });
         let is_current = |key: &&String| !key.contains('/') || policy.accounts.contains_key(split_key(key).0);
-        let mut keys: BTreeSet<String> = members.chain(self.shares.used.keys().filter(is_current).cloned()).collect();
+        let active = self.shares.used.keys().chain(self.shares.running.keys());
+        let mut keys: BTreeSet<String> = members.chain(active.filter(is_current).cloned()).collect();
         keys.extend(self.unended().map(|job| key_of(policy, job).into_owned()));
         let mut tree = Tree::new();
         for key in keys {
