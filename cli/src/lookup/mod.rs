@@ -321,5 +321,7 @@ mod tests {
         assert_eq!(find("F1").as_deref(), Some("F1"));
         assert_eq!(find("old").as_deref(), Some("F3"));
         assert_eq!(find("new"), None);
+        let of_user = v1::FrameworkRecord { principal: "user:bob".to_owned(), ..framework("F0", "web", false) };
+        assert_eq!(framework_of(&[of_user, all[1].clone()], "web").unwrap().unwrap().id, "F2");
     }
 }

@@ -105,6 +105,12 @@ fn after(directory: &Directory, changes: &[Change]) -> Directory {
     directory
 }
 
+/// The name of the user whom a text means. Lists show a present user by their id, such as `sam~2`.
+fn name_in<'a>(directory: &Directory, text: &'a str) -> &'a str {
+    let name = access::name_of(text);
+    if directory.user(name).is_some_and(|user| user.id() == text) { name } else { text }
+}
+
 fn access_of(access: &AccessStore, caller: &Caller, with_machines: bool) -> v1::Access {
     let (directory, operates) = (access.directory(), caller.may(&Permission::Operate));
     let is_shown = |kind: Kind, name: &str| operates || kind == Kind::User && directory.is_user(caller, name);
@@ -165,7 +171,7 @@ impl AccessService for AccessHandler {
         caller.set_audit_object(&what);
         let access = self.security.access().await?;
         access.bootstrap(&by).await?;
-        let (token, new) = new_token(kind, name, trusted(&access));
+        let (token, new) = new_token(kind, name_in(&access.directory(), name), trusted(&access));
         let expires_ms = expiry(request.valid_ms.unwrap_or(if kind == Kind::User { 0 } else { JOIN_VALID_MS }));
         let (hash, new) = (new.hash.clone(), NewToken { account, expires_ms, uses: request.uses, ..new });
         access.change(&by, |directory| directory.create_token(&caller, new, datetime::now())).await?;
@@ -234,8 +240,9 @@ impl AccessService for AccessHandler {
         let (name, account) = (request.name, account_change(request.account)?);
         caller.set_audit_object(described(&name, &account));
         let access = self.security.access().await?;
-        access.change(&by, |directory| directory.change_user(&caller, &name, &account)).await?;
-        Ok(Response::new(access.directory().user(&name).map(|user| wire::identity(&user)).unwrap_or_default()))
+        let name = name_in(&access.directory(), &name);
+        access.change(&by, |directory| directory.change_user(&caller, name, &account)).await?;
+        Ok(Response::new(access.directory().user(name).map(|user| wire::identity(&user)).unwrap_or_default()))
     }
 
     async fn remove_user(&self, request: Request<v1::RemoveUserRequest>) -> Answer<v1::RemoveUserResponse> {

@@ -19,7 +19,8 @@ use proffer_proto::v1::{
     secret_service_server::{SecretService, SecretServiceServer},
 };
 use proffer_server::gate::{Caller, Proof};
-use std::{ops::Bound, sync::Arc};
+use std::{ops::Bound, sync::Arc, time::Duration};
+use tokio::time::{Instant, sleep};
 use tonic::{Request, Response, Status, service::Routes};
 
 /// The most names in one answer.
@@ -27,6 +28,8 @@ const PAGE_MAX: usize = 100;
 
 /// The largest request. A value or a list of holds is stored as one record.
 const REQUEST_BYTES_MAX: usize = 512 << 10;
+
+const RELEASE_TIMEOUT: Duration = Duration::from_secs(3);
 
 type Answer<T> = Result<Response<T>, Status>;
 
@@ -70,7 +73,7 @@ fn stored(access: &AccessStore, name: &str) -> v1::SecretRecord {
 
 /// Checks that a service may handle a name for users. One that can run tasks as root can read the secrets of all tasks
 /// anyway. Any other needs `deploy` for the path, like a user.
-fn require_trusted(caller: &Caller, name: Name<'_>) -> Result<(), Status> {
+fn require_trusted(caller: &Identity, name: Name<'_>) -> Result<(), Status> {
     if caller.kind != Kind::Service && !caller.is_unchecked() {
         return Err(Status::permission_denied("only tasks and the cluster's own frameworks get the value of a secret"));
     }
@@ -109,6 +112,15 @@ fn require_free(access: &AccessStore, directory: &Directory, name: Name<'_>) -> 
             framework.info.name
         ))),
         None => Ok(()),
+    }
+}
+
+/// Waits briefly until no job needs a name. A batch framework takes a moment to report that its last job has ended.
+async fn await_release(access: &AccessStore, name: Name<'_>) {
+    let until = Instant::now() + RELEASE_TIMEOUT;
+    while Instant::now() < until && matches!(access.directory().secrets.remove(name, false), Err(Refusal::Conflict(_)))
+    {
+        sleep(RELEASE_TIMEOUT / 20).await;
     }
 }
 
@@ -178,6 +190,9 @@ impl SecretService for SecretHandler {
             self.require_new(name)?;
         }
         let access = self.store(is_of_user, matches!(change, Change::Set(_))).await?;
+        if change == Change::RemoveByForce(false) {
+            await_release(&access, name).await;
+        }
         let decide = |directory: &Directory| {
             require_free(&access, directory, name)?;
             let principal = (!requester.is_unchecked()).then(|| requester.principal.to_string());
@@ -266,5 +281,20 @@ impl SecretService for SecretHandler {
         };
         access.change(&by, publish).await?;
         Ok(Response::new(response))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_service_gets_only_the_secrets_of_tasks_that_it_could_launch() {
+        let gets = |kind, permissions: &str| {
+            let caller = Identity { permissions: permissions.parse().unwrap(), ..Identity::new(kind, "one") };
+            require_trusted(&caller, Name::parse("secret:/shop/key").unwrap()).is_ok()
+        };
+        assert!(gets(Kind::Service, "framework:*,run-as:*") && gets(Kind::Service, "framework:lab,deploy:/shop"));
+        assert!(!gets(Kind::Service, "framework:*,deploy:/lab") && !gets(Kind::User, "administrator"));
     }
 }

@@ -49,15 +49,14 @@ pub(crate) fn authorise_owner(
 }
 
 /// The options with which a task is recorded, if they differ from those that the caller has sent.
-fn recorded(directory: &Directory, caller: &Identity, task: &TaskInfo) -> Option<TaskOptions> {
-    let sent = &task.options;
+fn recorded(directory: &Directory, caller: &Identity, sent: &TaskOptions, is_container: bool) -> Option<TaskOptions> {
     if caller.kind != Kind::User {
         let id = sent.owner.as_deref()?;
         let successor = directory.responsible_for(id).ok().filter(|successor| *successor != id)?;
         return Some(TaskOptions { owner: Some(successor.to_owned()), ..sent.clone() });
     }
     // Commands, prologs and the history trust these fields. The agent needs the owner for a container's networks.
-    let owner = (task.container.is_some() || sent.owner.is_some()).then(|| caller.id().to_owned());
+    let owner = (is_container || sent.owner.is_some()).then(|| caller.id().to_owned());
     let is_plain = sent.owner == owner && sent.app_id.is_none() && sent.job_id.is_none() && sent.job_details.is_none();
     (!is_plain).then(|| TaskOptions { owner, app_id: None, job_id: None, job_details: None, ..sent.clone() })
 }
@@ -98,7 +97,7 @@ impl AccessStore {
                 executor.command.user = Some(self.unix_user(caller, Owner::User(caller.id())).await?);
             }
             for task in &mut launch.tasks {
-                if let Some(options) = recorded(&directory, caller, task) {
+                if let Some(options) = recorded(&directory, caller, &task.options, task.container.is_some()) {
                     Arc::make_mut(task).options = options;
                 }
                 // The user of a framework does not apply to its containers.
@@ -135,5 +134,19 @@ impl LimitedAgents {
             (Capability::PrivateTmp, &mut self.without_private_tmp),
         ];
         lists.into_iter().find(|(needed, _)| !agent.capabilities.contains(*needed)).map(|(_, list)| list)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_user_chooses_neither_the_owner_nor_the_app_or_job_of_a_task() {
+        let (owner, app_id) = (Some("ann".to_owned()), Some("/shop/web".to_owned()));
+        let sent = TaskOptions { owner, app_id, job_id: Some(1), ..TaskOptions::default() };
+        let of = |kind| recorded(&Directory::default(), &Identity::new(kind, "bob"), &sent, false);
+        assert_eq!(of(Kind::User), Some(TaskOptions { owner: Some("bob".to_owned()), ..TaskOptions::default() }));
+        assert_eq!(of(Kind::Service), None);
     }
 }

@@ -26,7 +26,9 @@ fn world(kind: Kind, permissions: &str) -> World {
 #[tokio::test]
 async fn only_frameworks_get_the_value_of_a_secret() {
     for (kind, permissions, expected) in [
-        (Kind::Service, "framework:*", [200, 200, 200]),
+        (Kind::Service, "framework:*,run-as:root", [200, 200, 200]),
+        (Kind::Service, "framework:lab,deploy:/shop", [200, 200, 200]),
+        (Kind::Service, "framework:lab,deploy:/lab", [403, 403, 403]),
         (Kind::Service, "view", [200, 403, 403]),
         (Kind::User, "operate,deploy:/,framework:*,privileged", [200, 403, 200]),
         (Kind::User, "deploy:/shop", [200, 403, 200]),
@@ -39,7 +41,7 @@ async fn only_frameworks_get_the_value_of_a_secret() {
             assert_eq!(got.text.contains("dHdv"), status == 200 && route != "secrets", "{}", got.text);
         }
     }
-    let batch = world(Kind::Service, "framework:*");
+    let batch = world(Kind::Service, "framework:*,run-as:*");
     assert_eq!(batch.get("/v2/secret-values/shop/a?version=1").await.json()["base64"], "b25l");
     assert_eq!(batch.get("/v2/secret-values/shop/a?version=3").await.status, 404);
     assert_eq!(world(Kind::User, "deploy:/bank").get("/v2/secrets").await.json(), json!([]));

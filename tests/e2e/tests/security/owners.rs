@@ -41,8 +41,9 @@ async fn jobs_get_secrets_without_marathon_and_only_while_their_user_may_use_the
     assert_eq!(output_of_job(&cluster, &ann, PRINT_SECRET).await?, "first");
 
     let held = cluster.run_as(&ann, &format!("job submit --parsable --hold {PRINT_SECRET}")).await?;
-    assert!(site.refusal(&ann, "secret remove /shop/key").await?.contains(&held));
-    site.run("user change ann --may jobs").await?;
+    let needed = site.refusal(&ann, "secret rm /shop/key").await?;
+    assert!(needed.contains("of the framework batch needs version 1"), "{needed}");
+    site.run("user change ann --may-not deploy:/shop").await?;
     site.eventually(&format!("job show {held}"), |shown| shown.contains("lacks the permission deploy:/shop")).await?;
     Ok(())
 }
@@ -84,6 +85,7 @@ async fn a_removed_users_work_stops_and_a_new_user_with_the_name_gets_none_of_it
     }
     let second_id = output_of_job(&cluster, &second, "-- id -u").await?;
     assert_ne!(first_id, second_id);
+    site.run("user change sam~2 --may view").await?;
 
     site.run("job cancel 2").await?;
     site.run("user remove sam~1 --hand-over sam").await?;
@@ -112,7 +114,7 @@ async fn one_limit_and_one_bill_cover_jobs_and_other_work() -> Result<()> {
         Process::start_with(name, site.home(), site.binary(), &arguments, &environment)
     };
     let holder = run("holder")?;
-    site.eventually("tasks", |tasks| tasks.lines().any(|line| line.contains("holder") && line.contains("running")))
+    site.eventually("tasks", |tasks| tasks.lines().any(|line| line.contains("holder") && line.contains("RUNNING")))
         .await?;
     cluster.run_as(&ann, "job submit --cpus 2 -- exec sleep 1000").await?;
     site.eventually("job show 1", |shown| shown.contains("limited to 2 cpus: 2 in use")).await?;
@@ -137,12 +139,12 @@ async fn one_limit_and_one_bill_cover_jobs_and_other_work() -> Result<()> {
     }
 
     holder.signal(nix::sys::signal::Signal::SIGINT)?;
-    site.eventually("job show 1 --json", |shown| shown.contains(r#""running""#)).await?;
+    site.eventually("job list", |jobs| jobs.contains("RUNNING")).await?;
     let waiter = run("waiter")?;
     until("it says why it waits", async || waiter.printed().contains("in all frameworks together").then_some(()))
         .await?;
     site.run("job cancel 1").await?;
-    site.eventually("tasks", |tasks| tasks.lines().any(|line| line.contains("waiter") && line.contains("running")))
+    site.eventually("tasks", |tasks| tasks.lines().any(|line| line.contains("waiter") && line.contains("RUNNING")))
         .await?;
     Ok(())
 }
