@@ -5,4 +5,5 @@ if [ ! -e "$sample" ]; then
     (cd "$here" && cargo build --quiet --package custom-executor)
     sample=${CARGO_TARGET_DIR:-$here/../../target}/debug/custom-executor
 fi
+add_libraries_of "$sample"
 strip -o bin/custom-executor "$sample"
