@@ -15,7 +15,7 @@ BLOCK = 128
 FIRST_PORTS = range(21_000, 31_000 - BLOCK, BLOCK)
 
 # Under root, tasks have their own /tmp and /var/tmp, so the files that a test shares with them are elsewhere.
-SHARED = "/srv" if os.geteuid() == 0 else tempfile.gettempdir()
+SHARED = "/srv" if os.geteuid() == 0 and tempfile.gettempdir() == "/tmp" else tempfile.gettempdir()
 
 _claims = []
 

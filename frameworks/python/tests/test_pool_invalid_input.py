@@ -4,7 +4,6 @@ import hashlib
 import os
 import random
 import signal
-import re
 import subprocess
 import sys
 import threading
@@ -126,7 +125,7 @@ def test_an_interpreter_that_the_user_cannot_run_is_named(secured_cluster, tmp_p
     with proffer.Pool(1, mem=128, python=python, **secured_cluster.arguments) as pool:
         error = pool.submit(abs, 1).exception()
     assert isinstance(error, proffer.WorkerStartError)
-    assert re.search(rf"the user \S*administrator\S* cannot run {python}", str(error))
+    assert f"the user user-admin cannot run {python}" in str(error)
 
 
 def test_workers_that_cannot_start_are_tried_three_times(open_cluster, evidence):

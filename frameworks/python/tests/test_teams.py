@@ -40,9 +40,10 @@ def deploy(cluster, token, path, command, **fields):
 
 def plant(cluster, token):
     for name in ("secret", "secretfile"):
-        cluster.run("secret", "set", f"/shop/{name}", token=token, stdin=f"marker-of-shop-{name}")
+        cluster.run("secret", "set", f"/shop/{name}", token=token, stdin=f"marker-of-shop-{name}\n")
     secrets = {name: {"source": f"secret:/shop/{name}"} for name in ("secret", "secretfile")}
-    volumes = [{"containerPath": "key", "secret": "secretfile"}, {"containerPath": "data", "persistent": {"size": 1}}]
+    data = {"containerPath": "data", "mode": "RW", "persistent": {"size": 1}}
+    volumes = [{"containerPath": "key", "secret": "secretfile"}, data]
     variables = {"TEAM": "shop", "PLAIN": "marker-of-shop-variable", "KEY": {"secret": "secret"}}
     command = PLANT + "plant volume >data/file; plant shm >/dev/shm/file"
     container = {"type": "MESOS", "volumes": volumes}

@@ -16,8 +16,12 @@ pub fn test_directory() -> Option<PathBuf> {
 pub(crate) fn create_for_test() -> io::Result<TempDir> {
     let mut builder = Builder::new();
     builder.prefix("proffer-");
-    let is_root = nix::unistd::geteuid().is_root();
-    if is_root { builder.tempdir_in("/srv").or_else(|_| builder.tempdir()) } else { builder.tempdir() }
+    let is_private = ["/tmp", "/var/tmp", "/dev/shm"].iter().any(|private| env::temp_dir().starts_with(private));
+    if is_private && nix::unistd::geteuid().is_root() {
+        builder.tempdir_in("/srv").or_else(|_| builder.tempdir())
+    } else {
+        builder.tempdir()
+    }
 }
 
 /// Creates a directory that stays until the test has passed. Outside a test, it is removed when it is dropped.

@@ -28,7 +28,8 @@ fn run(name: &str, variables: &[&str], test: fn() -> Result<()>) -> Run {
         harness::supervise(module_path!(), name, test);
         std::process::exit(0);
     }
-    let temporary = tempfile::tempdir().unwrap();
+    // Under root, a test would leave a directory below /tmp for one that tasks can reach.
+    let temporary = tempfile::tempdir_in("/srv").or_else(|_| tempfile::tempdir()).unwrap();
     let mut command = Command::new(env::current_exe().unwrap());
     command
         .args([name, "--exact"])

@@ -58,7 +58,7 @@ async fn private_names_stay_hidden(admin: &Client, ann: &Client, joe: &Client) -
             "docker create --name made published true; docker inspect published made
              get() { curl -fsS --unix-socket ${DOCKER_HOST#unix://} http://docker/$1; }
              get 'images/json?manifests=1'; get images/published/history; get 'containers/json?all=1'; get system/df
-             docker events --since 10m --until 0s; docker save published | tar -xO --wildcards '*.json'",
+             docker events --since 10m --until $(date +%s.%N); docker save published | tar -xO --wildcards '*.json'",
         )
         .await?;
     ensure!(!seen.contains("secret") && !seen.contains("proffer.invalid"), "{seen}");
@@ -70,7 +70,7 @@ async fn an_image_has_one_id(pool: &Pool) -> Result<()> {
     let (docker, on_first) = (&pool.docker, "docker create -e constraint:node==node1");
     let commit = "docker commit $(docker create -e constraint:node==node2 $IMAGE true)";
     let (id, untagged) = (docker.run(&format!("{commit} one")).await?, docker.run(commit).await?);
-    let loads = "docker events --since 10m --until 0s --filter event=load | wc -l";
+    let loads = "docker events --since 10m --until $(date +%s.%N) --filter event=load | wc -l";
     let before: u32 = pool.engine(0).run(loads).await?.parse()?;
     for (name, image) in
         [("by-tag", "one"), ("again", "one"), ("by-id", &id), ("first", &untagged), ("next", &untagged)]
