@@ -139,11 +139,19 @@ impl Runtimes {
         };
         self.rotations.add(launch.task.id.clone(), launch.sandbox.clone(), rotation);
         let (client, events, context) = (self.processes().clone(), self.events.clone(), self.context.clone());
+        // The launcher only makes a sandbox for the right user if it switches to that user itself.
+        let needs_sandbox = self.has_old_launcher && namespaces.of_user.is_some();
         tokio::spawn(async move {
-            match process::spec(&context, &launch, namespaces).await {
+            let spec = async {
+                if needs_sandbox {
+                    prepare::make_sandbox(&launch, group).await.map_err(|error| chain(&error))?;
+                }
+                process::spec(&context, &launch, namespaces).await.map_err(|error| chain(&error))
+            };
+            match spec.await {
                 Ok(spec) => client.start(spec).await,
-                Err(error) => {
-                    let (task, message) = (launch.task.id.clone(), chain(&error));
+                Err(message) => {
+                    let task = launch.task.id.clone();
                     let _ = events.send(Event::Input(Input::StartFailed { task, message })).await;
                 }
             }

@@ -18,6 +18,7 @@ tests! {
     sandboxes_and_volumes_are_closed_to_other_users,
     users_who_share_a_directory_can_both_write_there,
     each_owner_has_a_name_and_own_temporary_files,
+    an_id_works_beside_a_launcher_of_an_earlier_release,
     limits_are_not_raised_for_another_user,
     a_process_with_mounts_gains_no_privileges,
     one_mount_does_not_change_the_source_of_the_next,
@@ -70,6 +71,19 @@ async fn each_owner_has_a_name_and_own_temporary_files() {
         assert_eq!(world.outcome(task).await.state, TaskState::Finished);
         assert_eq!(world.file(name, "stdout"), format!("{}\n", &user[..8]).repeat(seen));
     }
+    world.end().await;
+}
+
+async fn an_id_works_beside_a_launcher_of_an_earlier_release() {
+    require!(Root, Mounts);
+    let mut world = secured().await;
+    world.kill_executor();
+    fs::write(world.run_directory().join("launcher.sock"), "").unwrap();
+    world.start_executor().await;
+    let mut task = shell("a", "id -un >name && cat name");
+    task.command.user = Some("user-ann=70000".to_owned());
+    assert_eq!(world.outcome(task).await.state, TaskState::Finished, "{}", world.file("a", "stderr"));
+    assert_eq!(world.file("a", "stdout"), "user-ann\n");
     world.end().await;
 }
 
