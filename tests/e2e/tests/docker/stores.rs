@@ -43,6 +43,12 @@ async fn a_pull_only_replaces_pulled_images(pool: &Pool, user: &Client) -> Resul
     build(admin, "proffer-test/busybox", "local", &format!("-t {NAME} --build-arg constraint:node==node1")).await?;
     user.fails(&pull, 1, REFUSED).await?;
     both_run(user, NAME, "local").await?;
+    // An engine pulls a base image that it lacks for the wanted platform.
+    for (node, option, from) in [(1, "--platform linux/s390x", ""), (2, "", "--platform=linux/s390x")] {
+        let build = format!("docker build {option} --build-arg constraint:node==node{node} -");
+        user.run(&format!("echo FROM {from} {NAME} | DOCKER_BUILDKIT=0 {build} || true")).await?;
+    }
+    both_run(user, NAME, "local").await?;
     admin.run(&format!("docker push {NAME}")).await?;
     // Only a pull that reaches the engine reports a digest.
     ensure!(user.run(&pull).await?.contains("Digest: "));

@@ -72,7 +72,8 @@ async fn provide_base(call: &Call, name: &str, agent: &AgentId) -> Result<Option
     match find::find(call, name).await {
         Ok(image) => {
             let unchanged = if image.tag.is_some() { name } else { image.id.as_str() };
-            Ok(Some(copy(call, &image, agent).await?).filter(|there| there != unchanged))
+            let there = copy(call, &image, agent).await?;
+            Ok(Some(protected_id(call, &there, agent).unwrap_or(there)).filter(|there| there != unchanged))
         }
         Err(failure) if failure.status.is_server_error() => Err(failure),
         // The engine pulls or reports a missing image, unless it has an outdated one.
@@ -81,6 +82,14 @@ async fn provide_base(call: &Call, name: &str, agent: &AgentId) -> Result<Option
         }
         Err(_) => Ok(None),
     }
+}
+
+/// The agent's id of a shared image that the caller may not replace. By its name, the builder would pull over it when
+/// the build asks for another platform.
+fn protected_id(call: &Call, name: &str, agent: &AgentId) -> Option<String> {
+    let tag = tags::record(call, name).filter(|_| !call.is_privileged() && !super::names::is_private(name))?;
+    let image = tag.image.as_ref().filter(|image| !image.is_in_registry)?;
+    Some(tag.id_at(agent).unwrap_or(&image.id).to_owned())
 }
 
 /// Gives the build of a caller without `privileged` private tags, and a private cache.
